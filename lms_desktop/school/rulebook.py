@@ -100,7 +100,7 @@ class CommandContext(Struct, frozen=True, gc=False):
 
 class Ruling(Struct, frozen=True, gc=False):
     """What became of a command. ``effects`` is the kind's positional array, empty for a refusal;
-    ``audit`` the row of the audit that `write_audit` takes, if there is to be one."""
+    ``audit`` the row for `school_audit`, if there is to be one."""
 
     code: int
     effects: Effects = ()
@@ -395,11 +395,6 @@ def _audited(ctx: CommandContext, kind: int, code: int, done: Done) -> AuditEntr
     subject = EMPTIED_LINE if ctx.erased and done.quoted == ctx.index else done.subject
     what = (done.course, done.person, done.count, subject, done.quoted)
     return ctx.index, ctx.stamp, ctx.author, kind, code, *what
-
-
-def write_audit(db: Database, entries: Sequence[AuditEntry]) -> None:
-    """Writes rows of the audit: before a purge, which changes them, and before anybody reads them."""
-    db.executemany("INSERT INTO school_audit VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", entries)
 
 
 def foresee(db: Database, kind: int, body: bytes, ctx: CommandContext) -> int:

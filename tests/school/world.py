@@ -16,6 +16,7 @@ from typing import Annotated, Any
 
 from msgspec import Meta
 
+from lms_desktop.node.storage.database import insert_all
 from lms_desktop.school import (  # noqa: F401
     areas,
     ledger,
@@ -156,7 +157,7 @@ def apply(
 def audited(db: sqlite3.Connection, verdict: rulebook.Ruling) -> rulebook.Ruling:
     """Writes the verdict's row of the audit."""
     if verdict.audit is not None:
-        rulebook.write_audit(db, [verdict.audit])
+        insert_all(db, "school_audit", [verdict.audit])
     return verdict
 
 

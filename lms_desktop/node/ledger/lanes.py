@@ -13,10 +13,11 @@ from typing import Final
 
 from msgspec import Struct
 
+from lms_desktop.node.storage.database import insert_all
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.outcomes import Outcome as Code
-from lms_desktop.school.rulebook import AuditEntry, Ruling, write_audit
+from lms_desktop.school.rulebook import AuditEntry, Ruling
 from lms_desktop.trust.envelope import AnyCommand, Envelope, Place
 
 Key = tuple[int, bytes, int]
@@ -105,14 +106,10 @@ class Lanes:
         self._audit.clear()
 
     def write(self) -> None:
-        """Write what was recorded since the last time."""
-        if self._verdicts:
-            marks = "?, ?, ?, ?, ?, ?, ?, ?"
-            self._db.executemany(f"INSERT INTO ledger_verdicts VALUES ({marks})", self._verdicts)
-            self._verdicts.clear()
-        if self._audit:
-            write_audit(self._db, self._audit)
-            self._audit.clear()
+        """Write what was recorded since the last time: before a purge changes it, or anybody reads it."""
+        for table, rows in (("ledger_verdicts", self._verdicts), ("school_audit", self._audit)):
+            insert_all(self._db, table, rows)
+            rows.clear()
 
     def record(
         self,

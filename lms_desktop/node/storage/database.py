@@ -8,6 +8,9 @@ import os
 import sqlite3
 import struct
 import time
+from collections.abc import Sequence
+from functools import cache
+from itertools import chain
 from pathlib import Path
 from typing import Final
 
@@ -24,6 +27,7 @@ FILE = "ledger.db"
 FORMAT = 1
 CHECKPOINT_PAGES = 4000
 CHECK_S: Final = 1.0
+ROWS_AT_ONCE: Final = 64
 _WAL_START: Final = struct.Struct(">8sI4x8s8s")  # mark and version, page size, salts, checksum
 _WAL_BIG_ENDIAN: Final = 0x377F0683
 _FRAME: Final = struct.Struct(">II8s8s")  # page, pages after a commit (else 0), salts, checksum
@@ -203,6 +207,23 @@ def _make_tables(path: Path, db: sqlite3.Connection) -> None:
             where=str(path),
             next_step=N_("Update LMS Desktop on this machine."),
         )
+
+
+def insert_all(db: sqlite3.Connection, table: str, rows: Sequence[Sequence[object]]) -> None:
+    """Add whole rows, many with each statement: `executemany` lets go of the interpreter's lock three times a
+    row, and the thread that checks signatures takes it. Where one fails, those before it stay."""
+    start = 0
+    while left := len(rows) - start:
+        count = min(ROWS_AT_ONCE, 1 << left.bit_length() - 1)  # few lengths: each is compiled and kept
+        values = tuple(chain.from_iterable(rows[start : start + count]))
+        db.execute(_insertion(table, len(rows[0]), count), values)
+        start += count
+
+
+@cache
+def _insertion(table: str, columns: int, rows: int) -> str:
+    row = f"({', '.join('?' * columns)})"
+    return f"INSERT OR FAIL INTO {table} VALUES {', '.join([row] * rows)}"
 
 
 def write_state(db: sqlite3.Connection, state: HardState) -> None:

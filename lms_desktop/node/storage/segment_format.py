@@ -23,6 +23,8 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Final, NamedTuple, TypeVar
 
+from msgspec.structs import astuple
+
 from lms_desktop.node.errors import NodeError
 from lms_desktop.protocol.consensus import CONFIGURING, Entry, Position
 from lms_desktop.translation import N_
@@ -108,22 +110,18 @@ class SpineWriter:
     def add(self, entries: Sequence[Entry], hashes: Sequence[bytes]) -> None:
         """Take the next entries, and what is known as H(payload) of each: that is believed of a command where
         it leads to the head. Raises SegmentDamaged where entries break the chain."""
-        for entry, hashed in zip(entries, hashes, strict=True):
-            if entry.type != COMMAND or not self._leads_to(entry, hashed):
-                hashed = payload_hash(entry.type, entry.payload)
-                if not self._leads_to(entry, hashed):
-                    raise SegmentDamaged(
-                        self._number, f"cannot be made: entry {entry.index} breaks the head chain"
-                    )
-            self._spine += _record.pack(entry.term, entry.type, entry.stamp, hashed)
-            self._last = entry.position
-            place = entry.index - self._number * self._size
-            if place % STRIDE == 0 or place == self._size:
-                self._heads += entry.head
-
-    def _leads_to(self, entry: Entry, hashed: bytes) -> bool:
         before = self._last.head
-        return next_head(before, entry.index, entry.term, entry.type, entry.stamp, hashed) == entry.head
+        for entry, hashed in zip(entries, hashes, strict=True):
+            index, term, type_, stamp, payload, head = astuple(entry)
+            if type_ != COMMAND or next_head(before, index, term, type_, stamp, hashed) != head:
+                hashed = payload_hash(type_, payload)
+                if next_head(before, index, term, type_, stamp, hashed) != head:
+                    raise SegmentDamaged(self._number, f"cannot be made: entry {index} breaks the head chain")
+            self._spine += _record.pack(term, type_, stamp, hashed)
+            place, before = index - self._number * self._size, head
+            if place % STRIDE == 0 or place == self._size:
+                self._heads += head
+        self._last = entries[-1].position
 
     def sealed(self) -> Spine:
         """The whole, once all of its entries came."""

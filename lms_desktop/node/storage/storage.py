@@ -132,7 +132,7 @@ class Storage:
                 self.last_index = min(self.last_index, truncate_from - 1)
             if entries:
                 rows = [(*structs.astuple(each), hash_of(each.type, each.payload)) for each in entries]
-                self.db.executemany("INSERT INTO raft_log VALUES (?, ?, ?, ?, ?, ?, ?)", rows)
+                database.insert_all(self.db, "raft_log", rows)
                 self.last_index = entries[-1].index
             if hard_state is not None:
                 self._noted = None

@@ -329,3 +329,12 @@ def test_a_later_write_overtakes_a_noted_hard_state(tmp_path: Path) -> None:
     storage.write(later, None, ())
     storage.commit()
     assert reopened(storage).hard_state() == later
+
+
+@pytest.mark.parametrize("count", [0, 1, 63, 64, 65, 255])
+def test_any_number_of_rows_is_inserted_whole_and_in_order(count: int) -> None:
+    db = sqlite3.connect(":memory:")
+    db.execute("CREATE TABLE notes (number INTEGER, body BLOB)")
+    rows = [(number, bytes([number]) if number % 2 else None) for number in range(count)]
+    database.insert_all(db, "notes", rows)
+    assert db.execute("SELECT * FROM notes ORDER BY rowid").fetchall() == rows
