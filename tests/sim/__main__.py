@@ -2,7 +2,7 @@
 exactly.
 
 `--mutants` instead breaks one rule of consensus after another and says in how many of the seeds that is
-caught.
+caught. `--catastrophes` goes beyond the fault model: most voters lose their disks at once.
 """
 
 from __future__ import annotations
@@ -13,12 +13,14 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
+from functools import partial
 from itertools import repeat
 from multiprocessing import get_context
 
 from tests.sim.campaign import Coverage, attempt
-from tests.sim.mutants import CORNERS, OUTSIDERS, TRAITORS, catches
-from tests.sim.world import Report
+from tests.sim.catastrophe import Catastrophe
+from tests.sim.mutants import CORNERS, FORGOTTEN, OUTSIDERS, TRAITORS, catches
+from tests.sim.world import Report, World
 
 
 def campaign(seeds: range, outcomes: Iterator[Report | str]) -> int:
@@ -42,14 +44,16 @@ def main() -> int:
     parser.add_argument("--seeds", default="0:300", metavar="A:B", help="from A up to, not including, B")
     parser.add_argument("--jobs", type=int, default=1, metavar="N", help="processes at a time")
     parser.add_argument("--mutants", action="store_true", help="break each rule, and count who notices")
+    parser.add_argument("--catastrophes", action="store_true", help="most voters forget at once")
     chosen = parser.parse_args()
     seeds = range(*(int(part) for part in chosen.seeds.split(":")))
     with ProcessPoolExecutor(chosen.jobs, get_context("spawn")) as pool:
         if not chosen.mutants:
-            outcomes = pool.map(attempt, seeds) if chosen.jobs > 1 else map(attempt, seeds)
+            run = partial(attempt, world=Catastrophe if chosen.catastrophes else World)
+            outcomes = pool.map(run, seeds) if chosen.jobs > 1 else map(run, seeds)
             return 1 if campaign(seeds, iter(outcomes)) else 0
         uncaught = 0
-        for name, switch in {**CORNERS, **OUTSIDERS, **TRAITORS}.items():
+        for name, switch in {**CORNERS, **OUTSIDERS, **TRAITORS, **FORGOTTEN}.items():
             by = Counter(filter(None, pool.map(catches, repeat(switch), seeds)))
             print(f"{name}: caught in {by.total()} of {len(seeds)} seeds, by {dict(by)}", flush=True)
             uncaught += not by

@@ -90,17 +90,17 @@ class Coverage:
 
     def lines(self) -> list[str]:
         """Each count, in words."""
-        return [f"{self.counts[kind]:>12,}  {kind}" for kind in sorted({*KINDS, *self.counts})]
+        return [f"{self.counts[kind]:>12,}  {kind}" for kind in sorted(self.counts)]
 
     def missing(self) -> list[str]:
         """What never happened."""
         return [kind for kind in KINDS if not self.counts[kind]]
 
 
-def attempt(seed: int) -> Report | str:
+def attempt(seed: int, world: type[World] = World) -> Report | str:
     """The run, or how it failed."""
     try:
-        return World(seed).run()
+        return world(seed).run()
     except Exception:
         return f"seed {seed} fails:\n{traceback.format_exc()}"
 

@@ -163,10 +163,16 @@ class Database(Disk):
 
     def stage(self, entries: Sequence[Entry]) -> None:
         number = entries[0].index // SIZE
-        self._fetched(number, self.staged_head(), entries)
+        self._fetched(number, self.staged_head(self.staged), entries)
         proven = prove(number, SIZE, self._storage.segments.spine(number), entries[-1].head)
         self._storage.stage(proven, compaction.configurations(entries, configuration_of))
         super().stage(entries)
+
+    def staged_head(self, index: int) -> bytes:
+        head = super().staged_head(index)
+        if index > self.base:
+            require(self._storage.staged_head(index) == head, "staged heads are true", index)
+        return head
 
     def _fetched(self, number: int, before: bytes, entries: Sequence[Entry]) -> None:
         """Make a segment's files of what another machine gave."""

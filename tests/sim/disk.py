@@ -187,10 +187,10 @@ class Disk:
         """Up to where segments are here, counting those that were fetched."""
         return max(len(self._staged), self.base)
 
-    def staged_head(self) -> bytes:
-        """The head there."""
-        log = self._staged if len(self._staged) > self.base else self.log
-        return log[self.staged - 1].head if self.staged else ZERO_HEAD
+    def staged_head(self, index: int) -> bytes:
+        """The head of an entry of those."""
+        log = self._staged if index > self.base else self.log
+        return log[index - 1].head if index else ZERO_HEAD
 
     def staged_history(self, position: Position) -> Sequence[tuple[int, Configuration]]:
         """All configurations up to there."""

@@ -60,11 +60,17 @@ class Faults:
         """One fault of some kind, unless what goes on can bear no other."""
         if self._world.now < self._calm_until:
             return
-        name = self._random.choices(self._kinds, self._weights)[0]()
+        self._count(self._random.choices(self._kinds, self._weights)[0]())
+        self._take_image()
+
+    def inject_mild(self) -> None:
+        """One fault of the power or the network: no disk forgets, and the voters stay."""
+        self._count(self._random.choice((self._crash, self._crash_leader, self._partition, self._one_way))())
+
+    def _count(self, name: str) -> None:
         if name:
             self.happened += 1
             self._world.counts[name] += 1
-        self._take_image()
 
     def _some(self, up: bool = True) -> Node | None:
         nodes = [node for node in self._world.places.values() if node.up == up]

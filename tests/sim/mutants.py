@@ -24,6 +24,7 @@ from lms_desktop.node.raft.log import RaftLog, _fit, fit_append
 from lms_desktop.node.raft.replica import Matches, Promises, Replica
 from lms_desktop.node.raft.replication import Follower, Leader
 from lms_desktop.node.storage.segment_format import first_false
+from tests.sim.catastrophe import Catastrophe
 from tests.sim.violation import Violation
 from tests.sim.world import World
 
@@ -39,14 +40,18 @@ class Change:
 
 @dataclass(frozen=True, slots=True)
 class Switch:
-    """Breaks one rule; by several changes where several places guard it. `seed` is one that noticed."""
+    """Breaks one rule; by several changes where several places guard it. `seed` is one that noticed, in
+    that kind of `world`."""
 
     changes: tuple[Change, ...]
     seed: int
+    world: type[World] = World
 
 
-def _switch(function: Callable[..., Any], right: str, wrong: str, seed: int = 0) -> Switch:
-    return Switch((Change(function, right, wrong),), seed)
+def _switch(
+    function: Callable[..., Any], right: str, wrong: str, seed: int = 0, world: type[World] = World
+) -> Switch:
+    return Switch((Change(function, right, wrong),), seed, world)
 
 
 CORNERS: dict[str, Switch] = {
@@ -150,6 +155,16 @@ TRAITORS: dict[str, Switch] = {
 }
 """What a keeper that speaks beside its core must not bring about."""
 
+FORGOTTEN: dict[str, Switch] = {
+    "who lacks what a witness remembers elects nobody": _switch(
+        Raft._take, "self._election.decided = index", "pass", seed=3, world=Catastrophe
+    ),
+    "segments of another history replace nothing": _switch(
+        Replica.take_segments, "if ours != theirs:", "if False:", seed=4, world=Catastrophe
+    ),
+}
+"""What keeps records where most voters have lost them."""
+
 OVERLOOKED: dict[str, Switch] = {
     "entries that were altered": _switch(first_altered, "head != entry.head", "False", seed=14),
     "bodies that were altered": _switch(
@@ -191,7 +206,7 @@ def catches(switch: Switch, seed: int) -> str:
     fails in another way proves nothing."""
     with broken(switch):
         try:
-            World(seed).run()
+            switch.world(seed).run()
         except Violation as violation:
             return violation.invariant
         except Exception:

@@ -329,8 +329,8 @@ class Node:
             return
         wanted, disk = self._wanted, self.disk
         if disk.staged >= wanted.index:
-            if disk.base < wanted.index:
-                self.give(Fetched(wanted, disk.staged_history(wanted)))
+            if disk.base < wanted.index and disk.staged_head(wanted.index) == wanted.head:
+                self.give(Fetched(wanted, disk.staged_history(wanted), disk.staged_head))
             self._wanted = START
             return
         end = disk.staged + SIZE
@@ -338,8 +338,10 @@ class Node:
             other for other in self._world.reachable(self) if other.disk.has_segment(end) and not other.busy
         ]
         if donors:
-            disk.stage(self._random.choice(donors).disk.segment(end))
-            self._world.counts["segments fetched"] += 1
+            donor = self._random.choice(donors).disk
+            if not disk.staged or donor.log[disk.staged - 1].head == disk.staged_head(disk.staged):
+                disk.stage(donor.segment(end))
+                self._world.counts["segments fetched"] += 1
         self._world.at(self._world.now + self._random.randint(1, 40), self._fetch, session)
 
     # --- the feed --------------------------------------------------------------------------------------

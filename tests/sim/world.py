@@ -198,6 +198,9 @@ class World:
             self._bear_bad_links()
         self._pass(max(LIFE_MS - self.now, 0))
         self.oracle.judge()
+        return self._report()
+
+    def _report(self) -> Report:
         return Report(
             self.seed,
             len(self.places),

@@ -18,6 +18,7 @@ is told.
 """
 
 import asyncio
+import contextlib
 import logging
 from collections import Counter, deque
 from collections.abc import Callable, Sequence
@@ -32,6 +33,7 @@ from lms_desktop.node.links.school_file import ThisMachine
 from lms_desktop.node.links.transport import BAD_ANSWER, FALSE_FEED, Sender
 from lms_desktop.node.machine.loop import end, to_beat
 from lms_desktop.node.raft.types import Fed
+from lms_desktop.node.storage.segment_format import SegmentDamaged
 from lms_desktop.protocol.alarms import Alarm, Duty
 from lms_desktop.protocol.consensus import Entry, Position
 from lms_desktop.protocol.peers import MAX_FED, MAX_TIPS, FedElsewhere, FedEntries, FedSegments, Feed
@@ -196,15 +198,15 @@ class FeedServer:
         behind = self._decided - after > MAX_FED
         if not self._may_feed(sender.machine, behind, asked.starved):
             return self._elsewhere(sender.machine)
+        if (ours := self._other_than(after, asked.head)) is not None:
+            if not self._announces:
+                raise PeerError("other_head", f"Entry {after} is another one here")
+            return FedEntries((), self._announcement(ours).raw)
         base = self._host.raft.log.base
         if after < base.index:
             if self._announces:
                 return FedSegments(self._announcement(base).raw, base.term, base.stamp)
             return self._elsewhere(sender.machine)
-        if self._has_another(after, asked.head):
-            if not self._announces:
-                raise PeerError("other_head", f"Entry {after} is another one here")
-            return FedEntries((), self._announcement(self._host.raft.log.position(after)).raw)
         if not behind:
             self._fed[sender.machine] = self._loop.time()
         give_up = self._loop.time() + asked.wait_ms / 1000
@@ -226,14 +228,13 @@ class FeedServer:
             finally:
                 self._waiting -= 1
 
-    def _has_another(self, after: int, head: bytes) -> bool:
-        """Whether the one that asks has another ledger, or a part that was never decided."""
-        entry = (
-            self._host.entry(after)
-            if self._host.raft.log.base.index < after <= self._host.raft.commit
-            else None
-        )
-        return entry is not None and entry.head != head
+    def _other_than(self, index: int, head: bytes) -> Position | None:
+        """What is decided here at that index, if it has another head: who asks has another ledger."""
+        with contextlib.suppress(SegmentDamaged):  # it is healed; who asks checks what it fetches
+            entry = self._host.entry(index) if index <= self._host.raft.commit else None
+            if entry is not None and entry.head != head:
+                return entry.position
+        return None
 
     def _may_feed(self, machine: int, behind: bool, starved: bool) -> bool:
         host = self._host

@@ -140,7 +140,8 @@ class Upkeep:
         return self.fetcher.want(position, self._ledger.is_enrolled(self._host.machine))
 
     def _fetched(self, position: Position) -> None:
-        self._host.step(Fetched(position, self._storage.staged_history(position)))
+        storage = self._storage
+        self._host.step(Fetched(position, storage.staged_history(position), storage.staged_head))
         self._host.alarms.clear(Alarm.SEGMENTS_AWAITED)
 
     def _fetch_failed(self, error: Exception) -> None:

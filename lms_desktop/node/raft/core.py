@@ -46,7 +46,8 @@ not handed in at all, nor what one says that may not lead, but for its answers: 
 asked. Who may lead and stands in no configuration here is followed once no other leader is heard. Any later
 term is entered at once, however far ahead: one that leaves no room for others is not handed in. Of `Fed` the
 caller checks the announcement's signature, and the core that the entries lead to its head; of `Fetched`
-the caller checks that the leader or an announcement named the position, and that the bytes lead to it.
+the caller checks that the leader or an announcement named the position and that the bytes lead to it, and
+the core that they hold what is decided here.
 
 **What goes wrong.** `divergence` is proof that this log is broken or that of the leader which it names, and
 not which of them: tell people, and delete nothing. The core follows that leader no more in that term: a

@@ -168,8 +168,18 @@ class Replica:
             return Contradicts(index, log.position(index).head, position.head)
         return False
 
+    def take_segments(self, fetched: Fetched) -> bool | Contradicts:
+        """As `take_position`, of segments that are here. Those of a school that forgot what is decided in
+        this log must not take its place: it may be the only copy."""
+        known = self.take_position(fetched.position)
+        if known is False and self.commit:
+            ours, theirs = self.log.position(self.commit).head, fetched.head_at(self.commit)
+            if ours != theirs:
+                return Contradicts(self.commit, ours, theirs)
+        return known
+
     def install(self, fetched: Fetched) -> None:
-        """Begin anew with segments up to a position that `take_position` did not find."""
+        """Begin anew with segments that `take_segments` did not find in this log."""
         position = fetched.position
         before = self.configurations.current
         self.log.install(position, self.commit)

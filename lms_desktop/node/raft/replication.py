@@ -487,9 +487,9 @@ class Follower:
     def fetched(self, event: Fetched, now: int) -> None:
         """The segments are here. What is decided is never rolled back, so stale ones change nothing."""
         position, election = event.position, self._election
-        known = self._replica.take_position(position)
+        known = self._replica.take_segments(event)
         if isinstance(known, Contradicts):
-            self._contradicted(0, known)
+            self._contradicted(election.leader or 0, known)
             return
         if not known:
             if position.term > election.term or election.role is not RaftRole.FOLLOWER:

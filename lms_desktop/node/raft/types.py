@@ -99,10 +99,12 @@ class Compacted:
 class Fetched:
     """The segments up to `position` are here, checked to `position.head` and durable, though not yet part of
     this log: `Update.install` makes them that. `position` is decided: the leader asked for it by
-    `Update.fetch`, or a voter announced it. `history`: all configurations up to there, as in `Stored`."""
+    `Update.fetch`, or a voter announced it. `history`: all configurations up to there, as in `Stored`.
+    `head_at` gives the head of one of their entries: they count only if they hold what is decided here."""
 
     position: Position
     history: Sequence[tuple[int, Configuration]]
+    head_at: Callable[[int], bytes]
 
 
 @dataclass(frozen=True, slots=True)

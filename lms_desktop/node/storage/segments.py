@@ -94,12 +94,14 @@ class Segments:
                 return expected
         return None
 
-    def head_at(self, index: int) -> bytes:
-        """The head of an entry of a segment. Raises SegmentDamaged."""
+    def head_at(self, index: int, heads: bytes | None = None) -> bytes:
+        """The head of an entry of a segment; of one that does not count yet, by its `heads`. Raises
+        SegmentDamaged."""
         number, place = divmod(index - 1, self.size)
+        heads = heads or self.heads(number)
         if (place + 1) % STRIDE == 0 or place + 1 == self.size:
-            return layout.head_at(self.heads(number), -(-(place + 1) // STRIDE))
-        return self._chained(number, place, place + 1)[0][1]
+            return layout.head_at(heads, -(-(place + 1) // STRIDE))
+        return self._chained(number, heads, place, place + 1)[0][1]
 
     def entries(self, lo: int, hi: int, max_bytes: int) -> list[Entry]:
         """Entries from `lo` on, to `hi` - 1 or the end of lo's segment, cut after about `max_bytes` of
@@ -107,7 +109,7 @@ class Segments:
         number, start = divmod(lo - 1, self.size)
         stop = min(start + hi - lo, self.size)
         payloads = self.payloads(number, start, stop, max_bytes, self.erasures(lo, lo + stop - start))
-        chained = self._chained(number, start, start + len(payloads))
+        chained = self._chained(number, self.heads(number), start, start + len(payloads))
         return [
             Entry(lo + place, record.term, record.type, record.stamp, payload, head)
             for place, ((record, head), payload) in enumerate(zip(chained, payloads, strict=True))
@@ -181,9 +183,8 @@ class Segments:
             configuring += layout.of_configurations(start, part, payloads)
         return configuring
 
-    def _chained(self, number: int, start: int, stop: int) -> list[tuple[SpineRecord, bytes]]:
-        """Records start .. stop - 1 of a spine with their heads, checked at each head that is kept."""
-        heads = self.heads(number)
+    def _chained(self, number: int, heads: bytes, start: int, stop: int) -> list[tuple[SpineRecord, bytes]]:
+        """Records start .. stop - 1 of a spine with their heads, checked at each of the kept `heads`."""
         stride = start // STRIDE
         place = stride * STRIDE
         head = layout.head_at(heads, stride)

@@ -213,6 +213,12 @@ class Storage:
         numbers = range(self.base.index // self.segments.size, position.index // self.segments.size)
         return [*self.segments.history(), *(one for number in numbers for one in self._staged[number][1])]
 
+    def staged_head(self, index: int) -> bytes:
+        """The head of an entry as it will be once what is staged was entered. Raises SegmentDamaged."""
+        if index <= self.base.index:
+            return self.head_at(index)
+        return self.segments.head_at(index, self._staged[(index - 1) // self.segments.size][0].heads)
+
     def install(self, position: Position) -> None:
         """Enter all staged segments up to `position`, the end of one. Raises DiskFull."""
         while self.base.index < position.index:

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Coroutine
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -13,6 +14,7 @@ from lms_desktop.node.feed.feed import AVOID_S
 from lms_desktop.node.links.transport import FALSE_FEED
 from lms_desktop.node.machine.loop import SYSTEM, Clock
 from lms_desktop.node.raft.types import SetClock
+from lms_desktop.node.storage.storage import Storage
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, Server, encode_configuration
 from lms_desktop.protocol.peers import FedElsewhere, FedEntries, FedSegments, Feed
@@ -155,6 +157,29 @@ def test_a_machine_far_behind_comes_up_by_other_fed_machines_and_voters(tmp_path
             place = lab.start(late)
             place.client._tips = [other]
             await lab.reached(index)
+
+    run(main)
+
+
+def test_who_has_other_records_is_told_so_also_of_what_lies_in_segments(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(Storage, "open", partial(Storage.open, size=8))
+
+    async def main() -> None:
+        async with feeding(tmp_path, 1) as lab:
+            await lab.reached(await lab.write(16))
+            leader, links = await lab.leader(), lab.places[lab.fed[0]].station.links
+            voter = next(lab.places[number] for number in VOTERS if number != leader.number)
+            await voter.upkeep._tidy()
+            await until(lambda: voter.host.raft.log.base.index >= 8)
+            ours = voter.storage.head_at(5)
+            answer = await links.request(voter.number, Feed(5, ours, 0, False), 30)
+            assert isinstance(answer, FedSegments)
+            answer = await links.request(voter.number, Feed(5, bytes(32), 0, False), 30)
+            assert isinstance(answer, FedEntries)
+            said = HeadAnnouncement.parse(answer.announcement or b"")
+            assert (said.index, said.head) == (5, ours)
 
     run(main)
 

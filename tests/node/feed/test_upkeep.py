@@ -3,6 +3,7 @@ damaged. Real hosts, links and disks, with segments of sixteen entries."""
 
 import asyncio
 import contextlib
+import shutil
 import threading
 from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from contextlib import asynccontextmanager
@@ -180,6 +181,34 @@ def test_a_machine_without_a_log_comes_up_by_segments(tmp_path: Path) -> None:
                 leader.storage.stored(leader.host.configuration_of).history
             )
             await until(lambda: not away.host.alarms)
+
+    run(main)
+
+
+def test_segments_of_a_school_that_forgot_do_not_replace_the_only_copy(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with school(tmp_path, 3) as made:
+            holder, *forgetful = made
+            await fill(made, 2)
+            await until(lambda: all(len(seat.rows()) == 2 for seat in made))
+            for seat in forgetful:
+                await seat.close()
+                shutil.copytree(seat.folder, tmp_path / f"image of {seat.folder.name}")
+                seat.open()
+            await decide(made, b"only the holder will have this")
+            await until(lambda: len(holder.rows()) == 3)
+            for seat in made:
+                await seat.close()
+            for seat in forgetful:
+                shutil.rmtree(seat.folder)
+                (tmp_path / f"image of {seat.folder.name}").rename(seat.folder)
+                seat.open()
+            await fill(forgetful, 4 * SIZE)
+            await until(lambda: all(seat.host.raft.log.base.index >= 2 * SIZE for seat in forgetful))
+            holder.open()
+            kept = holder.host.entry(holder.host.applied)
+            await until(lambda: Alarm.DIVERGENCE in holder.host.alarms or holder.storage.base.index)
+            assert holder.host.entry(holder.host.applied) == kept
 
     run(main)
 

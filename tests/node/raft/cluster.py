@@ -140,7 +140,9 @@ class Cluster:
         """The machine fetched the segments up to `index`, as `source` has them, and tells its core."""
         theirs, ours = self.disks[source], self.disks[machine]
         ours.fetched = tuple(theirs.log[:index])
-        return self.step(machine, Fetched(theirs.log[index - 1].position, theirs.history(index)))
+        segments = ours.fetched
+        fetched = Fetched(segments[-1].position, theirs.history(index), lambda at: segments[at - 1].head)
+        return self.step(machine, fetched)
 
     def feed(self, machine: int, source: int, first: int, announced: int) -> Update:
         """The machine is fed what `source` has decided from `first` on; a voter announced `announced`."""

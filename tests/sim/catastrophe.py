@@ -1,0 +1,202 @@
+"""Beyond the fault model: overnight most voters are set back to yesterday's disks, or wiped.
+
+Raft promises nothing then, and the invariants of `checks` do not hold. What is promised instead:
+
+1. No machine gives up an entry that it knew to be decided, whichever way the school goes on.
+2. What a machine has applied follows from its own log: none mixes two histories.
+3. What a witness remembers, that is a machine which is on when the voters start, is not lost; and the school
+   goes on.
+4. Where most voters were wiped, nobody leads.
+
+So what is lost is still on the machine that came too late. That people are told of it is the host's part, and
+tested on real nodes (`tests/node/test_many_disks.py`).
+"""
+
+from __future__ import annotations
+
+from lms_desktop.node.raft.configuration import majority
+from lms_desktop.node.raft.types import Decided, RaftRole, Update
+from lms_desktop.protocol.consensus import Message, Position
+from tests.sim.checks import Checks
+from tests.sim.node import Node, is_leader
+from tests.sim.oracle import Oracle
+from tests.sim.tables import Tables
+from tests.sim.violation import require
+from tests.sim.world import Report, World
+
+DAY_MS = 1_000, 8_000
+UNFED_MS = 0, 4_000
+"""Until the feed has found its ways in the morning: an election may be quicker."""
+LATE_MS = 4_000, 20_000
+"""After the voters' start; segments are made every two seconds or so."""
+SETTLE_MS = 10_000
+GOES_ON_MS = 30_000
+
+KINDS = (
+    "machines that have more",
+    "mornings with a witness",
+    "mornings without a witness",
+    "mornings with most voters wiped",
+    "other histories refused",
+    "voters that waited to be fed",
+)
+"""What a campaign of these must have seen."""
+
+
+class Aftermath(Checks):
+    """Promises 1 and 2. `decided` is the last entry that each place has known to be decided."""
+
+    def __init__(self, world: World) -> None:
+        super().__init__(world)
+        self.decided: dict[int, Position] = {}
+
+    def started(self, node: Node) -> None:
+        self.applied(node)
+
+    def applied(self, node: Node) -> None:
+        state, log = node.disk.hard_state, node.disk.log
+        before = self.decided.get(node.place)
+        require(before is None or holds(node, before), "nobody gives up what is decided", (node, before))
+        if state.commit:
+            self.decided[node.place] = log[state.commit - 1].position
+
+    def after_step(self, node: Node, update: Update, before: tuple[RaftRole, int, int]) -> None:
+        self._world.counts["other histories refused"] += update.divergence is not None
+        self.applied(node)
+
+    def on_send(self, node: Node, target: int, message: Message) -> None:
+        """Who forgot may well vote twice."""
+
+    def judge(self, node: Node) -> None:
+        """After all, of a machine that is off."""
+        self.applied(node)
+        tables = node.disk.tables
+        require(Tables().apply(node.disk.log[: tables.applied]) == tables, "no two histories mix", node)
+
+
+class Writers(Oracle):
+    """Clients that write on and on, and rely on nothing."""
+
+    def stepped(self, node: Node, update: Update) -> None:
+        for lane in self._lanes:
+            lane.done = lane.made
+
+
+class Catastrophe(World):
+    """Two days of a school whose voters stay the same, the night between, and the morning after."""
+
+    def __init__(self, seed: int) -> None:
+        super().__init__(seed)
+        self.steward.resting = True
+        self._nodes = list(self.places.values())
+        self._voters = [node for node in self._nodes if node.disk.log]
+        self._fed_from = 0
+
+    def run(self) -> Report:
+        """Raises Violation."""
+        self._open()
+        self._day()
+        yesterday = {node: node.disk.image() for node in self._nodes}
+        self._start(self._nodes)
+        self._day()
+        aftermath = self.checks = Aftermath(self)
+        self.oracle = Writers(self, self._dice())
+        random, voters = self._random, self._voters
+        most = random.sample(voters, random.randint(majority(len(voters)), len(voters)))
+        lost = most + [node for node in self._nodes if node not in voters and random.random() < 0.3]
+        wiped = random.random() < 0.1
+        for node in lost:
+            if wiped:
+                node.disk.wipe()
+                node.begin_new_life()
+            else:
+                node.disk.restore(yesterday[node])
+        remember = [node for node in self._nodes if node not in lost]
+        witnesses = random.sample(remember, min(len(remember), random.choice((0, 0, 1, 2))))
+        self._start(witnesses)
+        remembered = [aftermath.decided[node.place] for node in witnesses if node.disk.hard_state.commit]
+        self._fed_from = self.now + random.randint(*UNFED_MS)
+        self._start(lost)
+        self._pass(random.randint(*LATE_MS))
+        self._start([node for node in remember if node not in witnesses])
+        self._pass(SETTLE_MS)
+        if wiped:
+            self.counts["mornings with most voters wiped"] += 1
+            require(not any(map(is_leader, self._nodes)), "too few voters elect nobody", self._nodes)
+        elif remembered and len(voters) > 1:  # a sole voter asks nobody
+            self.counts["mornings with a witness"] += 1
+            self._goes_on_with(remembered)
+        else:
+            self.counts["mornings without a witness"] += 1
+        leaders = [node for node in self._nodes if is_leader(node)]
+        for node in self._nodes:
+            node.crash()
+            aftermath.judge(node)
+        for node in remember:
+            kept = aftermath.decided.get(node.place)
+            if kept is not None and not all(holds(leader, kept) for leader in leaders):
+                self.counts["machines that have more"] += 1
+        return self._report()
+
+    def _open(self) -> None:
+        self._start(self._nodes)
+        self._client()
+        self._outsider.speak()
+        self._each_second()
+        self._upkeep()
+
+    def _day(self) -> None:
+        """Lessons with everyday faults; then the machines are switched off, one after the other."""
+        for _ in range(3):
+            self.faults.inject_mild()
+            self._pass(self._random.randint(*DAY_MS) // 3)
+        self._heal()
+        for node in self._random.sample(self._nodes, len(self._nodes)):
+            self._pass(self._random.randint(0, 300))
+            node.crash()
+
+    def _upkeep(self) -> None:
+        if self.now < self._fed_from:
+            self.at(self._fed_from, self._upkeep)
+        else:
+            super()._upkeep()
+
+    def _start(self, nodes: list[Node]) -> None:
+        for node in self._random.sample(nodes, len(nodes)):
+            node.start()
+            self._ask_witnesses(node)
+            self._pass(self._random.randint(0, 200))
+
+    def _ask_witnesses(self, node: Node) -> None:
+        """As `node/recovery/witnesses.py` does: a voter learns what those that are on know to be decided."""
+        others = [other for other in self.reachable(node) if other.applied > node.raft.log.last.index]
+        if node in self._voters and others:
+            self.counts["voters that waited to be fed"] += 1
+            furthest = max(others, key=lambda other: other.applied)
+            node.give(Decided(furthest.raft.term, furthest.applied))
+
+    def _tell_how_it_stands(self, node: Node) -> None:
+        """A machine whose later start somebody knows begins again above it. Most voters keep their lives: a
+        new one would need a majority that lets it in."""
+        self._confirm(node)
+        later = [run.boot for other in self.reachable(node) if (run := other.book.of(node.machine))]
+        if any(node.superseded(other.book) for other in self.reachable(node)):
+            node.crash()
+            node.disk.boot = node.disk.confirmed = max(node.disk.boot, *later)
+            node.start()
+            self._ask_witnesses(node)
+
+    def _goes_on_with(self, remembered: list[Position]) -> None:
+        """Promise 3."""
+        reached = max(node.raft.commit for node in self._nodes)
+        goes_on = self._until(lambda: any(node.raft.commit > reached for node in self._nodes), GOES_ON_MS)
+        require(goes_on, "the school goes on", self._nodes)
+        furthest = max(self._nodes, key=lambda node: node.raft.commit)
+        for position in remembered:
+            require(holds(furthest, position), "what a witness remembers is not lost", (furthest, position))
+
+
+def holds(node: Node, position: Position) -> bool:
+    """Whether the log on its disk leads there."""
+    log = node.disk.log
+    return len(log) >= position.index and log[position.index - 1].head == position.head
