@@ -1,18 +1,22 @@
-"""Spin tries every order of steps in the model, and finds in it what real cores did."""
+"""Spin tries every order of steps in the models, and finds in them what real cores did."""
 
 import shutil
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
+from random import Random
 
 import pytest
 
-from lms_desktop.protocol.consensus import MatchIndex
+from lms_desktop.node.machine.runs import Run, RunBook, RunVerdict
+from lms_desktop.protocol.consensus import AppendEntries, Entry, EntryType, MatchIndex
 from tests.node.raft.cluster import Cluster
+from tests.node.raft.disk import chain
 
-MODEL = Path(__file__).with_name("acknowledged.pml")
-CHECKER = ("gcc", "-O2", "-w", "-DSAFETY", "-DCOLLAPSE", "-o", "pan", "pan.c")
+CHECKER = ("gcc", "-O1", "-w", "-DSAFETY", "-DCOLLAPSE", "-o", "pan", "pan.c")
 QUIET_MS = 1000
+LENGTH = 6
+"""Of a history in `segments.pml`."""
 
 State = tuple[int, tuple[int, ...], MatchIndex, bool]
 """Of one server: its term, the terms of its entries, what it acknowledged, and whether it leads."""
@@ -22,10 +26,10 @@ pytestmark = pytest.mark.skipif(
 )
 
 
-def check(folder: Path, *options: str) -> str:
-    """What Spin says of the model, in a folder that holds what it includes."""
-    shutil.copy(MODEL, folder)
-    for command in (["spin", *options, "-a", MODEL.name], CHECKER):
+def check(model: str, folder: Path, *options: str) -> str:
+    """What Spin says of a model, in a folder that holds what it includes."""
+    shutil.copy(Path(__file__).with_name(f"{model}.pml"), folder)
+    for command in (["spin", *options, "-a", f"{model}.pml"], CHECKER):
         subprocess.run(command, cwd=folder, check=True)
     said = subprocess.run(
         [folder / "pan", "-m100000"], cwd=folder, capture_output=True, text=True, check=False
@@ -34,11 +38,27 @@ def check(folder: Path, *options: str) -> str:
     return said
 
 
-@pytest.mark.parametrize(("options", "found"), [([], "errors: 0"), (["-DTRUSTING"], "errors: 1")])
-def test_a_disk_that_is_set_back_costs_no_entry_and_would_without_the_rule(
-    options: list[str], found: str, tmp_path: Path
-) -> None:
-    assert found in check(tmp_path, *options)
+@pytest.mark.parametrize("model", ["acknowledged", "runs", "segments", "epochs"])
+def test_a_model_keeps_its_promises_in_every_order_of_steps(model: str, tmp_path: Path) -> None:
+    assert "errors: 0" in check(model, tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("model", "without"),
+    [
+        ("acknowledged", "TRUSTING"),
+        ("runs", "COUNTING"),
+        ("segments", "STALE"),
+        ("segments", "UNCHECKED"),
+        ("epochs", "BY_NUMBER"),
+        ("epochs", "ANY_NOTICE"),
+    ],
+)
+def test_and_breaks_them_without_one_of_its_rules(model: str, without: str, tmp_path: Path) -> None:
+    assert "assertion violated" in check(model, tmp_path, f"-D{without}")
+
+
+# --- acknowledged positions ---
 
 
 class Observed(Cluster):
@@ -143,4 +163,82 @@ def test_real_cores_do_what_the_model_may(
     """Spin finds a way through all their states. Not where both others forgot, when their power failed, what
     they had heard: they trust the third again, as in the published Raft."""
     write_trace(tmp_path, a_disk_set_back(known=known))
-    assert found in check(tmp_path, "-DTRACE", *options)
+    assert found in check("acknowledged", tmp_path, "-DTRACE", *options)
+
+
+# --- runs and segments: each step of the real thing is taken in the model, which must come to the same ---
+
+
+def replayed(model: str, folder: Path, traces: Sequence[Sequence[str]]) -> str:
+    """What Spin says of these lists of statements, each from the model's first state on."""
+    choices = [f":: d_step {{ {'; '.join(steps)} }}\n" for steps in traces]
+    (folder / "trace.h").write_text(f"if\n{''.join(choices)}fi\n")
+    return check(model, folder, "-DTRACE")
+
+
+def starts_of_a_machine(random: Random) -> list[str]:
+    """Its disk is copied, and later set back; two real books judge what it says."""
+    books, steps = (RunBook(), RunBook()), []
+    run = Run(b"", 1, bytes([1]))
+    confirmed, image = 0, (0, 0)
+    for number in range(24):
+        other = random.randrange(2)
+        knows = [(known := book.of(1)) is not None and known.nonce == run.nonce for book in books]
+        step = {4: "copy", 14: "restore"}.get(number) or random.choice(("start", "speak", "speak", "confirm"))
+        if step == "copy":
+            image = run.boot, confirmed
+            steps.append("copy()")
+        elif step in ("start", "restore"):
+            boot, confirmed = image if step == "restore" else (run.boot, confirmed)
+            run = Run(b"", boot + 1, bytes([run.nonce[0] + 1]), confirmed)
+            steps.append(f"{step}()")
+        elif step == "speak":
+            heard = books[other].judge(1, run) is not RunVerdict.SUPERSEDED
+            steps += [f"speak({other})", f"assert(heard == {int(heard)})"]
+        elif knows[other]:
+            confirmed = run.boot
+            books[other].confirm(1)
+            steps += ["confirm()", f"tell({other})"]
+    return steps
+
+
+def life_of_a_follower(random: Random) -> list[str]:
+    """A real core, to which two histories come as entries and as segments."""
+    cores, fork = Cluster(), random.randint(1, LENGTH - 1)
+    core, steps = cores.nodes[3], [f"fork = {fork}"]
+    histories = cores.disks[1].log, cores.disks[2].log
+    for other, log in enumerate(histories):
+        for index in range(2, LENGTH + 1):
+            term = 2 if index <= fork else 3 + other
+            head = chain(log[-1].head, index, term, EntryType.COMMAND, 0, b"")
+            log.append(Entry(index, term, EntryType.COMMAND, 0, b"", head))
+    for term in range(5, 11):
+        other, upto, word = random.randrange(2), random.randint(1, LENGTH), random.randint(0, LENGTH - 2)
+        log, step = histories[other], random.choice(("append", "append", "fetched", "compact"))
+        if step == "append":
+            append = AppendEntries(term, 0, 1, 1, log[0].head, word, (), tuple(log[1:upto]))
+            cores.receive(other + 1, 3, append)
+            steps.append(f"append({other}, {upto}, {word})")
+        elif step == "fetched":
+            cores.fetch(3, other + 1, upto)
+            steps.append(f"fetched({other}, {upto})")
+        elif core.log.base.index < upto <= core.commit:
+            cores.compact(3, upto)
+            steps.append(f"compact({upto})")
+        last, is_second = core.log.last, core.log.last.term == 4
+        steps.append(
+            f"assert(length == {last.index} && commit == {core.commit} && base == {core.log.base.index} "
+            f"&& SHARES({int(is_second)}, length))"
+        )
+    return steps
+
+
+def test_real_run_books_judge_as_the_model_does(tmp_path: Path) -> None:
+    traces = [starts_of_a_machine(Random(seed)) for seed in range(30)]
+    assert any("assert(heard == 0)" in steps for steps in traces)
+    assert "errors: 0" in replayed("runs", tmp_path, traces)
+
+
+def test_a_real_core_takes_entries_and_segments_as_the_model_does(tmp_path: Path) -> None:
+    traces = [life_of_a_follower(Random(seed)) for seed in range(30)]
+    assert "errors: 0" in replayed("segments", tmp_path, traces)
