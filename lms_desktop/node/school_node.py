@@ -98,7 +98,7 @@ class SchoolNode:
         missing = MissingContent(host, gossip)
 
         notices = Notices(me, links)
-        self._forgotten = forgotten = Forgotten(me.folder, host, gossip, feed_server)
+        self._forgotten = forgotten = Forgotten(me, host, gossip, feed_server)
         renewal = Renewal(me, host, forgotten, begin_again)
         witnesses = Witnesses(me, host, feed_server, begin_again)
         restarted = RestartNotices(me, host, notices, lifecycle)

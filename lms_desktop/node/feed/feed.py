@@ -92,7 +92,7 @@ class FeedServer:
         self._links = host.links
         self._loop = asyncio.get_running_loop()
         self._kept: list[HeadAnnouncement] = []
-        if latest is not None and latest.epoch == me.school.epoch and latest.index <= host.applied:
+        if latest is not None and latest.epoch == me.school.epoch and latest.index <= host.raft.commit:
             self._kept.append(latest)
         self._latest_at = float("-inf")
         self._stamp = 0
@@ -464,6 +464,8 @@ class FeedClient:
                 self._server.contradicted = self._contradicts(said)
                 if self._server.contradicted:
                     raise _LeftError("stale")
+            elif said is not None and self._contradicts(said):
+                self._doubt(said)
         if said is None or not proven or not self._is_news(said):
             return False
         if (said.index, said.head) == (decided.index, decided.head):

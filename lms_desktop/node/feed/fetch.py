@@ -54,7 +54,12 @@ class SegmentUnavailable(Exception):
 
 
 class OtherHistory(Exception):
-    """What the others hold does not begin with what lies in segments here."""
+    """What the others hold does not begin with what lies in segments here: at `base` they have `head`."""
+
+    def __init__(self, base: Position, head: bytes) -> None:
+        super().__init__(f"the others' log does not go on from entry {base.index} of this machine")
+        self.base = base
+        self.head = head
 
 
 class SegmentServer:
@@ -97,7 +102,8 @@ class Fetcher:
     """Fetches for one log; lives on the node's loop. `close` ends it.
 
     `sources` names machines to ask. `fetched` is called with each position that the log can be moved to: the
-    segments up to there are durable, proven and staged.
+    segments up to there are durable, proven and staged. Whoever else writes the files of the segments after
+    the base holds `writing`: what is fetched may be of another history, and must not take their place.
     """
 
     def __init__(
@@ -120,6 +126,7 @@ class Fetcher:
         self._task: asyncio.Task[None] | None = None
         self._wanted = START
         self._proven = True
+        self.writing = asyncio.Lock()
 
     def want(self, position: Position, proven: bool = True) -> bool:
         """Fetch what is missing up to `position`, which is decided (`proven` says whether this machine knows
@@ -140,12 +147,13 @@ class Fetcher:
         await end(self._task)
 
     async def _run(self) -> None:
-        reached = self._storage.base.index
         try:
-            while self._wanted.index > reached:
-                target = self._wanted
-                await self._fetch(target)
-                reached = target.index
+            async with self.writing:
+                reached = self._storage.base.index
+                while self._wanted.index > reached:
+                    target = self._wanted
+                    await self._fetch(target)
+                    reached = target.index
         except (SegmentUnavailable, OtherHistory, OSError) as error:
             self._failed(error)
 
@@ -157,7 +165,7 @@ class Fetcher:
             ends[number] = head
             head = (await self._spine(number, head)).heads[:32]
         if head != base.head:
-            raise OtherHistory(f"the others' log does not go on from entry {base.index} of this machine")
+            raise OtherHistory(base, head)
         for number in range(first, stop):
             sealed = await self._segment(number, await self._spine(number, ends[number]))
             self._fetched(sealed.last)

@@ -16,10 +16,10 @@ from pathlib import Path
 from typing import Final
 
 from lms_desktop.node.consensus.host import Host
-from lms_desktop.node.feed.fetch import Fetcher, SegmentServer, SegmentUnavailable
+from lms_desktop.node.feed.fetch import Fetcher, OtherHistory, SegmentServer, SegmentUnavailable
 from lms_desktop.node.ledger.audit import first_altered
 from lms_desktop.node.machine.loop import end, to_beat
-from lms_desktop.node.raft.types import Compacted, Fetched
+from lms_desktop.node.raft.types import Compacted, Divergence, Fetched, Mute
 from lms_desktop.node.storage import compaction, database
 from lms_desktop.node.storage.segment_format import SegmentDamaged, SegmentUnreadable
 from lms_desktop.protocol.alarms import Alarm
@@ -88,11 +88,12 @@ class Upkeep:
 
     async def _tidy(self) -> None:
         """Move what is due; rewrite what a purge left to do."""
-        storage = self._storage
+        storage, writing = self._storage, self.fetcher.writing
         try:
-            while compaction.due(storage, self._ledger.applied) and not self._host.full:
+            while compaction.due(storage, self._ledger.applied) and not (self._host.full or writing.locked()):
                 before = storage.base
-                await self._take(compaction.compact(storage, self._host.configuration_of))
+                async with writing:
+                    await self._take(compaction.compact(storage, self._host.configuration_of))
                 if storage.base == before:
                     break
             while storage.segments.to_rewrite() is not None and not self._host.full:
@@ -145,7 +146,13 @@ class Upkeep:
         self._host.alarms.clear(Alarm.SEGMENTS_AWAITED)
 
     def _fetch_failed(self, error: Exception) -> None:
-        self._host.alarms.set(Alarm.SEGMENTS_AWAITED, reason=str(error))
+        host = self._host
+        if isinstance(error, OtherHistory):
+            leader, term, base = host.raft.leader or 0, host.raft.term, error.base
+            host.fitness.diverged(Divergence(leader, term, base.index, base.head, error.head))
+            host.step(Mute(leader, term))
+        else:
+            host.alarms.set(Alarm.SEGMENTS_AWAITED, reason=str(error))
 
     # --- damage ---
 

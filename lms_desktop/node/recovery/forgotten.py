@@ -4,8 +4,8 @@ Where most voters are put back to earlier copies of their disks at once, they ar
 nothing of what came since, and the school goes on from there: Raft cannot know. The others can tell:
 
 - who leads has all that was ever decided. A machine that has decided more, or something else, and still says
-  so after ten seconds, shows what the majority forgot; and who has decided something else than its leader,
-  or than voters announce, knows it of itself;
+  so after ten seconds, shows what the majority forgot, to the leader or to one that follows it; and who has
+  decided something else than its leader, or than voters announce, knows it of itself;
 - so does a machine that hears no leader, and most voters only from earlier disks or in later lives.
 
 Nobody's own word counts for it: whoever has more shows an announcement that a keeper signed, and the school
@@ -17,7 +17,6 @@ because it had them after all. Nothing is rebuilt meanwhile: it would be those r
 import contextlib
 import logging
 from collections.abc import Iterator
-from pathlib import Path
 from time import monotonic
 from typing import Final
 
@@ -25,6 +24,7 @@ from lms_desktop import files
 from lms_desktop.node.consensus.host import Host
 from lms_desktop.node.feed.feed import FeedServer
 from lms_desktop.node.feed.gossip import Gossip
+from lms_desktop.node.links.school_file import ThisMachine
 from lms_desktop.node.machine.folder import replace_file
 from lms_desktop.node.raft.configuration import majority
 from lms_desktop.node.storage.segment_format import SegmentDamaged
@@ -42,15 +42,15 @@ _log = logging.getLogger(__name__)
 class Forgotten:
     """For one node; call `tick` every second. `holder` is the machine that has more than the school."""
 
-    def __init__(self, folder: Path, host: Host, gossip: Gossip, feed: FeedServer) -> None:
-        self._path = folder / FILE
+    def __init__(self, me: ThisMachine, host: Host, gossip: Gossip, feed: FeedServer) -> None:
+        self._path = me.folder / FILE
         self._host = host
         self._ledger = host.ledger
         self._gossip = gossip
         self._feed = feed
         self._suspected: dict[int, tuple[float, int]] = {}
         """Machine -> since when it shows what the school lacks, and up to which entry it did then."""
-        self.holder = self._load()
+        self.holder = self._load(me.school.epoch)
 
     @property
     def is_here(self) -> bool:
@@ -91,17 +91,27 @@ class Forgotten:
         """What machines show to be decided, each with how much of that the school has, as far as known."""
         host, gossip = self._host, self._gossip
         if host.is_leader:
-            for machine, news in gossip.news.items():
+            for machine in gossip.news:
                 reached = 0 if machine in gossip.forked else host.raft.log.last.index
-                raw = news.status.announced if news.status.applied > reached else None
-                if raw is not None and gossip.has_fresh(machine) and self._ledger.announced(raw) is not None:
-                    yield RecordsHolder(machine, raw), reached
+                if (claim := self._shown(machine, reached)) is not None:
+                    yield claim, reached
             return
         leader, mine = gossip.news.get(host.leader or 0), self._feed.latest
         # Not where the leader has only applied less: after an update each applies all anew.
         is_other = leader is not None and gossip.has_fresh(leader.machine) and leader.machine in gossip.forked
         if mine is not None and (is_other or self._feed.contradicted or self._is_left_alone()):
             yield RecordsHolder(host.machine, mine.raw), 0
+        elif host.raft.leader is not None:  # who was away for long tells only the voters of its time
+            for machine in gossip.forked:
+                if (claim := self._shown(machine, 0)) is not None and claim.last.index <= host.applied:
+                    yield claim, 0
+
+    def _shown(self, machine: int, beyond: int) -> RecordsHolder | None:
+        """What a keeper signed of a machine that says, these seconds, to have applied more than that."""
+        status = self._gossip.news[machine].status
+        if status.announced is None or status.applied <= beyond or not self._gossip.has_fresh(machine):
+            return None
+        return RecordsHolder(machine, status.announced) if self._ledger.announced(status.announced) else None
 
     def _is_left_alone(self) -> bool:
         """Whether nobody leads because most voters are not any more what they were."""
@@ -144,11 +154,12 @@ class Forgotten:
     def _rank(self, holder: RecordsHolder) -> tuple[int, bool, int]:
         return holder.last.index, self._ledger.is_keeper(holder.machine), -holder.machine
 
-    def _load(self) -> RecordsHolder | None:
-        """What was known at the last start, in this epoch. Raises OSError."""
+    def _load(self, epoch: int) -> RecordsHolder | None:
+        """What was known at the last start, in this epoch. Its signature was checked then: after an update
+        the ledger knows no keeper yet. Raises OSError."""
         with contextlib.suppress(FileNotFoundError, WireError):
             known = decode(RecordsHolder, files.read(self._path))
-            return known if self._ledger.announced(known.announced) is not None else None
+            return known if known.last.epoch == epoch else None
         return None
 
     def _note(self, holder: RecordsHolder | None) -> None:

@@ -184,24 +184,20 @@ class Segments:
         return configuring
 
     def _chained(self, number: int, heads: bytes, start: int, stop: int) -> list[tuple[SpineRecord, bytes]]:
-        """Records start .. stop - 1 of a spine with their heads, checked at each of the kept `heads`."""
+        """Records start .. stop - 1 of a spine with their heads, each proven by the next kept head."""
         stride = start // STRIDE
         place = stride * STRIDE
         head = layout.head_at(heads, stride)
-        data = self._read(
-            number,
-            _spine(number),
-            layout.SPINE_START + place * layout.RECORD,
-            (stop - place) * layout.RECORD,
-        )
-        if len(data) != (stop - place) * layout.RECORD:
+        length = (min(-(-stop // STRIDE) * STRIDE, self.size) - place) * layout.RECORD
+        data = self._read(number, _spine(number), layout.SPINE_START + place * layout.RECORD, length)
+        if len(data) != length:
             raise SegmentDamaged(number, "has a spine that ends early")
         found = []
         first = number * self.size
         for record in layout.records(data):
             place += 1
             head = next_head(head, first + place, *record)
-            if place > start:
+            if start < place <= stop:
                 found.append((record, head))
             if place % STRIDE == 0 or place == self.size:
                 stride += 1

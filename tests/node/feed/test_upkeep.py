@@ -20,7 +20,7 @@ from lms_desktop.node.feed.upkeep import Upkeep
 from lms_desktop.node.machine.loop import SYSTEM
 from lms_desktop.node.raft.types import Settings
 from lms_desktop.node.storage.segment_files import FolderFiles
-from lms_desktop.node.storage.segment_format import SegmentDamaged
+from lms_desktop.node.storage.segment_format import SegmentDamaged, Spine
 from lms_desktop.node.storage.storage import FILE, Storage
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardState, Server
@@ -185,30 +185,51 @@ def test_a_machine_without_a_log_comes_up_by_segments(tmp_path: Path) -> None:
     run(main)
 
 
-def test_segments_of_a_school_that_forgot_do_not_replace_the_only_copy(tmp_path: Path) -> None:
+async def forget(made: Sequence[Seat], folder: Path, count: int) -> None:
+    """All but the first seat, which is left closed, forget so many commands and go on for some segments."""
+    holder, *forgetful = made
+    await fill(made, 2)
+    await until(lambda: all(len(seat.rows()) == 2 for seat in made))
+    for seat in forgetful:
+        await seat.close()
+        shutil.copytree(seat.folder, folder / f"image of {seat.folder.name}")
+        seat.open()
+    await asyncio.gather(*(decide(made, b"forgotten %d" % number) for number in range(count)))
+    await until(lambda: len(holder.rows()) >= 2 + count)
+    for seat in made:
+        await seat.close()
+    for seat in forgetful:
+        shutil.rmtree(seat.folder)
+        (folder / f"image of {seat.folder.name}").rename(seat.folder)
+        seat.open()
+    await fill(forgetful, 6 * SIZE)
+    await until(lambda: all(seat.host.raft.log.base.index >= 4 * SIZE for seat in forgetful))
+
+
+@pytest.mark.parametrize("where", ["in rows", "in a segment", "in rows that are about to move"])
+def test_segments_of_a_school_that_forgot_do_not_replace_the_only_copy(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, where: str
+) -> None:
     async def main() -> None:
         async with school(tmp_path, 3) as made:
-            holder, *forgetful = made
-            await fill(made, 2)
-            await until(lambda: all(len(seat.rows()) == 2 for seat in made))
-            for seat in forgetful:
-                await seat.close()
-                shutil.copytree(seat.folder, tmp_path / f"image of {seat.folder.name}")
-                seat.open()
-            await decide(made, b"only the holder will have this")
-            await until(lambda: len(holder.rows()) == 3)
-            for seat in made:
-                await seat.close()
-            for seat in forgetful:
-                shutil.rmtree(seat.folder)
-                (tmp_path / f"image of {seat.folder.name}").rename(seat.folder)
-                seat.open()
-            await fill(forgetful, 4 * SIZE)
-            await until(lambda: all(seat.host.raft.log.base.index >= 2 * SIZE for seat in forgetful))
+            holder = made[0]
+            await holder.upkeep.close()  # so that nothing moves before its time
+            await forget(made, tmp_path, 1 if where == "in rows" else 2 * SIZE)
             holder.open()
-            kept = holder.host.entry(holder.host.applied)
-            await until(lambda: Alarm.DIVERGENCE in holder.host.alarms or holder.storage.base.index)
-            assert holder.host.entry(holder.host.applied) == kept
+            await holder.upkeep.close()
+            kept = [holder.host.entry(index) for index in range(1, holder.host.applied + 1)]
+            spine = holder.upkeep.fetcher._spine
+
+            async def slowly(number: int, head: bytes) -> Spine:
+                await holder.upkeep._tidy()
+                return await spine(number, head)
+
+            if where == "in a segment":
+                await holder.upkeep._tidy()
+            else:
+                monkeypatch.setattr(holder.upkeep.fetcher, "_spine", slowly)
+            await until(lambda: Alarm.DIVERGENCE in holder.host.alarms or holder.storage.base.index > SIZE)
+            assert [holder.storage.entry(index) for index in range(1, len(kept) + 1)] == kept
 
     run(main)
 

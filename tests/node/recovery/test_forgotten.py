@@ -67,11 +67,13 @@ class Node:
         self.host.links = SimpleNamespace(runs=self.runs)
         self.host.entry = lambda index: SimpleNamespace(head=head(index))
         self.host.raft = SimpleNamespace(configuration=SimpleNamespace(voters=voters), log=SimpleNamespace())
+        self.host.raft.leader = leader
         self.gossip: Any = SimpleNamespace(news={}, forked=set(), has_fresh=lambda machine: True)
         self.feed: Any = SimpleNamespace(contradicted=False)
         self.move(applied)
-        parts: Any = self.host, self.gossip, self.feed
-        self.looks = Forgotten(folder, *parts)
+        me = SimpleNamespace(folder=folder, school=SimpleNamespace(epoch=school.ledger.epoch))
+        parts: Any = me, self.host, self.gossip, self.feed
+        self.looks = Forgotten(*parts)
 
     def move(self, applied: int) -> None:
         self.host.applied, self.host.raft.log.last = applied, SimpleNamespace(index=applied)
@@ -100,6 +102,26 @@ def test_a_leader_finds_a_machine_that_shows_more(
     assert node.looks.told() is None, "it may be on its way"
     assert node.after_a_while() == LostRecords("PC-8", 19, False)
     assert "“PC-8” still has the records" in node.host.alarms[Alarm.LOST_RECORDS].words
+
+
+def test_a_follower_finds_one_that_does_not_know_the_leader(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, school: Class
+) -> None:
+    node = Node(tmp_path, monkeypatch, school, 25, OTHER)
+    node.gossip.forked.add(PUPILS)
+    for word in (school.announce(19), school.announce(26)):
+        node.hears(PUPILS, 19, word)
+        assert node.after_a_while() is None, "the school has that, or may have it in a moment"
+    node.hears(PUPILS, 19, school.announce(19, salt=1))
+    assert node.after_a_while() == LostRecords("PC-8", 19, False)
+
+
+def test_it_stays_known_while_the_tables_are_made_anew(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, school: Class
+) -> None:
+    Node(tmp_path, monkeypatch, school, 12, OTHER).looks.hear(RecordsHolder(PUPILS, school.announce(19)))
+    school.ledger.rebuild()
+    assert Node(tmp_path, monkeypatch, school, 0, OTHER).after_a_while().index == 19
 
 
 def test_nobody_is_believed_without_a_keepers_word(

@@ -193,6 +193,8 @@ def test_a_false_spine_is_found_when_it_is_read(tmp_path: Path) -> None:
     assert storage.entry(64) == entries[63]
     with pytest.raises(SegmentDamaged):
         storage.entries(65, 130, 1 << 20)
+    with pytest.raises(SegmentDamaged):
+        storage.head_at(75)
 
 
 class TestErasing:
