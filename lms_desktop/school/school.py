@@ -98,7 +98,7 @@ class SchoolEdit(Command):
 
 
 CARE: Final = N_(
-    "You did nothing wrong by writing this.\n\n"
+    "It is always right to ask for help.\n\n"
     "If you are in danger now, call the emergency number: 112 in all of Europe and in many other countries, "
     "911 in North America.\n\n"
     "Talk to an adult whom you trust, at school or at home."
