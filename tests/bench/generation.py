@@ -2,7 +2,9 @@
 
 The model has the form of SmolLM2 with 135 million weights, which are random. `one` and `eight` are students
 who ask at once, in tokens a second; `first_p95_s` is the first token of a class of thirty; `memory_mb` what
-the engine's process takes then. `torch_*`: the same by torch; `*_ratio`: how many times as much OpenVINO has.
+the engine's process takes then. No prompt is like another, or was asked before. `torch_*`: the same by
+torch, in bfloat16 where this processor is faster in that; `float32_*`: by torch in float32, as on a processor
+without it. `*_ratio`: how many times as much OpenVINO has.
 """
 
 import json
@@ -40,10 +42,11 @@ def measure(quick: bool) -> Mapping[str, float]:
         models.add_model(model, Path(name, "tutor"), for_processor=True)
         smaller = models.active(Path(name, "tutor"))
         assert smaller is not None
-        ours, by_torch = _measured(smaller, students), _measured(model, students)
-    figures = dict(ours)
-    for what, value in by_torch.items():
-        figures |= {f"torch_{what}": value, f"{what}_ratio": round(ours[what] / value, 3)}
+        ours = _measured(smaller, students)
+        figures = dict(ours)
+        for other, options in (("torch", ()), ("float32", ("float32",))):
+            for what, value in _measured(model, students, *options).items():
+                figures |= {f"{other}_{what}": value, f"{other}_{what}_ratio": round(ours[what] / value, 3)}
     return figures
 
 
@@ -67,25 +70,30 @@ def make_model(folder: Path) -> None:
     hub_tokenizer().save_pretrained(folder)
 
 
-def _measured(folder: Path, students: int) -> dict[str, float]:
+def _measured(folder: Path, students: int, *options: str) -> dict[str, float]:
     """What a process of its own says."""
-    command = [sys.executable, "-m", "tests.bench.generation", str(folder), str(students)]
+    command = [sys.executable, "-m", "tests.bench.generation", str(folder), str(students), *options]
     done = subprocess.run(command, stdout=subprocess.PIPE, check=True)
     figures: dict[str, float] = json.loads(done.stdout.splitlines()[-1])
     return figures
 
 
-def main(folder: Path, students: int) -> None:
+def main(folder: Path, students: int, *, float32: bool) -> None:
     """Load a model and print its figures."""
+    if float32:
+        torch_engine.faster_in_bfloat16 = lambda width: False
     facts = models.check(folder)
     engine = openvino_engine if facts.quantized else torch_engine
     rows, slots = engine.open_rows(folder, facts, Tokenizer(folder), MOST_CONTEXT, 0)
     chance = random.Random(SEED)
-    prompts = [[chance.randrange(WORDS) for _ in range(chance.randint(128, 256))] for _ in range(students)]
-    _ask(Scheduler(rows, slots=slots), prompts[:1])
-    figures = {"one": ANSWER / _ask(Scheduler(rows, slots=slots), prompts[:1])[0]}
-    figures["eight"] = 8 * ANSWER / _ask(Scheduler(rows, slots=slots), prompts[:8])[0]
-    first = _ask(Scheduler(rows, slots=slots), prompts)[1]
+
+    def ask(count: int) -> tuple[float, list[float]]:
+        prompts = [[chance.randrange(WORDS) for _ in range(chance.randint(128, 256))] for _ in range(count)]
+        return _ask(Scheduler(rows, slots=slots), prompts)
+
+    ask(1)  # to warm up
+    figures = {"one": ANSWER / ask(1)[0], "eight": 8 * ANSWER / ask(8)[0]}
+    first = ask(students)[1]
     figures["first_p95_s"] = statistics.quantiles(first, n=20, method="inclusive")[-1]
     figures["memory_mb"] = psutil.Process().memory_info().rss / 1e6
     print(json.dumps({name: round(value, 2) for name, value in figures.items()}))
@@ -105,4 +113,4 @@ def _ask(scheduler: Scheduler, prompts: Sequence[Sequence[int]]) -> tuple[float,
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]), int(sys.argv[2]))
+    main(Path(sys.argv[1]), int(sys.argv[2]), float32="float32" in sys.argv[3:])

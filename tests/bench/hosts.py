@@ -22,6 +22,8 @@ from tests.node.tutoring.test_generated import loaded
 
 SEAT, HOSTS = 6, (2, 4)
 CLASS, QUICK_CLASS = 30, 8
+LOOK_S = 0.1
+"""Not more often: with two hosts the benchmark has no core of its own."""
 
 
 def measure(quick: bool) -> Mapping[str, float]:
@@ -62,7 +64,9 @@ async def _answered(folder: Path, model: Path, hosts: Sequence[int], students: i
         began = time.perf_counter()
         for ask in asks:
             await seat.tutoring.relay.ask(ask.raw)
-        await until(lambda: sum(_has_ended(seat, ask) for ask in asks) == students, 600.0)
+        async with asyncio.timeout(600):
+            while sum(_has_ended(seat, ask) for ask in asks) < students:  # noqa: ASYNC110  # as apps do
+                await asyncio.sleep(LOOK_S)
         seconds = time.perf_counter() - began
         for ask in asks:
             answer_in(messages(seat, ask.ask_id))
