@@ -170,7 +170,8 @@ class Checks:
         durable = state.term > term or (state.term == term and state.vote == candidate)
         require(durable, "a vote is durable before it leaves", (node, state))
         known = [each.match for each in state.matches if each.machine == node.machine]
-        require(all(match <= state.match for match in known), "who forgot gives no vote", (node, state))
+        if term not in self._leaders:  # else that one may have told it while the vote waited for the disk
+            require(all(match <= state.match for match in known), "who forgot gives no vote", (node, state))
 
     # --- the log ---------------------------------------------------------------------------------------
 
