@@ -36,6 +36,9 @@ READ_EACH_S = 0.15
 CONFIRMED = 0.3
 """How many of the reads a majority confirms first."""
 HAND_IN_S = 20.0
+BRISK = 10
+"""Hand-ins after which a student slows down more and more: a wiped machine fetches them all, and a long
+campaign would fill its disks."""
 ZONE = "Europe/Oslo"
 
 
@@ -197,7 +200,7 @@ class Load:
             with self._working(), contextlib.suppress(ClientError, TimeoutError):
                 async with asyncio.timeout(HAND_IN_S):
                     await self._hand_in_one(student, machine, assignment, path)
-            await asyncio.sleep(random.uniform(0.2, 1.0))
+            await asyncio.sleep(random.uniform(0.2, 1.0) * max(1, count / BRISK))
 
     async def _hand_in_one(self, student: Session, machine: Machine, assignment: int, path: Path) -> None:
         checked = await submit.check(student, assignment=assignment, paths=[path])
