@@ -210,7 +210,7 @@ def _make_tables(path: Path, db: sqlite3.Connection) -> None:
 
 
 def insert_all(db: sqlite3.Connection, table: str, rows: Sequence[Sequence[object]]) -> None:
-    """Add whole rows, many with each statement: `executemany` lets go of the interpreter's lock three times a
+    """Add whole rows, many with each statement: `executemany` lets go of the interpreter's lock for each
     row, and the thread that checks signatures takes it. Where one fails, those before it stay."""
     start = 0
     while left := len(rows) - start:
