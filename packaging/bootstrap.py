@@ -246,7 +246,7 @@ def test(arguments: list[str], *, tutor: bool, long: bool, windows: bool) -> int
         failed.append("tests (pytest)")
     if windows:
         print("\n== the program for Windows (Wine)", flush=True)
-        tests = ("pytest", "-n", "2", "--dist", "loadfile", "-m", "windows", "tests/windows")
+        tests = ("pytest", "-m", "windows", "tests/windows")
         if run("python", "packaging/build.py", "windows", folder=ROOT) or run(*tests, folder=ROOT):
             failed.append("the program for Windows")
     if failed:
