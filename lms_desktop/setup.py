@@ -8,11 +8,14 @@ do: the installer shows it, and takes back what it has done. Both may be run aga
 """
 
 import argparse
+import os
 import subprocess
 import sys
 import time
 from collections.abc import Sequence
 from pathlib import Path
+
+import psutil
 
 from lms_desktop.client.machines.diagnostics import Health
 from lms_desktop.config import PROVISIONING_FILE, ConfigError, Provisioning, service_data
@@ -25,6 +28,7 @@ from lms_desktop.windows import access, events, service
 
 RULE = "LMS Desktop"
 MDNS_PORT = 5353
+END_S = 2 * service.HAND_OVER_S
 
 
 class SetupError(Exception):
@@ -87,6 +91,7 @@ def _beside(installer: Path, data: Path) -> bytes:
 
 
 def _remove(*, purge: bool) -> None:
+    _wait_for_others()
     _firewall("delete", "rule", f"name={RULE}")
     if purge:
         remove_folder(service_data(), ignore_errors=False)
@@ -94,6 +99,16 @@ def _remove(*, purge: bool) -> None:
     events.tell(
         "LMS Desktop is removed" + (" with all of this computer's data." if purge else "; its data stay.")
     )
+
+
+def _wait_for_others() -> None:
+    """Wait until this program's other processes have ended: the service counts as stopped a moment before,
+    and no file can be deleted that a process has open."""
+    name = Path(sys.executable).name
+    ours = (each for each in psutil.process_iter(["name"]) if each.info["name"] == name)
+    _, left = psutil.wait_procs([each for each in ours if each.pid != os.getpid()], END_S)
+    if left:
+        events.tell(f"{name} is still running; its files go when the computer starts again.", failed=True)
 
 
 def _provisioning(path: Path) -> bytes:
