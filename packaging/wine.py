@@ -10,9 +10,9 @@ import os
 import re
 import shutil
 import subprocess
+import time
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
 
 import winegaps
 from bootstrap import ROOT
@@ -33,6 +33,7 @@ SETTINGS = {
     "LC_ALL": "C.UTF-8",
 }
 START_S = 300
+LOOK_S = 1.0
 
 
 def installed_version() -> int:
@@ -89,20 +90,30 @@ class Wine:
     def run(
         self, *words: str, timeout_s: float = START_S, **environment: str
     ) -> subprocess.CompletedProcess[str]:
-        """Run a Windows program to its end; what it prints comes back together. Its output must be a pipe."""
-        return subprocess.run(
-            self.command(*words),
-            env=self.environment(**environment),
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            encoding="utf-8",
-            errors="replace",
-            timeout=timeout_s,
-        )
+        """Run a Windows program to its end; what it prints comes back together. Raises TimeoutExpired.
 
-    def start(self, *words: str, **environment: str) -> subprocess.Popen[Any]:
-        """Start a Windows program with pipes, which `communicate` reads."""
+        Under Wine all that a program starts keeps its standard error open, whatever it was given instead. So
+        the end is that of the program, not that of its output.
+        """
+        deadline = time.monotonic() + timeout_s
+        with self.start(*words, **environment) as program:
+            while True:
+                ended = program.poll() is not None
+                try:
+                    said = program.communicate(timeout=LOOK_S)[0]
+                    break
+                except subprocess.TimeoutExpired as waited:
+                    said = waited.output or b""
+                if ended:
+                    break
+                if time.monotonic() > deadline:
+                    program.kill()
+                    raise subprocess.TimeoutExpired(words, timeout_s, said)
+        text = said.decode("utf-8", "replace").replace("\r\n", "\n")
+        return subprocess.CompletedProcess(words, program.returncode, text)
+
+    def start(self, *words: str, **environment: str) -> subprocess.Popen[bytes]:
+        """Start a Windows program with pipes, which `communicate` reads: its output must be one."""
         return subprocess.Popen(
             self.command(*words),
             env=self.environment(**environment),

@@ -42,18 +42,22 @@ def test_a_tree_grows_by_itself_and_the_leader_feeds_nobody(
     async def main() -> None:
         async with feeding(tmp_path, 7) as lab:
             await lab.reached(await lab.write(3))
-            await until(lambda: all(lab.places[number].client.upstream for number in lab.fed))
-            leader = await lab.leader()
-            assert leader.server.fed == ()
+            fed = [lab.places[number] for number in lab.fed]
+
+            def grown() -> bool:
+                """On a busy computer another voter may come to lead, and sends away whom it fed."""
+                leader = next((place for place in lab.places.values() if place.host.is_leader), None)
+                return (
+                    leader is not None
+                    and not leader.server.fed
+                    and any(place.server.fed for place in fed)  # four places at voters, seven fed
+                    and all(place.client.upstream and place.host.leader == leader.number for place in fed)
+                    and all(len(place.host.holders(place.host.applied)) >= 2 for place in fed)
+                )
+
+            await until(grown)
             assert all(len(place.server.fed) <= 2 for place in lab.places.values())
-            assert any(lab.places[number].server.fed for number in lab.fed), (
-                "four places at voters, seven fed"
-            )
-            for number in lab.fed:
-                host = lab.places[number].host
-                assert not host.votes
-                assert host.leader == leader.number
-                assert len(host.holders(host.applied)) >= 2
+            assert not any(place.host.votes for place in fed)
             assert not any(place.host.raft.configuration.learners for place in lab.places.values())
 
     run(main)
