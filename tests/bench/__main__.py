@@ -42,6 +42,7 @@ NAMES = (
     "retrieval",
     "rush",
     "scans",
+    "setback",
     "submit",
     "tutor",
     "windows",
