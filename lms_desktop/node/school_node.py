@@ -263,7 +263,8 @@ class SchoolNode:
     def _describe(self) -> Self:
         whole = self._work.replicator.held_up_to(self._ledger.applied)
         latest = self._feed_server.latest
-        return Self(self._role, whole, self._work.unsafe(), latest.raw if latest is not None else None)
+        announced = latest.raw if latest is not None else None
+        return Self(self._role, whole, self._work.unsafe(), announced, self._forgotten.holder)
 
     def _tick(self) -> None:
         self._ticker = asyncio.get_running_loop().call_later(to_beat(PERIOD_S), self._tick)

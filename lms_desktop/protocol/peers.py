@@ -101,11 +101,23 @@ class Attempt(Record):
     count: Number
 
 
+class RecordsHolder(Record, dict=True):
+    """The `machine` has records that the school lost, up to the entry that a keeper `announced`."""
+
+    machine: Number
+    announced: SignedAnnouncement
+
+    @cached_property
+    def last(self) -> HeadAnnouncement:
+        """That entry. Raises WireError."""
+        return HeadAnnouncement.parse(self.announced)
+
+
 class MachineStatus(Record, tag=6):
     """How far a machine is, with what result, where it listens, and whom it refused. It holds every
     submission that the ledger names up to `whole_upto`; `unsafe` counts what people wrote there that is not
     safe elsewhere. `announced` is the last HeadAnnouncement whose entries it has: what it says of itself is
-    shown to nobody beyond that."""
+    shown to nobody beyond that. `holder` has what the school lost."""
 
     applied: Count
     head: Hash
@@ -120,6 +132,7 @@ class MachineStatus(Record, tag=6):
     files_port: Port
     attempts: Annotated[tuple[Attempt, ...], Meta(max_length=MAX_TOLD_ATTEMPTS)]
     announced: SignedAnnouncement | None = None
+    holder: RecordsHolder | None = None
 
 
 class Forwarded(Record, tag=16):
@@ -167,18 +180,6 @@ class TellRemoved(Request[None]):
     """This MachineSet took the machine that is told out of the school. It checks that by its own ledger."""
 
     envelope: SignedCommand
-
-
-class RecordsHolder(Record, dict=True):
-    """The `machine` has records that the school lost, up to the entry that a keeper `announced`."""
-
-    machine: Number
-    announced: SignedAnnouncement
-
-    @cached_property
-    def last(self) -> HeadAnnouncement:
-        """That entry. Raises WireError."""
-        return HeadAnnouncement.parse(self.announced)
 
 
 class KnownRun(Record):

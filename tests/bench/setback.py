@@ -1,8 +1,9 @@
 """Two of three keepers were put back to yesterday's image: how long until the school is whole, or says so.
 
-Four real node processes, one of them a workstation; a new school for each turn. `whole_*`: all are switched
-on at once; from then until each has what the two forgot. `named_*`: the two were on alone and went on; from
-the start of the others until each of the four names a machine that has more, which its screen then shows.
+Five real node processes, a new school for each turn: of two workstations one was set back with the keepers.
+`whole_*`: all are switched on at once; from then until each has what was forgotten. `named_*`: those three
+were on alone and went on; from the start of the others until each of the five names a machine that has more,
+which its screen then shows.
 """
 
 import statistics
@@ -16,6 +17,7 @@ from tests.node.processes import Lab, lab, until
 from tests.node.test_many_disks import all_have, holder, set_back, start
 
 TURNS, QUICK_TURNS = 8, 1
+SET_BACK = "ABV"
 
 
 def measure(quick: bool) -> Mapping[str, float]:
@@ -30,10 +32,11 @@ def measure(quick: bool) -> Mapping[str, float]:
 def _turn(morning: Callable[[Lab, set[str]], float]) -> float:
     with tempfile.TemporaryDirectory(prefix="lms-bench-") as folder, lab(Path(folder), "ABC") as school:
         file = school.provisioning(school.machines[0])
-        school.add("W").start().call(JoinSchool(file))
-        until(lambda: school.machines[-1].number)
+        for name in "VW":
+            school.add(name).start().call(JoinSchool(file))
+            until(lambda: school.machines[-1].number)
         school.agree()
-        return morning(school, set_back(school, school.machines[:2]))
+        return morning(school, set_back(school, [each for each in school.machines if each.name in SET_BACK]))
 
 
 def _together(school: Lab, forgotten: set[str]) -> float:
@@ -44,9 +47,10 @@ def _together(school: Lab, forgotten: set[str]) -> float:
 
 
 def _alone(school: Lab, _: set[str]) -> float:
-    start(school.machines[:2])
+    start([each for each in school.machines if each.name in SET_BACK])
     school.add_person(school.machines[0], "beside")
+    school.agree()
     began = time.monotonic()
-    start(school.machines[2:])
+    start([each for each in school.machines if not each.running])
     until(lambda: all(holder(machine)[0] for machine in school.machines))
     return time.monotonic() - began

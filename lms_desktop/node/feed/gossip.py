@@ -18,7 +18,14 @@ from lms_desktop.node.links.transport import ONLINE_MS, PeerLinks, Place, Sender
 from lms_desktop.node.machine.loop import Clock, Listeners
 from lms_desktop.node.raft.configuration import agreed
 from lms_desktop.protocol.alarms import Duty
-from lms_desktop.protocol.peers import MAX_TOLD_ATTEMPTS, Attempt, ListSightings, MachineStatus, Sighting
+from lms_desktop.protocol.peers import (
+    MAX_TOLD_ATTEMPTS,
+    Attempt,
+    ListSightings,
+    MachineStatus,
+    RecordsHolder,
+    Sighting,
+)
 
 PERIOD_S = 1.0
 TURNS = 4
@@ -58,6 +65,7 @@ class Self:
     whole_upto: int
     unsafe: int
     announced: bytes | None = None
+    holder: RecordsHolder | None = None
 
 
 class Gossip:
@@ -137,6 +145,7 @@ class Gossip:
             *self._links.place,
             tuple(self._gathered()[-MAX_TOLD_ATTEMPTS:]),
             mine.announced,
+            mine.holder,
         )
         for machine in self._circle():
             if machine != self._me:

@@ -3,15 +3,16 @@
 Where most voters are put back to earlier copies of their disks at once, they are a majority that remembers
 nothing of what came since, and the school goes on from there: Raft cannot know. The others can tell:
 
-- who leads has all that was ever decided. A machine that has decided more, or something else, and still says
-  so after ten seconds, shows what the majority forgot, to the leader or to one that follows it; and who has
-  decided something else than its leader, or than voters announce, knows it of itself;
+- who leads has all that was ever decided. A machine that has decided more, or something else, and keeps
+  saying so, shows what the majority forgot, to the leader or to one that follows it; and who has decided
+  something else than its leader, or than voters announce, knows it of itself;
 - so does a machine that hears no leader, and most voters only from earlier disks or in later lives.
 
 Nobody's own word counts for it: whoever has more shows an announcement that a keeper signed, and the school
-has another entry there, or none. Renewal tells everybody whom voters name. That stays known over restarts
-until the school goes on from those records: in a new epoch, which an administrator begins on that machine, or
-because it had them after all. Nothing is rebuilt meanwhile: it would be those records that go.
+has another entry there, or none. Voters name it in their gossip, and in their answers to `renewal`: who
+remembers a later run of theirs hears nothing else of them. That stays known over restarts until the school
+goes on from those records: in a new epoch, which an administrator begins on that machine, or because it had
+them after all. Nothing is rebuilt meanwhile: it would be those records that go.
 """
 
 import contextlib
@@ -36,6 +37,8 @@ from lms_desktop.trust.wire import WireError, decode, encode
 FILE: Final = "forgotten"
 PATIENCE_S: Final = 10.0
 """A leader that lost its majority steps down long before, and what is on its way has come."""
+FORK_S: Final = 2.0
+"""Where two have decided different entries, nothing is on its way: that is only looked at again."""
 _log = logging.getLogger(__name__)
 
 
@@ -68,14 +71,17 @@ class Forgotten:
         """Look whether anybody has more, or whether the school has it again."""
         now, before = monotonic(), self._suspected
         self._suspected = {}
-        for claim, reached in self._claims():
+        for claim, reached, patience in self._claims():
             since, index = before.get(claim.machine, (now, claim.last.index))
             if index <= reached:  # that much was only on its way
                 since, index = now, claim.last.index
             if index > reached:
                 self._suspected[claim.machine] = since, index
-                if now - since >= PATIENCE_S:
+                if now - since >= patience:
                     self._learn(claim)
+        for voter in filter(self._gossip.has_fresh, self._host.voters):
+            if (named := self._gossip.news[voter].status.holder) not in (None, self.holder):
+                self.hear(named)
         if self.holder is not None and self._is_back(self.holder):
             self._note(None)
         self._tell()
@@ -87,24 +93,27 @@ class Forgotten:
 
     # --- finding out ---
 
-    def _claims(self) -> Iterator[tuple[RecordsHolder, int]]:
-        """What machines show to be decided, each with how much of that the school has, as far as known."""
+    def _claims(self) -> Iterator[tuple[RecordsHolder, int, float]]:
+        """What machines show to be decided; with each how much of that the school has, as far as known, and
+        for how many seconds it must be shown."""
         host, gossip = self._host, self._gossip
         if host.is_leader:
             for machine in gossip.news:
-                reached = 0 if machine in gossip.forked else host.raft.log.last.index
+                is_fork = machine in gossip.forked
+                reached = 0 if is_fork else host.raft.log.last.index
                 if (claim := self._shown(machine, reached)) is not None:
-                    yield claim, reached
+                    yield claim, reached, FORK_S if is_fork else PATIENCE_S
             return
         leader, mine = gossip.news.get(host.leader or 0), self._feed.latest
         # Not where the leader has only applied less: after an update each applies all anew.
         is_other = leader is not None and gossip.has_fresh(leader.machine) and leader.machine in gossip.forked
-        if mine is not None and (is_other or self._feed.contradicted or self._is_left_alone()):
-            yield RecordsHolder(host.machine, mine.raw), 0
+        is_fork = is_other or self._feed.contradicted
+        if mine is not None and (is_fork or self._is_left_alone()):
+            yield RecordsHolder(host.machine, mine.raw), 0, FORK_S if is_fork else PATIENCE_S
         elif host.raft.leader is not None:  # who was away for long tells only the voters of its time
             for machine in gossip.forked:
                 if (claim := self._shown(machine, 0)) is not None and claim.last.index <= host.applied:
-                    yield claim, 0
+                    yield claim, 0, FORK_S
 
     def _shown(self, machine: int, beyond: int) -> RecordsHolder | None:
         """What a keeper signed of a machine that says, these seconds, to have applied more than that."""

@@ -11,7 +11,7 @@ from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine.alarms import Alarms
 from lms_desktop.node.machine.runs import Run, RunBook
 from lms_desktop.node.recovery import forgotten
-from lms_desktop.node.recovery.forgotten import PATIENCE_S, Forgotten
+from lms_desktop.node.recovery.forgotten import FORK_S, PATIENCE_S, Forgotten
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Server
 from lms_desktop.protocol.local import LostRecords
@@ -64,11 +64,13 @@ class Node:
         self.host: Any = SimpleNamespace(
             alarms=Alarms(), ledger=school.ledger, machine=ME, leader=leader, is_leader=leader == ME
         )
+        self.host.voters = (ME, OTHER, THIRD)
         self.host.links = SimpleNamespace(runs=self.runs)
         self.host.entry = lambda index: SimpleNamespace(head=head(index))
         self.host.raft = SimpleNamespace(configuration=SimpleNamespace(voters=voters), log=SimpleNamespace())
         self.host.raft.leader = leader
-        self.gossip: Any = SimpleNamespace(news={}, forked=set(), has_fresh=lambda machine: True)
+        self.gossip: Any = SimpleNamespace(news={}, forked=set())
+        self.gossip.has_fresh = self.gossip.news.__contains__
         self.feed: Any = SimpleNamespace(contradicted=False)
         self.move(applied)
         me = SimpleNamespace(folder=folder, school=SimpleNamespace(epoch=school.ledger.epoch))
@@ -79,13 +81,16 @@ class Node:
         self.host.applied, self.host.raft.log.last = applied, SimpleNamespace(index=applied)
         self.feed.latest = HeadAnnouncement.parse(self._school.announce(applied))
 
-    def hears(self, machine: int, applied: int, announced: bytes | None = None) -> None:
-        status = SimpleNamespace(applied=applied, announced=announced or self._school.announce(applied))
+    def hears(
+        self, machine: int, applied: int, announced: bytes | None = None, holder: RecordsHolder | None = None
+    ) -> None:
+        announced = announced or self._school.announce(applied)
+        status = SimpleNamespace(applied=applied, announced=announced, holder=holder)
         self.gossip.news[machine] = SimpleNamespace(machine=machine, status=status)
 
-    def after_a_while(self, each: Callable[[], None] = lambda: None) -> Any:
+    def after_a_while(self, each: Callable[[], None] = lambda: None, seconds: float = PATIENCE_S) -> Any:
         """What is told once it had the time that it takes."""
-        for _ in range(int(PATIENCE_S) + 1):
+        for _ in range(int(seconds) + 1):
             each()
             self.looks.tick()
             self._now += 1.0
@@ -98,8 +103,7 @@ def test_a_leader_finds_a_machine_that_shows_more(
     node = Node(tmp_path, monkeypatch, school, 12, ME)
     node.hears(OTHER, 12)
     node.hears(PUPILS, 19)
-    node.looks.tick()
-    assert node.looks.told() is None, "it may be on its way"
+    assert node.after_a_while(seconds=FORK_S) is None, "it may be on its way"
     assert node.after_a_while() == LostRecords("PC-8", 19, False)
     assert "“PC-8” still has the records" in node.host.alarms[Alarm.LOST_RECORDS].words
 
@@ -113,7 +117,18 @@ def test_a_follower_finds_one_that_does_not_know_the_leader(
         node.hears(PUPILS, 19, word)
         assert node.after_a_while() is None, "the school has that, or may have it in a moment"
     node.hears(PUPILS, 19, school.announce(19, salt=1))
-    assert node.after_a_while() == LostRecords("PC-8", 19, False)
+    assert node.after_a_while(seconds=FORK_S) == LostRecords("PC-8", 19, False)
+
+
+def test_whom_a_voter_names_is_named_at_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, school: Class
+) -> None:
+    node = Node(tmp_path, monkeypatch, school, 12, OTHER)
+    holder = RecordsHolder(PUPILS, school.announce(19))
+    node.hears(PUPILS, 12, holder=holder)
+    assert node.after_a_while() is None, "who does not vote may have picked that word up on its way"
+    node.hears(THIRD, 12, holder=holder)
+    assert node.after_a_while(seconds=0) == LostRecords("PC-8", 19, False)
 
 
 def test_it_stays_known_while_the_tables_are_made_anew(
@@ -169,7 +184,7 @@ def test_who_is_only_told_of_other_records_knows_it(
     """A leader that was set back is not heard by who remembers it: what it has decided comes by the feed."""
     node = Node(tmp_path, monkeypatch, school, 19, OTHER)
     node.feed.contradicted = True
-    assert node.after_a_while().index == 19
+    assert node.after_a_while(seconds=FORK_S).index == 19
 
 
 def test_who_is_left_alone_by_voters_that_forgot_knows_it(
