@@ -18,7 +18,6 @@ them after all. Nothing is rebuilt meanwhile: it would be those records that go.
 import contextlib
 import logging
 from collections.abc import Iterator
-from time import monotonic
 from typing import Final
 
 from lms_desktop import files
@@ -35,10 +34,11 @@ from lms_desktop.protocol.peers import RecordsHolder
 from lms_desktop.trust.wire import WireError, decode, encode
 
 FILE: Final = "forgotten"
-PATIENCE_S: Final = 10.0
-"""A leader that lost its majority steps down long before, and what is on its way has come."""
-FORK_S: Final = 2.0
-"""Where two have decided different entries, nothing is on its way: that is only looked at again."""
+LOOKS: Final = 3
+"""So many ticks in a row must show it: a leader that lost its majority steps down within a second. They are
+counted, not timed, so that a computer that stood still does not judge by what it heard before."""
+LOOKS_ALONE: Final = 10
+"""Where nobody leads, the others may still be catching up by themselves (`witnesses`)."""
 _log = logging.getLogger(__name__)
 
 
@@ -51,8 +51,8 @@ class Forgotten:
         self._ledger = host.ledger
         self._gossip = gossip
         self._feed = feed
-        self._suspected: dict[int, tuple[float, int]] = {}
-        """Machine -> since when it shows what the school lacks, and up to which entry it did then."""
+        self._suspected: dict[int, tuple[int, int]] = {}
+        """Machine -> for how many ticks it shows what the school lacks, and up to which entry at first."""
         self.holder = self._load(me.school.epoch)
 
     @property
@@ -69,15 +69,14 @@ class Forgotten:
 
     def tick(self) -> None:
         """Look whether anybody has more, or whether the school has it again."""
-        now, before = monotonic(), self._suspected
-        self._suspected = {}
-        for claim, reached, patience in self._claims():
-            since, index = before.get(claim.machine, (now, claim.last.index))
+        before, self._suspected = self._suspected, {}
+        for claim, reached, needed in self._claims():
+            looks, index = before.get(claim.machine, (0, claim.last.index))
             if index <= reached:  # that much was only on its way
-                since, index = now, claim.last.index
+                looks, index = 0, claim.last.index
             if index > reached:
-                self._suspected[claim.machine] = since, index
-                if now - since >= patience:
+                self._suspected[claim.machine] = looks + 1, index
+                if looks + 1 >= needed:
                     self._learn(claim)
         for voter in filter(self._gossip.has_fresh, self._host.voters):
             if (named := self._gossip.news[voter].status.holder) not in (None, self.holder):
@@ -93,27 +92,26 @@ class Forgotten:
 
     # --- finding out ---
 
-    def _claims(self) -> Iterator[tuple[RecordsHolder, int, float]]:
+    def _claims(self) -> Iterator[tuple[RecordsHolder, int, int]]:
         """What machines show to be decided; with each how much of that the school has, as far as known, and
-        for how many seconds it must be shown."""
+        for how many ticks it must be shown."""
         host, gossip = self._host, self._gossip
         if host.is_leader:
             for machine in gossip.news:
-                is_fork = machine in gossip.forked
-                reached = 0 if is_fork else host.raft.log.last.index
+                reached = 0 if machine in gossip.forked else host.raft.log.last.index
                 if (claim := self._shown(machine, reached)) is not None:
-                    yield claim, reached, FORK_S if is_fork else PATIENCE_S
+                    yield claim, reached, LOOKS
             return
         leader, mine = gossip.news.get(host.leader or 0), self._feed.latest
         # Not where the leader has only applied less: after an update each applies all anew.
         is_other = leader is not None and gossip.has_fresh(leader.machine) and leader.machine in gossip.forked
         is_fork = is_other or self._feed.contradicted
         if mine is not None and (is_fork or self._is_left_alone()):
-            yield RecordsHolder(host.machine, mine.raw), 0, FORK_S if is_fork else PATIENCE_S
+            yield RecordsHolder(host.machine, mine.raw), 0, LOOKS if is_fork else LOOKS_ALONE
         elif host.raft.leader is not None:  # who was away for long tells only the voters of its time
             for machine in gossip.forked:
                 if (claim := self._shown(machine, 0)) is not None and claim.last.index <= host.applied:
-                    yield claim, 0, FORK_S
+                    yield claim, 0, LOOKS
 
     def _shown(self, machine: int, beyond: int) -> RecordsHolder | None:
         """What a keeper signed of a machine that says, these seconds, to have applied more than that."""

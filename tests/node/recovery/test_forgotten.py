@@ -10,8 +10,7 @@ import pytest
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine.alarms import Alarms
 from lms_desktop.node.machine.runs import Run, RunBook
-from lms_desktop.node.recovery import forgotten
-from lms_desktop.node.recovery.forgotten import FORK_S, PATIENCE_S, Forgotten
+from lms_desktop.node.recovery.forgotten import LOOKS, LOOKS_ALONE, Forgotten
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Server
 from lms_desktop.protocol.local import LostRecords
@@ -53,11 +52,7 @@ def school() -> Iterator[Class]:
 class Node:
     """A machine's `Forgotten`, with what it hears: who leads, how far all are, who was set back."""
 
-    def __init__(
-        self, folder: Path, clock: pytest.MonkeyPatch, school: Class, applied: int, leader: int | None
-    ) -> None:
-        self._now = 0.0
-        clock.setattr(forgotten, "monotonic", lambda: self._now)
+    def __init__(self, folder: Path, school: Class, applied: int, leader: int | None) -> None:
         self._school = school
         voters = tuple(Server(each, LIFE) for each in (ME, OTHER, THIRD))
         self.runs = RunBook()
@@ -88,61 +83,50 @@ class Node:
         status = SimpleNamespace(applied=applied, announced=announced, holder=holder)
         self.gossip.news[machine] = SimpleNamespace(machine=machine, status=status)
 
-    def after_a_while(self, each: Callable[[], None] = lambda: None, seconds: float = PATIENCE_S) -> Any:
+    def after_a_while(self, each: Callable[[], None] = lambda: None, looks: int = LOOKS) -> Any:
         """What is told once it had the time that it takes."""
-        for _ in range(int(seconds) + 1):
+        for _ in range(looks):
             each()
             self.looks.tick()
-            self._now += 1.0
         return self.looks.told()
 
 
-def test_a_leader_finds_a_machine_that_shows_more(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, school: Class
-) -> None:
-    node = Node(tmp_path, monkeypatch, school, 12, ME)
+def test_a_leader_finds_a_machine_that_shows_more(tmp_path: Path, school: Class) -> None:
+    node = Node(tmp_path, school, 12, ME)
     node.hears(OTHER, 12)
     node.hears(PUPILS, 19)
-    assert node.after_a_while(seconds=FORK_S) is None, "it may be on its way"
+    assert node.after_a_while(looks=LOOKS - 1) is None, "it may be on its way"
     assert node.after_a_while() == LostRecords("PC-8", 19, False)
     assert "“PC-8” still has the records" in node.host.alarms[Alarm.LOST_RECORDS].words
 
 
-def test_a_follower_finds_one_that_does_not_know_the_leader(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, school: Class
-) -> None:
-    node = Node(tmp_path, monkeypatch, school, 25, OTHER)
+def test_a_follower_finds_one_that_does_not_know_the_leader(tmp_path: Path, school: Class) -> None:
+    node = Node(tmp_path, school, 25, OTHER)
     node.gossip.forked.add(PUPILS)
     for word in (school.announce(19), school.announce(26)):
         node.hears(PUPILS, 19, word)
         assert node.after_a_while() is None, "the school has that, or may have it in a moment"
     node.hears(PUPILS, 19, school.announce(19, salt=1))
-    assert node.after_a_while(seconds=FORK_S) == LostRecords("PC-8", 19, False)
+    assert node.after_a_while() == LostRecords("PC-8", 19, False)
 
 
-def test_whom_a_voter_names_is_named_at_once(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, school: Class
-) -> None:
-    node = Node(tmp_path, monkeypatch, school, 12, OTHER)
+def test_whom_a_voter_names_is_named_at_once(tmp_path: Path, school: Class) -> None:
+    node = Node(tmp_path, school, 12, OTHER)
     holder = RecordsHolder(PUPILS, school.announce(19))
     node.hears(PUPILS, 12, holder=holder)
     assert node.after_a_while() is None, "who does not vote may have picked that word up on its way"
     node.hears(THIRD, 12, holder=holder)
-    assert node.after_a_while(seconds=0) == LostRecords("PC-8", 19, False)
+    assert node.after_a_while(looks=1) == LostRecords("PC-8", 19, False)
 
 
-def test_it_stays_known_while_the_tables_are_made_anew(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, school: Class
-) -> None:
-    Node(tmp_path, monkeypatch, school, 12, OTHER).looks.hear(RecordsHolder(PUPILS, school.announce(19)))
+def test_it_stays_known_while_the_tables_are_made_anew(tmp_path: Path, school: Class) -> None:
+    Node(tmp_path, school, 12, OTHER).looks.hear(RecordsHolder(PUPILS, school.announce(19)))
     school.ledger.rebuild()
-    assert Node(tmp_path, monkeypatch, school, 0, OTHER).after_a_while().index == 19
+    assert Node(tmp_path, school, 0, OTHER).after_a_while().index == 19
 
 
-def test_nobody_is_believed_without_a_keepers_word(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, school: Class
-) -> None:
-    node = Node(tmp_path, monkeypatch, school, 12, ME)
+def test_nobody_is_believed_without_a_keepers_word(tmp_path: Path, school: Class) -> None:
+    node = Node(tmp_path, school, 12, ME)
     pupils = school.machines[PUPILS]
     for word in (
         b"so many",
@@ -156,10 +140,8 @@ def test_nobody_is_believed_without_a_keepers_word(
         assert node.looks.told() is None
 
 
-def test_a_busy_school_forgets_nothing(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, school: Class
-) -> None:
-    node = Node(tmp_path, monkeypatch, school, 12, ME)
+def test_a_busy_school_forgets_nothing(tmp_path: Path, school: Class) -> None:
+    node = Node(tmp_path, school, 12, ME)
 
     def more() -> None:
         node.hears(OTHER, node.host.applied + 2)  # its news came before what it tells of
@@ -168,50 +150,43 @@ def test_a_busy_school_forgets_nothing(
     assert node.after_a_while(more) is None
 
 
-def test_a_leader_that_applies_all_anew_forgot_nothing(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, school: Class
-) -> None:
-    node = Node(tmp_path, monkeypatch, school, 19, OTHER)
+def test_a_leader_that_applies_all_anew_forgot_nothing(tmp_path: Path, school: Class) -> None:
+    node = Node(tmp_path, school, 19, OTHER)
     node.hears(OTHER, 3)
     assert node.after_a_while() is None
     node.gossip.forked.add(OTHER)
     assert node.after_a_while().here, "it has decided something else"
 
 
-def test_who_is_only_told_of_other_records_knows_it(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, school: Class
-) -> None:
+def test_who_is_only_told_of_other_records_knows_it(tmp_path: Path, school: Class) -> None:
     """A leader that was set back is not heard by who remembers it: what it has decided comes by the feed."""
-    node = Node(tmp_path, monkeypatch, school, 19, OTHER)
+    node = Node(tmp_path, school, 19, OTHER)
     node.feed.contradicted = True
-    assert node.after_a_while(seconds=FORK_S).index == 19
+    assert node.after_a_while().index == 19
 
 
-def test_who_is_left_alone_by_voters_that_forgot_knows_it(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, school: Class
-) -> None:
-    node = Node(tmp_path, monkeypatch, school, 19, None)
+def test_who_is_left_alone_by_voters_that_forgot_knows_it(tmp_path: Path, school: Class) -> None:
+    node = Node(tmp_path, school, 19, None)
     for machine in (OTHER, THIRD):
-        assert node.after_a_while() is None
+        assert node.after_a_while(looks=LOOKS_ALONE) is None
         node.runs.judge(machine, Run(LIFE, 7, LIFE))
         node.runs.was_set_back(machine, b"another")
     node.runs.judge(OTHER, Run(bytes([1]) * 16, 8, LIFE))  # one gave its vote up since
-    assert node.after_a_while().here
+    assert node.after_a_while() is None, "they may catch up by themselves"
+    assert node.after_a_while(looks=LOOKS_ALONE).here
 
 
-def test_it_is_known_until_the_school_goes_on_from_there(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, school: Class
-) -> None:
-    node = Node(tmp_path, monkeypatch, school, 12, OTHER)
+def test_it_is_known_until_the_school_goes_on_from_there(tmp_path: Path, school: Class) -> None:
+    node = Node(tmp_path, school, 12, OTHER)
     node.looks.hear(RecordsHolder(PUPILS, school.announce(19)))
     node.looks.hear(RecordsHolder(THIRD, school.announce(19, salt=1)))
     node.looks.hear(RecordsHolder(OTHER, school.announce(15, salt=1)))
-    again = Node(tmp_path, monkeypatch, school, 25, ME)
+    again = Node(tmp_path, school, 25, ME)
     assert again.after_a_while() == LostRecords("PC-6", 19, False), "other records are there now"
     again.host.entry = lambda index: SimpleNamespace(head=head(index, salt=1))
     school.ledger.epoch = 2
-    assert Node(tmp_path, monkeypatch, school, 25, ME).looks.told() is None
+    assert Node(tmp_path, school, 25, ME).looks.told() is None
     assert again.after_a_while() is None, "it has them after all"
     assert Alarm.LOST_RECORDS not in again.host.alarms
     school.ledger.epoch = 1
-    assert Node(tmp_path, monkeypatch, school, 12, OTHER).looks.told() is None
+    assert Node(tmp_path, school, 12, OTHER).looks.told() is None
