@@ -1,11 +1,12 @@
-"""Beyond the fault model: overnight most voters are set back to yesterday's disks, or wiped.
+"""Beyond the fault model: overnight most voters are set back to yesterday's disks, or wiped; or one of them
+begins to forge any message.
 
 Raft promises nothing then, and the invariants of `checks` do not hold. What is promised instead:
 
 1. No machine gives up an entry that it knew to be decided, whichever way the school goes on.
 2. What a machine has applied follows from its own log: none mixes two histories.
-3. What a witness remembers, that is a machine which is on when the voters start, is not lost; and the school
-   goes on.
+3. Where nobody forges, what a witness remembers, that is a machine which is on when the voters start, is not
+   lost; and the school goes on.
 4. Where most voters were wiped, nobody leads.
 
 So what is lost is still on the machine that came too late. That people are told of it is the host's part, and
@@ -14,10 +15,14 @@ tested on real nodes (`tests/node/test_many_disks.py`).
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from lms_desktop.node.raft.configuration import majority
 from lms_desktop.node.raft.types import Decided, RaftRole, Update
 from lms_desktop.protocol.consensus import Message, Position
 from tests.sim.checks import Checks
+from tests.sim.disk import Image
+from tests.sim.liars import Forger
 from tests.sim.node import Node, is_leader
 from tests.sim.oracle import Oracle
 from tests.sim.tables import Tables
@@ -31,11 +36,14 @@ LATE_MS = 4_000, 20_000
 """After the voters' start; segments are made every two seconds or so."""
 SETTLE_MS = 10_000
 GOES_ON_MS = 30_000
+FORGED = 3
+"""Every so many seeds."""
 
 KINDS = (
     "machines that have more",
     "mornings with a witness",
     "mornings without a witness",
+    "mornings with a forger",
     "mornings with most voters wiped",
     "other histories refused",
     "voters that waited to be fed",
@@ -101,6 +109,26 @@ class Catastrophe(World):
         self._day()
         aftermath = self.checks = Aftermath(self)
         self.oracle = Writers(self, self._dice())
+        if self.seed % FORGED == FORGED - 1:
+            self._morning_with_a_forger()
+        else:
+            self._morning_after_the_loss(yesterday, aftermath.decided)
+        for node in self._nodes:
+            node.crash()
+            aftermath.judge(node)
+        return self._report()
+
+    def _morning_with_a_forger(self) -> None:
+        self.counts["mornings with a forger"] += 1
+        self._start(self._nodes)
+        Forger(self, self._random.choice(self._voters)).speak()
+        self._day()
+        self._start(self._nodes)
+        self._pass(SETTLE_MS)
+
+    def _morning_after_the_loss(
+        self, yesterday: Mapping[Node, Image], decided: Mapping[int, Position]
+    ) -> None:
         random, voters = self._random, self._voters
         most = random.sample(voters, random.randint(majority(len(voters)), len(voters)))
         lost = most + [node for node in self._nodes if node not in voters and random.random() < 0.3]
@@ -114,7 +142,7 @@ class Catastrophe(World):
         remember = [node for node in self._nodes if node not in lost]
         witnesses = random.sample(remember, min(len(remember), random.choice((0, 0, 1, 2))))
         self._start(witnesses)
-        remembered = [aftermath.decided[node.place] for node in witnesses if node.disk.hard_state.commit]
+        remembered = [decided[node.place] for node in witnesses if node.disk.hard_state.commit]
         self._fed_from = self.now + random.randint(*UNFED_MS)
         self._start(lost)
         self._pass(random.randint(*LATE_MS))
@@ -129,14 +157,10 @@ class Catastrophe(World):
         else:
             self.counts["mornings without a witness"] += 1
         leaders = [node for node in self._nodes if is_leader(node)]
-        for node in self._nodes:
-            node.crash()
-            aftermath.judge(node)
         for node in remember:
-            kept = aftermath.decided.get(node.place)
+            kept = decided.get(node.place)
             if kept is not None and not all(holds(leader, kept) for leader in leaders):
                 self.counts["machines that have more"] += 1
-        return self._report()
 
     def _open(self) -> None:
         self._start(self._nodes)

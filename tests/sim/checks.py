@@ -61,9 +61,9 @@ class Checks:
         self.tables = Tables()
         self._digests = [self.tables.digest]
         self._leaders: dict[int, tuple[int, bytes]] = {}
-        self._votes: dict[tuple[int, int, int], int] = {}
+        self._votes: dict[tuple[Node, int, int], int] = {}
         self._heads: dict[tuple[int, int], bytes] = {}
-        self._terms: dict[tuple[int, int], int] = {}
+        self._terms: dict[tuple[Node, int], int] = {}  # not by place: one twin may follow another
 
     def decide(self, entry: Entry) -> None:
         """The canonical chain grows."""
@@ -117,7 +117,7 @@ class Checks:
 
     def _changed(self, node: Node, update: Update, role: RaftRole, term: int, commit: int) -> None:
         raft = node.raft
-        life = (node.place, node.memory)
+        life = (node, node.memory)
         durable = self._terms.get(life, 0)
         require(raft.term >= max(term, durable), "terms never fall", node)
         require(raft.term < LAST_TERM, "terms do not run out", node)
@@ -164,7 +164,7 @@ class Checks:
             self._vote(node, message.term, target)
 
     def _vote(self, node: Node, term: int, candidate: int) -> None:
-        first = self._votes.setdefault((node.place, node.memory, term), candidate)
+        first = self._votes.setdefault((node, node.memory, term), candidate)
         require(first == candidate, "one vote a term", (node, term, first, candidate))
         state = node.disk.hard_state
         durable = state.term > term or (state.term == term and state.vote == candidate)

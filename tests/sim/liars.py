@@ -9,7 +9,10 @@ only where it was elected. Who lies in that as well can part the logs, or end th
 says as it likes: it drives terms up, stands for election with a log that it lacks, refuses, accuses itself.
 That costs elections, so work goes on only while it speaks rarely; and it must leave nothing behind.
 
-Both know what only the others could tell them, so that what they say fits: terms, logs, rounds and heads.
+A *forger* is a voter that lies in that as well: any message, any fields. That is beyond the fault model
+(`catastrophe`).
+
+All know what only the others could tell them, so that what they say fits: terms, logs, rounds and heads.
 """
 
 from __future__ import annotations
@@ -89,24 +92,8 @@ class Liar:
         match = MatchIndex(term, random.choice((0, FAR)))
         return RequestVote(term, pre, transfer, FAR, term, match)
 
-
-class Outsider(Liar):
-    """It may say anything."""
-
-    def __init__(self, world: World) -> None:
-        super().__init__(world, "outsider")
-        self._server = Server(OUTSIDER, bytes(16))
-        self._session = Boot(1, bytes(16))
-        self._run = Run(self._server.incarnation, *self._session)
-
-    def speak(self) -> None:
-        world, node = self._world, self._somebody()
-        if node.up:
-            world.counts["words of an outsider"] += 1
-            node.hear(self._run, Receive(self._server, self._session, self._message(node)))
-        world.at(world.now + self._random.randint(1, PAUSE_MS), self.speak)
-
-    def _message(self, node: Node) -> Message:
+    def _anything(self, node: Node) -> Message:
+        """Any kind of message, as a leader too."""
         random, term = self._random, self._term(node)
         round_, yes = random.choice((0, 1, FAR)), random.random() < 0.5
         last, own = node.raft.log.last, MatchIndex(term, random.choice((0, FAR)))
@@ -126,12 +113,29 @@ class Outsider(Liar):
                 matches = (VoterMatch(node.machine, MatchIndex(term, FAR)),)
                 return InstallSegments(term, round_, position, matches)
             case _:
-                index, payload = last.index + 1, b"of an outsider"
-                head = chain(last.head, index, term, EntryType.COMMAND, last.stamp, payload)
-                entry = Entry(index, term, EntryType.COMMAND, last.stamp, payload, head)
+                index = last.index + 1
+                head = chain(last.head, index, term, EntryType.NOOP, last.stamp, b"")
+                entry = Entry(index, term, EntryType.NOOP, last.stamp, b"", head)
                 return AppendEntries(
                     term, round_, last.index, last.term, last.head, index, (), (entry,) if yes else ()
                 )
+
+
+class Outsider(Liar):
+    """It may say anything."""
+
+    def __init__(self, world: World) -> None:
+        super().__init__(world, "outsider")
+        self._server = Server(OUTSIDER, bytes(16))
+        self._session = Boot(1, bytes(16))
+        self._run = Run(self._server.incarnation, *self._session)
+
+    def speak(self) -> None:
+        world, node = self._world, self._somebody()
+        if node.up:
+            world.counts["words of an outsider"] += 1
+            node.hear(self._run, Receive(self._server, self._session, self._anything(node)))
+        world.at(world.now + self._random.randint(1, PAUSE_MS), self.speak)
 
 
 class Traitor(Liar):
@@ -175,3 +179,19 @@ class Traitor(Liar):
                 return TimeoutNow(term)
             case _:
                 return self._answer(node, term, self._world.places[self.machine].raft._replica.match)
+
+
+class Forger(Liar):
+    """A voter that may say anything, in bursts."""
+
+    def __init__(self, world: World, voter: Node) -> None:
+        super().__init__(world, "forger")
+        self._voter = voter
+
+    def speak(self) -> None:
+        world, liar, node = self._world, self._voter, self._somebody()
+        if liar.up and node.up and node is not liar:
+            for _ in range(self._random.choice((1, 1, 4))):
+                world.counts["words of a forger"] += 1
+                node.hear(liar.run, Receive(liar.server, liar.session, self._anything(node)))
+        world.at(world.now + self._random.randint(1, PAUSE_MS), self.speak)

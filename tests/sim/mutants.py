@@ -162,8 +162,11 @@ FORGOTTEN: dict[str, Switch] = {
     "segments of another history replace nothing": _switch(
         Replica.take_segments, "if ours != theirs:", "if False:", seed=4, world=Catastrophe
     ),
+    "a forged append cuts nothing that is decided": _switch(
+        fit_append, " or conflict <= commit", "", seed=14, world=Catastrophe
+    ),
 }
-"""What keeps records where most voters have lost them."""
+"""What keeps records where most voters have lost them, or one forges."""
 
 OVERLOOKED: dict[str, Switch] = {
     "entries that were altered": _switch(first_altered, "head != entry.head", "False", seed=14),

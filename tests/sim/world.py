@@ -35,6 +35,7 @@ COMMANDS = 500
 FAULTS = 10
 TROUBLE_MS = 52_000
 LIFE_MS = 60_000
+WORK_MS = 180_000
 CONVERGE_MS = 60_000
 AHEAD_MS = 170_000
 """By so much a clock may have been ahead when its machine entered a term that a traitor named."""
@@ -189,10 +190,11 @@ class World:
         self._pass(TROUBLE_MS)
         self._until(lambda: self.faults.happened >= FAULTS, TROUBLE_MS)
         self._heal()
-        if not self._until(lambda: len(self.oracle.receipts) >= COMMANDS, 180_000):
+        unheard = AHEAD_MS if self.traitor.machine else 0
+        if not self._until(lambda: len(self.oracle.receipts) >= COMMANDS, WORK_MS + unheard):
             raise Violation("commands are acknowledged", f"only {len(self.oracle.receipts)} were")
         self.quiet = True
-        if not self._until(self._agreed, CONVERGE_MS + (AHEAD_MS if self.traitor.machine else 0)):
+        if not self._until(self._agreed, CONVERGE_MS + unheard):
             raise Violation("all agree in the end", list(self.places.values()))
         if self._random.random() < STEADFAST:
             self._bear_bad_links()
