@@ -177,13 +177,18 @@ class SchoolNode:
         is_led = host.leader is not None or self._unled_ticks < PATIENCE_TICKS
         if is_led or self._lifecycle.state is State.REMOVED:
             return None
-        voters, on = (
-            host.voters,
-            {host.machine, *self._links.runs.set_back()},
-        )  # these speak, from earlier disks
-        off = [each for each in voters if each not in on and not self._links.is_online(each)]
-        count = majority(len(voters)) - (len(voters) - len(off))
+        voters = host.raft.configuration.voters
+        on = {host.machine, *self._links.runs.set_back()}  # these speak, from earlier disks
+        on.update(filter(self._links.is_online, host.voters))
+        off = [each.machine for each in voters if each.machine not in on]
+        there = sum(each.machine in on and not self._has_begun_anew(each) for each in voters)
+        count = min(majority(len(voters)) - there, len(off))
         return Awaited(count, tuple(sorted(map(self._name_of, off)))) if count > 0 else Awaited(0, ())
+
+    def _has_begun_anew(self, voter: Server) -> bool:
+        """Whether its machine runs in a later incarnation, which has no vote until somebody leads."""
+        record = self._ledger.machine(voter.machine)
+        return record is not None and self._membership.incarnation(record) != voter.incarnation
 
     async def machines(self) -> MachinesSeen:
         """Every machine as seen from here, and the attempts of strangers. Of those that did not tell this

@@ -172,7 +172,7 @@ class Lab(DemoSchool):
             status = await machine.status(timeout_s=STATUS_S)
         except ClientError:
             return None
-        if any(raised.alarm.unsound for raised in status.alarms):
+        if status.forgotten or any(raised.alarm.unsound for raised in status.alarms):
             raise Violation(f"{machine.name} raises an alarm: {status.alarm}")
         return status
 

@@ -117,5 +117,6 @@ def test_a_machine_is_known_to_have_what_keepers_signed_whatever_it_claims(tmp_p
                 hostile.station.links.send(voter.number, status)
                 await until(partial(_has_told, voter, pupils, word))
                 assert voter.gossip.reached().get(pupils, 0) <= honest
+                assert voter.gossip.applied(pupils) == voter.ledger.applied, "nobody is shown as behind it"
 
     run(story())

@@ -8,6 +8,7 @@ digest with those of the others, at the lower of both applied indexes; who diffe
 `fitness` says what it means where voters do.
 """
 
+import contextlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
@@ -17,6 +18,7 @@ from lms_desktop.node.links.admission import MAX_ATTEMPTS
 from lms_desktop.node.links.transport import ONLINE_MS, PeerLinks, Place, Sender
 from lms_desktop.node.machine.loop import Clock, Listeners
 from lms_desktop.node.raft.configuration import agreed
+from lms_desktop.node.storage.segment_format import SegmentDamaged
 from lms_desktop.protocol.alarms import Duty
 from lms_desktop.protocol.peers import (
     MAX_TOLD_ATTEMPTS,
@@ -120,6 +122,14 @@ class Gossip:
         }
         return told | {machine: max(told.get(machine, 0), index) for machine, index in self._host.held()}
 
+    def applied(self, machine: int) -> int:
+        """How far a machine that was heard says it is; beyond this one, only as far as a keeper signed."""
+        status, here = self._news[machine].status, self._ledger.applied
+        if status.applied <= here:
+            return status.applied
+        said = self._ledger.announced(status.announced)
+        return min(status.applied, max(here, said.index if said is not None else 0))
+
     def has_fresh(self, machine: int) -> bool:
         """Whether the machine itself told this one how it is within 5 s."""
         news = self._news.get(machine)
@@ -204,8 +214,7 @@ class Gossip:
                 continue
             del self._claims[machine]
             if index not in known:
-                entry, digest = self._host.entry(index), self._ledger.digest_at(index)
-                known[index] = StateClaim(index, entry.head, digest or b"") if entry is not None else None
+                known[index] = self._state_at(index)
             ours = known[index]
             self.forked.discard(machine)
             if ours is None or ours == claim:
@@ -220,6 +229,12 @@ class Gossip:
         against = [machine for machine in voters if machine in self._differing.keys() - self.forked]
         first = self._differing[against[0]].index if against else 0
         self._host.fitness.compared(voters, against, first, self._proven(voters))
+
+    def _state_at(self, index: int) -> StateClaim | None:
+        with contextlib.suppress(SegmentDamaged):  # it is healed meanwhile
+            if (entry := self._host.entry(index)) is not None:
+                return StateClaim(index, entry.head, self._ledger.digest_at(index) or b"")
+        return None
 
     def _proven(self, voters: Sequence[int]) -> int:
         """Up to where a majority of the voters has this machine's state."""
@@ -259,9 +274,8 @@ class Sightings:
         if news is None:
             return Sighting(machine, silent, 0, 0, "", 0, 0)
         ahead, differs = news.status.utc_ms - news.heard_ms, self._gossip.suspects.get(machine, 0)
-        return Sighting(
-            machine, silent, news.status.applied, news.status.unsafe, news.status.version, ahead, differs
-        )
+        applied = self._gossip.applied(machine)
+        return Sighting(machine, silent, applied, news.status.unsafe, news.status.version, ahead, differs)
 
 
 def _merged(told: Iterable[Iterable[Attempt]]) -> tuple[Attempt, ...]:

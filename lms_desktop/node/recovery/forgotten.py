@@ -47,13 +47,14 @@ class Forgotten:
 
     def __init__(self, me: ThisMachine, host: Host, gossip: Gossip, feed: FeedServer) -> None:
         self._path = me.folder / FILE
+        self._epoch = me.school.epoch
         self._host = host
         self._ledger = host.ledger
         self._gossip = gossip
         self._feed = feed
         self._suspected: dict[int, tuple[int, int]] = {}
         """Machine -> for how many ticks it shows what the school lacks, and up to which entry at first."""
-        self.holder = self._load(me.school.epoch)
+        self.holder = self._load()
 
     @property
     def is_here(self) -> bool:
@@ -86,8 +87,8 @@ class Forgotten:
         self._tell()
 
     def hear(self, told: RecordsHolder) -> None:
-        """A voter names a machine that has more."""
-        if self._ledger.announced(told.announced) is not None:
+        """A voter names a machine that has more: one of the school, which an administrator could remove."""
+        if self._ledger.machine(told.machine) is not None and self._ledger.announced(told.announced):
             self._learn(told)
 
     # --- finding out ---
@@ -96,10 +97,13 @@ class Forgotten:
         """What machines show to be decided; with each how much of that the school has, as far as known, and
         for how many ticks it must be shown."""
         host, gossip = self._host, self._gossip
+        if host.full:  # its consensus stands still: it may take itself for the leader long after
+            return
         if host.is_leader:
             for machine in gossip.news:
                 reached = 0 if machine in gossip.forked else host.raft.log.last.index
-                if (claim := self._shown(machine, reached)) is not None:
+                claim = self._shown(machine, reached)
+                if claim is not None and not host.applied < claim.last.index <= host.raft.log.last.index:
                     yield claim, reached, LOOKS
             return
         leader, mine = gossip.news.get(host.leader or 0), self._feed.latest
@@ -151,6 +155,8 @@ class Forgotten:
 
     def _learn(self, found: RecordsHolder) -> None:
         """Of several the furthest counts, of equal ones a keeper, which has the files too."""
+        if found.last.epoch != self._epoch:  # tables that are made anew pass through the earlier ones
+            return
         known = self.holder
         if (known is None or self._rank(found) > self._rank(known)) and not self._is_back(found):
             _log.error(
@@ -161,12 +167,12 @@ class Forgotten:
     def _rank(self, holder: RecordsHolder) -> tuple[int, bool, int]:
         return holder.last.index, self._ledger.is_keeper(holder.machine), -holder.machine
 
-    def _load(self, epoch: int) -> RecordsHolder | None:
+    def _load(self) -> RecordsHolder | None:
         """What was known at the last start, in this epoch. Its signature was checked then: after an update
         the ledger knows no keeper yet. Raises OSError."""
         with contextlib.suppress(FileNotFoundError, WireError):
             known = decode(RecordsHolder, files.read(self._path))
-            return known if known.last.epoch == epoch else None
+            return known if known.last.epoch == self._epoch else None
         return None
 
     def _note(self, holder: RecordsHolder | None) -> None:

@@ -301,6 +301,8 @@ class MachinesPage(Page):
     def _records(self, machine: MachineSeen) -> str:
         if machine.differs:
             return _("Differ")
+        if not machine.applied:  # it has not told this one how far it is
+            return ""
         newest = max((item.applied for item in self._page.machines), default=0) if self._page else 0
         behind = newest - machine.applied
         return _("Complete") if behind <= 0 else _("{behind} behind").format(behind=behind)

@@ -59,7 +59,7 @@ class Node:
         self.host: Any = SimpleNamespace(
             alarms=Alarms(), ledger=school.ledger, machine=ME, leader=leader, is_leader=leader == ME
         )
-        self.host.voters = (ME, OTHER, THIRD)
+        self.host.voters, self.host.full = (ME, OTHER, THIRD), False
         self.host.links = SimpleNamespace(runs=self.runs)
         self.host.entry = lambda index: SimpleNamespace(head=head(index))
         self.host.raft = SimpleNamespace(configuration=SimpleNamespace(voters=voters), log=SimpleNamespace())
@@ -138,6 +138,35 @@ def test_nobody_is_believed_without_a_keepers_word(tmp_path: Path, school: Class
         assert node.after_a_while() is None
         node.looks.hear(RecordsHolder(PUPILS, word))
         assert node.looks.told() is None
+
+
+def test_no_voter_names_a_machine_that_nobody_could_remove(tmp_path: Path, school: Class) -> None:
+    node = Node(tmp_path, school, 12, OTHER)
+    node.looks.hear(RecordsHolder(999, school.announce(19)))
+    assert node.looks.told() is None
+
+
+def test_a_leader_whose_disk_is_full_does_not_know_that_it_is_none(tmp_path: Path, school: Class) -> None:
+    node = Node(tmp_path, school, 12, ME)
+    node.host.full = True
+    node.hears(OTHER, 19)
+    assert node.after_a_while() is None
+
+
+def test_a_leader_judges_nothing_that_it_has_yet_to_apply(tmp_path: Path, school: Class) -> None:
+    node = Node(tmp_path, school, 19, ME)
+    node.host.applied = 3
+    node.gossip.forked.add(PUPILS)
+    node.hears(PUPILS, 1, school.announce(19))
+    assert node.after_a_while() is None
+
+
+def test_what_an_earlier_epoch_announced_is_not_lost(tmp_path: Path, school: Class) -> None:
+    school.ledger.epoch = 2
+    node = Node(tmp_path, school, 12, OTHER)
+    school.ledger.epoch = 1  # its tables are made anew
+    node.looks.hear(RecordsHolder(PUPILS, school.announce(19)))
+    assert node.looks.told() is None
 
 
 def test_a_busy_school_forgets_nothing(tmp_path: Path, school: Class) -> None:
