@@ -82,6 +82,7 @@ LONG = (
 verdicts, set-up and packages."""
 
 LONGEST = (
+    "node/test_many_disks.py",
     "e2e/test_story.py",
     "views/test_walk.py",
     "views",

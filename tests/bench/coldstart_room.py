@@ -3,7 +3,8 @@
 Ten are real nodes, seven of them without a vote. 80 are played (`learners.Peers`): they take places at the
 voters' feed and pass nothing on, so it takes longer than in a lab. The clocks of a keeper and of a pupil's
 machine are hours wrong, one ahead and one behind. Two pupils, there and at a machine whose clock is right,
-sign in and hand a PDF in as soon as they can.
+sign in and hand a PDF in as soon as they can. `room_told_s`: on a morning with one keeper alone, until each
+real node tells its screens which machines the school waits for.
 """
 
 import asyncio
@@ -22,7 +23,7 @@ from lms_desktop.client.session import Person, Role, School, Session
 from lms_desktop.client.work import receipts, submit
 from lms_desktop.client.work.assignment import assignment_page
 from lms_desktop.node.recovery.witnesses import remembered
-from lms_desktop.protocol.local import ItemState, JoinSchool
+from lms_desktop.protocol.local import Awaited, ItemState, JoinSchool
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.courses import Course
 from tests.bench.learners import Peers
@@ -64,8 +65,9 @@ def measure(folder: Path, times: int) -> Mapping[str, float]:
         last.callback(played.__exit__)
         until(lambda: all(remembered(each.data) for each in school.machines[len(KEEPERS) :]))
         mornings = [_morning(school, played, pupils, assignment, number) for number in range(times)]
+        told = _morning_of_one_keeper(school, played)
     signed_in, handed_in = (max(spans) for spans in zip(*mornings, strict=True))
-    return {"room_sign_in_worst_s": signed_in, "room_receipt_worst_s": handed_in}
+    return {"room_sign_in_worst_s": signed_in, "room_receipt_worst_s": handed_in, "room_told_s": told}
 
 
 async def _open(school: Lab, links: Mapping[str, Link], folder: Path) -> tuple[list[Pupil], int]:
@@ -93,21 +95,35 @@ async def _open(school: Lab, links: Mapping[str, Link], folder: Path) -> tuple[l
     return pupils, assignment
 
 
-def _morning(
-    school: Lab, played: Peers, pupils: Sequence[Pupil], assignment: int, number: int
-) -> tuple[float, float]:
-    """Cut the power of all and give it back; seconds until both pupils are signed in, and have a receipt."""
+def _cut_power(school: Lab, played: Peers) -> None:
+    """Of all; those that are played have it back at once."""
     school.agree()
-    said = remembered(pupils[0].machine.data)
+    said = remembered(school.machines[-1].data)
     assert said is not None
     played.stop()
     for machine in school.machines:
         machine.kill()
+    played.start(said.raw)
+
+
+def _morning_of_one_keeper(school: Lab, played: Peers) -> float:
+    """Seconds from the power's return until all that are on name the two keepers that are not."""
+    _cut_power(school, played)
+    began = time.monotonic()
+    on = [machine.start() for machine in school.machines[2:]]
+    until(lambda: all(machine.status.awaits == Awaited(1, tuple(KEEPERS[:2])) for machine in on))
+    return time.monotonic() - began
+
+
+def _morning(
+    school: Lab, played: Peers, pupils: Sequence[Pupil], assignment: int, number: int
+) -> tuple[float, float]:
+    """Cut the power of all and give it back; seconds until both pupils are signed in, and have a receipt."""
+    _cut_power(school, played)
     dead = school.machines[number % len(KEEPERS)]
     wrong = school.machines[(number + 1) % len(KEEPERS)]
     ahead_ms = WRONG_MS if number % 2 else -WRONG_MS
     clocks = {wrong: ahead_ms, pupils[-1].machine: -ahead_ms}
-    played.start(said.raw)
     for machine in reversed(school.machines):  # the keepers last
         if machine is not dead:
             began = time.monotonic()

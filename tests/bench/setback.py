@@ -22,7 +22,7 @@ SET_BACK = "ABV"
 
 def measure(quick: bool) -> Mapping[str, float]:
     """The median and the worst of each."""
-    figures = {}
+    figures: dict[str, float] = {}
     for name, morning in (("whole", _together), ("named", _alone)):
         spans = [_turn(morning) for _ in range(QUICK_TURNS if quick else TURNS)]
         figures |= {f"{name}_median_s": statistics.median(spans), f"{name}_worst_s": max(spans)}

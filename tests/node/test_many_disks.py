@@ -3,6 +3,8 @@ THREAT_MODEL.md, row by row. What one machine alone suffers is told by `test_set
 
 import shutil
 from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from pathlib import Path
 
 import pytest
 
@@ -20,13 +22,13 @@ from lms_desktop.protocol.local import (
 from lms_desktop.school.machines import MachineSet
 from lms_desktop.trust.primitives import random_bytes
 from tests.node.processes import Lab, Process, Refused, lab, until
-from tests.node.test_set_back import number_of, people, wipe_all
+from tests.node.test_set_back import number_of, people, wipe_all, wipe_ledger
 
 
-@pytest.fixture(scope="module", params=[3, 5], ids=["three keepers", "five"])
-def school(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest) -> Iterator[Lab]:
-    """So many keepers, and the workstation W, the last. Each test leaves them running and in agreement."""
-    with lab(tmp_path_factory.mktemp("lab"), "ABC", "tests.node.launch_elsewhere") as made:
+@pytest.fixture(params=[3, 5], ids=["three keepers", "five"])
+def school(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Lab]:
+    """So many keepers, which all vote, and the workstation W, the last."""
+    with lab(tmp_path, "ABC", "tests.node.launch_elsewhere") as made:
         first = made.machines[0]
         file = made.provisioning(first)
         for name in "DE"[: request.param - 3]:
@@ -34,15 +36,15 @@ def school(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequ
             until(lambda: made.machines[-1].number)
             made.write(first, MachineSet(number_of(made.machines[-1]), None, True, None, False))
         made.add("W").start().call(JoinSchool(file))
+        until(lambda: all(machine.role in ("leader", "voter") for machine in made.machines[:-1]))
+        made.agree()
         yield made
 
 
-@pytest.fixture(autouse=True)
-def enough_vote(school: Lab) -> None:
-    """As many as there are keepers: a machine from which the school was restarted is one too."""
-    voters = len(school.machines) - 1
-    until(lambda: sum(machine.role in ("leader", "voter") for machine in school.machines) == voters)
-    school.agree()
+def keepers(school: Lab, many: str) -> list[Process]:
+    """The first of them: "few", "most" or "all"."""
+    count = len(school.machines) - 1
+    return school.machines[: {"few": count // 2, "most": count // 2 + 1, "all": count}[many]]
 
 
 def holder(machine: Process) -> tuple[str, bool]:
@@ -70,10 +72,10 @@ def stop(machines: Sequence[Process]) -> None:
         machine.stop()
 
 
-def set_back(school: Lab, keepers: Sequence[Process]) -> set[str]:
+def set_back(school: Lab, machines: Sequence[Process]) -> set[str]:
     """These forget two people, whose logins are returned, while all machines are off."""
     stop(school.machines)
-    images = {each: shutil.copytree(each.data, each.data.with_name("yesterday")) for each in keepers}
+    images = {each: shutil.copytree(each.data, each.data.with_name("yesterday")) for each in machines}
     start(school.machines)
     school.leader()
     latest = {random_bytes(4).hex() for _ in range(2)}
@@ -92,49 +94,93 @@ def all_have(school: Lab, logins: set[str]) -> bool:
     return all(machine.number and people(machine) >= logins for machine in school.machines)
 
 
-@pytest.mark.parametrize("remembers", ["a keeper", "a workstation"])
-def test_most_keepers_set_back_are_whole_again_where_one_remembers(school: Lab, remembers: str) -> None:
-    *keepers, workstation = school.machines
-    if remembers == "a keeper":
-        latest = set_back(school, keepers[: len(keepers) // 2 + 1])
+def replace_disks(school: Lab, gone: Sequence[Process], image_of: Process | None) -> None:
+    """These are wiped, or given that one's image, while all machines are off."""
+    stop(school.machines)
+    for machine in gone:
+        wipe_all(machine)
+        if image_of is not None:
+            shutil.copytree(image_of.data, machine.data, dirs_exist_ok=True)
+
+
+def pass_disks_on(machines: Sequence[Process]) -> None:
+    """Each gets the disk of the next, the last that of the first."""
+    aside = machines[0].data.with_name("exchanged")
+    for place, disk in pairwise([aside, *(machine.data for machine in machines), aside]):
+        disk.rename(place)
+
+
+@pytest.mark.parametrize("school", [5], indirect=True)
+@pytest.mark.parametrize("fate", ["set back", "wiped", "given an image", "exchanged"])
+def test_two_of_five_cost_nothing(school: Lab, fate: str) -> None:
+    few, other = keepers(school, "few"), school.machines[2]
+    file = school.provisioning(other)
+    school.add_person(other, "kept")
+    school.agree()
+    kept = {"kept", "afterwards"}
+    if fate == "set back":
+        kept |= set_back(school, few)
+    elif fate == "exchanged":
+        stop(school.machines)
+        pass_disks_on(few)
     else:
-        latest = set_back(school, keepers)
+        replace_disks(school, few, None if fate == "wiped" else other)
+    start(school.machines)
+    school.add_person(other, "afterwards")
+    for machine in few if fate == "wiped" else ():
+        machine.call(JoinSchool(file))
+    until(lambda: all_have(school, kept))
+    assert not any(holder(machine)[0] for machine in school.machines)
+
+
+@pytest.mark.parametrize("school", [3], indirect=True)
+def test_a_keeper_that_lost_its_records_is_not_waited_for(school: Lab) -> None:
+    a, b, c, workstation = school.machines
+    stop(school.machines)
+    wipe_ledger(a)
+    start([a, b, workstation])
+    until(lambda: a.role == "learner" and b.status.awaits == Awaited(1, ("C",)))
+    c.start()
+    school.add_person(workstation, "afterwards")
+
+
+@pytest.mark.parametrize("many", ["most", "all"])
+def test_most_keepers_set_back_are_whole_again_where_one_remembers(school: Lab, many: str) -> None:
+    """That is a keeper, or where all were set back the workstation."""
+    *voters, workstation = school.machines
+    latest = set_back(school, keepers(school, many))
+    if many == "all":
         workstation.start()
         until(lambda: workstation.status)  # it answers
-    start(keepers)
-    until(lambda: all(people(machine) >= latest for machine in keepers))
-    if remembers == "a keeper":
+    start(voters)
+    until(lambda: all(people(machine) >= latest for machine in voters))
+    if many == "most":
         workstation.start()
-    school.add_person(keepers[0], "tomorrow")
+    school.add_person(voters[0], "tomorrow")
     school.agree()
     assert not any(holder(machine)[0] for machine in school.machines)
 
 
-def exchange(one: Process, other: Process) -> None:
-    aside = one.data.with_name("exchanged")
-    one.data.rename(aside)
-    other.data.rename(one.data)
-    aside.rename(other.data)
-
-
-def test_two_exchanged_disks_cost_no_record(school: Lab) -> None:
-    """Each makes a new machine of the other's computer. Where too few keepers are left to let them in, the
+@pytest.mark.parametrize("many", ["most", "all"])
+def test_exchanged_disks_cost_no_record(school: Lab, many: str) -> None:
+    """Each makes a new machine of the computer that it is in. Too few keepers are left to let those in: the
     school waits until the disks are back."""
-    a, b, c, *_ = school.machines
+    mixed, workstation = keepers(school, many), school.machines[-1]
+    school.add_person(workstation, "kept")
+    school.agree()
     stop(school.machines)
-    exchange(a, b)
+    pass_disks_on(mixed)
     start(school.machines)
-    if len(school.machines) < 6:
-        until(lambda: c.status.awaits == Awaited(1, ("A", "B")))
-        until(lambda: a.role == b.role == "joining")
-        stop(school.machines)
-        exchange(a, b)
-        start(school.machines)
-    school.add_person(c, "afterwards")
-    until(lambda: all_have(school, {"afterwards"}))
+    names = tuple(machine.name for machine in mixed)
+    until(lambda: workstation.status.awaits == Awaited(1 if many == "most" else len(mixed) // 2 + 1, names))
+    until(lambda: all(machine.role == "joining" for machine in mixed))
+    stop(school.machines)
+    pass_disks_on(mixed[::-1])
+    start(school.machines)
+    school.add_person(workstation, "afterwards")
+    until(lambda: all_have(school, {"kept", "afterwards"}))
 
 
-@pytest.mark.parametrize("school", [3], indirect=True, ids=["three keepers"])
 def test_what_every_machine_forgot_is_gone_and_the_school_goes_on(school: Lab) -> None:
     """Who saw more is told by their own app: `tests/client/test_checkpoint.py`."""
     latest = set_back(school, school.machines)
@@ -145,14 +191,13 @@ def test_what_every_machine_forgot_is_gone_and_the_school_goes_on(school: Lab) -
     assert not any(holder(machine)[0] for machine in school.machines)
 
 
-@pytest.mark.parametrize("school", [3], indirect=True, ids=["three keepers"])
-@pytest.mark.parametrize("forget", [2, 3])
-def test_keepers_set_back_alone_are_told_who_has_more(school: Lab, forget: int) -> None:
+@pytest.mark.parametrize("many", ["most", "all"])
+def test_keepers_set_back_alone_are_told_who_has_more(school: Lab, many: str) -> None:
     """They lead on from the day before. Who remembers comes later: a keeper, or only a workstation."""
     numbers = {machine: number_of(machine) for machine in school.machines}
-    latest = set_back(school, school.machines[:forget])
-    a, b, *_ = back = school.machines[:forget]
-    late, *rest = school.machines[forget:]
+    a, b, *_ = back = keepers(school, many)
+    latest = set_back(school, back)
+    late, *rest = school.machines[len(back) :]
     start(back)
     school.add_person(a, "beside")
     assert not people(a) & latest
@@ -187,22 +232,20 @@ def test_keepers_set_back_alone_are_told_who_has_more(school: Lab, forget: int) 
     until(lambda: not any(holder(machine)[0] for machine in school.machines))
 
 
-@pytest.mark.parametrize("school", [3], indirect=True, ids=["three keepers"])
-@pytest.mark.parametrize("others", ["wiped", "given its image"])
-def test_a_school_goes_on_from_the_one_machine_that_is_left(school: Lab, others: str) -> None:
-    """A workstation where all keepers were wiped; a keeper whose image all others were given."""
-    left, *gone = reversed(school.machines) if others == "wiped" else school.machines
+@pytest.mark.parametrize("many", ["most", "all"])
+@pytest.mark.parametrize("fate", ["wiped", "given its image"])
+def test_a_school_goes_on_from_a_machine_that_is_left(school: Lab, many: str, fate: str) -> None:
+    """That is a keeper, or where all are gone the workstation."""
+    gone = keepers(school, many)
+    left, *rest = school.machines[len(gone) :]
+    along = [number_of(machine) for machine in rest]
     school.add_person(left, "kept")
     school.agree()
-    stop(school.machines)
-    for machine in gone:
-        wipe_all(machine)
-        if others != "wiped":
-            shutil.copytree(left.data, machine.data, dirs_exist_ok=True)
+    replace_disks(school, gone, None if fate == "wiped" else left)
     start(school.machines)
     until(lambda: left.status.awaits)
     assert "kept" in people(left)
-    restart_from(school, left)
+    restart_from(school, left, along)
     until(lambda: left.status.quorum)
     file = school.provisioning(left)
     for machine in gone:

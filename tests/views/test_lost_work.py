@@ -156,6 +156,49 @@ def test_lost_work_is_claimed_by_itself_and_counts_from_its_first_time(
     assert not list(c.data.glob("before-*")), "who does not come along keeps what it has"
 
 
+def test_what_most_keepers_forgot_comes_back_by_the_button_on_the_machine_that_has_it(
+    lab: DemoSchool, run: Runner, tmp_path: Path
+) -> None:
+    room = run(open_classroom(lab), timeout_s=S)
+    a, b, c = lab.seats
+    for seat in (a, b):
+        seat.stop()
+    for seat in (a, b):
+        shutil.copytree(seat.data, tmp_path / f"image of {seat.name}")
+        run(seat.restart(), timeout_s=S)
+    run(hand_in(room.students[0], room.assignment, pdfs.sample(tmp_path)), timeout_s=S)
+    run(eventually(lambda: _agree(a, b, c)), timeout_s=S)
+    for seat in lab.seats:
+        seat.stop()
+    for seat in (a, b):
+        shutil.rmtree(seat.data)
+        (tmp_path / f"image of {seat.name}").rename(seat.data)
+        run(seat.restart(), timeout_s=S)
+    run(eventually(lambda: _is_led(a)), timeout_s=S)
+    run(c.restart(), timeout_s=S)
+
+    desk = Actor(lab, run, "A").sign_in("omar")
+    desk.reads("“C” still has them: tell your IT.")
+    desk.leave()
+    desk = Actor(lab, run, "C").sign_in("ines")
+    desk.reads("This computer still has them: bring them back under Machines.")
+    desk.press("nav.machines")
+    desk.press("machines.restart")
+    dialog = desk.dialog("restart")
+    desk.type("restart.name", room.admin.school)
+    dialog.main.click()
+    desk.closed("restart")
+    desk.leave()
+    run(eventually(lambda: _agree(a, b, c)), timeout_s=S)
+    mia = run(signin.sign_in(a.link, login="mia", passphrase=room.passphrase("mia"), user_data=a.user_data))
+    assert run(assignment_page(mia, assignment=room.assignment)).versions
+    assert not any(run(seat.status()).forgotten for seat in lab.seats)
+
+
+async def _is_led(seat: Seat) -> bool:
+    return (await seat.status()).leader is not None
+
+
 async def _is_confirmed(paper: Path, seat: Seat) -> bool:
     """By two of the three voters: the dead one was asked first, perhaps."""
     status, said = await verify_on(paper, seat)
