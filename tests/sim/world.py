@@ -219,6 +219,8 @@ class World:
         (leader,) = (node for node in self.places.values() if is_leader(node))
         term = leader.raft.term
         voters = [server.machine for server in leader.raft.configuration.voters]
+        if len(voters) == 2:  # on the way to three: each needs the other
+            return
         followers = [node for node in self.places.values() if node is not leader]
         victim = self._random.choice([node for node in followers if node.machine in voters] or followers)
         others = [leader] if self._random.random() < 0.5 else list(self.places.values())
