@@ -4,7 +4,7 @@
  2. One vote a term for each server, across restarts.
  3. Leader Append-Only: a leader cuts nothing of its log.
  4. Log Matching by the head chain: one (index, term), one head, everywhere and for ever.
- 5. Leader Completeness: a new leader holds all that was ever committed.
+ 5. Leader Completeness: a new leader holds all that was committed in earlier terms.
  6. State Machine Safety: all commit the same chain, and what is applied has the same digest everywhere.
  7. Committed-On-Quorum: what a leader commits is durable on a majority of its configuration, and the last
     entry of it is of its own term.
@@ -62,6 +62,7 @@ class Checks:
         self._digests = [self.tables.digest]
         self._leaders: dict[int, tuple[int, bytes]] = {}
         self._votes: dict[tuple[Node, int, int], int] = {}
+        self._decided_before: dict[int, int] = {}  # term -> how many entries were when it decided its first
         self._heads: dict[tuple[int, int], bytes] = {}
         self._terms: dict[tuple[Node, int], int] = {}  # not by place: one twin may follow another
 
@@ -176,11 +177,13 @@ class Checks:
     # --- the log ---------------------------------------------------------------------------------------
 
     def _complete(self, node: Node) -> None:
-        index = len(self.committed)
+        """Votes may be so long on their way that a later term has decided more meanwhile."""
+        later = (before for term, before in self._decided_before.items() if term > node.raft.term)
+        index = min(later, default=len(self.committed))
         log = node.raft.log
         require(log.last.index >= index, "a leader holds all that was committed", (node, index))
         if index:
-            same = log.position(index).head == self.committed[-1].head
+            same = log.position(index).head == self.committed[index - 1].head
             require(same, "a leader holds all that was committed", (node, index))
 
     def _entry(self, node: Node, entry: Entry) -> None:
@@ -209,6 +212,7 @@ class Checks:
         for entry in node.read(known + 1, raft.commit):
             require(decides, "only a leader decides", node)
             require(entry.index == len(self.committed) + 1, "commits have no gap", entry)
+            self._decided_before.setdefault(raft.term, len(self.committed))
             self.decide(entry)
         if decides:
             self._on_quorum(node)
