@@ -24,6 +24,7 @@ def leader(**heard_ms: int) -> Sightings:
     clock = SimpleNamespace(utc_ms=lambda: NOW)
     gossip: Any = SimpleNamespace(news=news, suspects={}, _news=news, _clock=clock)
     gossip.has_fresh = lambda machine: Gossip.has_fresh(gossip, machine)
+    gossip.applied = lambda machine: news[machine].status.applied
     links = SimpleNamespace(
         peers=news, last_heard_ms=lambda machine: news[machine].heard_ms, serve=lambda *_: None
     )
