@@ -83,7 +83,7 @@ class Node:
         status = SimpleNamespace(applied=applied, announced=announced, holder=holder)
         self.gossip.news[machine] = SimpleNamespace(machine=machine, status=status)
 
-    def after_a_while(self, each: Callable[[], None] = lambda: None, looks: int = LOOKS) -> Any:
+    def after_a_while(self, each: Callable[[], None] = lambda: None, looks: int = LOOKS_ALONE + 1) -> Any:
         """What is told once it had the time that it takes."""
         for _ in range(looks):
             each()
@@ -96,7 +96,7 @@ def test_a_leader_finds_a_machine_that_shows_more(tmp_path: Path, school: Class)
     node.hears(OTHER, 12)
     node.hears(PUPILS, 19)
     assert node.after_a_while(looks=LOOKS - 1) is None, "it may be on its way"
-    assert node.after_a_while() == LostRecords("PC-8", 19, False)
+    assert node.after_a_while(looks=1) == LostRecords("PC-8", 19, False)
     assert "“PC-8” still has the records" in node.host.alarms[Alarm.LOST_RECORDS].words
 
 
@@ -107,7 +107,7 @@ def test_a_follower_finds_one_that_does_not_know_the_leader(tmp_path: Path, scho
         node.hears(PUPILS, 19, word)
         assert node.after_a_while() is None, "the school has that, or may have it in a moment"
     node.hears(PUPILS, 19, school.announce(19, salt=1))
-    assert node.after_a_while() == LostRecords("PC-8", 19, False)
+    assert node.after_a_while(looks=LOOKS) == LostRecords("PC-8", 19, False)
 
 
 def test_whom_a_voter_names_is_named_at_once(tmp_path: Path, school: Class) -> None:
@@ -184,24 +184,24 @@ def test_a_leader_that_applies_all_anew_forgot_nothing(tmp_path: Path, school: C
     node.hears(OTHER, 3)
     assert node.after_a_while() is None
     node.gossip.forked.add(OTHER)
-    assert node.after_a_while().here, "it has decided something else"
+    assert node.after_a_while(looks=LOOKS).here, "it has decided something else"
 
 
 def test_who_is_only_told_of_other_records_knows_it(tmp_path: Path, school: Class) -> None:
     """A leader that was set back is not heard by who remembers it: what it has decided comes by the feed."""
     node = Node(tmp_path, school, 19, OTHER)
     node.feed.contradicted = True
-    assert node.after_a_while().index == 19
+    assert node.after_a_while(looks=LOOKS).index == 19
 
 
 def test_who_is_left_alone_by_voters_that_forgot_knows_it(tmp_path: Path, school: Class) -> None:
     node = Node(tmp_path, school, 19, None)
     for machine in (OTHER, THIRD):
-        assert node.after_a_while(looks=LOOKS_ALONE) is None
+        assert node.after_a_while() is None
         node.runs.judge(machine, Run(LIFE, 7, LIFE))
         node.runs.was_set_back(machine, b"another")
     node.runs.judge(OTHER, Run(bytes([1]) * 16, 8, LIFE))  # one gave its vote up since
-    assert node.after_a_while() is None, "they may catch up by themselves"
+    assert node.after_a_while(looks=LOOKS) is None, "they may catch up by themselves"
     assert node.after_a_while(looks=LOOKS_ALONE).here
 
 
