@@ -140,12 +140,12 @@ class Database(Disk):
 
     # --- segments --------------------------------------------------------------------------------------
 
-    def compact(self, applied: int) -> Position | None:
+    def compact(self, applied: int, wanted: int | None) -> Position | None:
         """A step of the real compaction, which takes several: a job on files is done when the next begins."""
         if self._job is not None:
             job, self._job = self._job, None
             job()
-        if self._steps is None and compaction.due(self._storage, applied):
+        if self._steps is None and compaction.due(self._storage, applied, wanted):
             self._steps = compaction.compact(self._storage, configuration_of)
         if self._steps is None:
             return None

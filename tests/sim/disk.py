@@ -152,9 +152,9 @@ class Disk:
 
     # --- segments --------------------------------------------------------------------------------------
 
-    def compact(self, applied: int) -> Position | None:
-        """One segment more leaves the newer tier, if it is time; the new base."""
-        if applied < self.base + 2 * SIZE:
+    def compact(self, applied: int, wanted: int | None) -> Position | None:
+        """One segment more leaves the newer tier, if it is time or `wanted` is its number; the new base."""
+        if applied < self.base + (SIZE if wanted == self.base // SIZE else 2 * SIZE):
             return None
         self.base += SIZE
         return self.log[self.base - 1].position

@@ -94,6 +94,7 @@ class Node:
         self._late_report = 0
         self._disk_free = 0
         self._wanted = START
+        self._asked_for: int | None = None  # a segment that another machine lost
         self._led_at = 0  # when a leader spoke to it last
         self._stepped = 0  # by its own clock
 
@@ -133,6 +134,7 @@ class Node:
         self.book = copy_of(self.disk.runs)
         self.latest = {}
         self._wanted = START
+        self._asked_for = None
         self.muted = False
         self.tables = self.disk.tables
         self.seen_stable = 0
@@ -301,13 +303,13 @@ class Node:
 
     def compact(self) -> None:
         """Upkeep: a step of it; several make a segment."""
-        base = self.disk.compact(self.tables.applied)
+        base = self.disk.compact(self.tables.applied, self._asked_for)
         if base is not None:
             self._world.counts["segments made"] += 1
             self.give(Compacted(base))
 
     def heal(self) -> None:
-        """Upkeep: a segment that was found damaged comes from whoever has it."""
+        """Upkeep: a segment that was found damaged comes from whoever has it, or makes it now."""
         for number in sorted(self.disk.missing)[:1]:
             end = (number + 1) * SIZE
             for other in self._world.reachable(self):
@@ -315,6 +317,9 @@ class Node:
                     self.disk.heal(other.disk.segment(end))
                     self._world.counts["segments healed"] += 1
                     break
+                if other.disk.base == end - SIZE and end <= len(other.disk.log) and not other.busy:
+                    self._world.counts["segments asked for early"] += 1
+                    other._asked_for = number
 
     def _want(self, position: Position) -> None:
         """Fetch up to there; asked again while that is under way, the latest counts."""

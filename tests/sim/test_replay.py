@@ -24,6 +24,11 @@ def test_a_length_that_a_disk_altered_is_damage_too(seed: int) -> None:
     assert World(seed).run().counts["damage found"]
 
 
+@pytest.mark.parametrize("seed", [11060])
+def test_a_segment_that_nobody_else_has_made_yet_is_healed(seed: int) -> None:
+    assert World(seed).run().counts["segments asked for early"]
+
+
 def test_a_seed_replays_exactly_in_another_process() -> None:
     here = World(5).run()
     assert here.trace != World(6).run().trace

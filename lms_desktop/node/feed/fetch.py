@@ -68,6 +68,9 @@ class SegmentServer:
     def __init__(self, storage: Storage, links: PeerLinks) -> None:
         self._storage = storage
         self._serving = 0
+        self.wanted: int | None = None
+        """The number of a segment that was asked for while its entries lay here as rows: who lost it may find
+        it nowhere else, so it is made before its time."""
         links.serve(GetSpine, self._give_spine)
         links.serve(GetBodies, self._give_bodies)
 
@@ -85,7 +88,10 @@ class SegmentServer:
         return await self._give(asked.segment, lambda: tuple(read()))
 
     async def _give(self, number: int, read: Callable[[], T]) -> T | None:
-        if (number + 1) * self._storage.segments.size > self._storage.base.index:
+        size, base = self._storage.segments.size, self._storage.base.index
+        if (number + 1) * size > base:
+            if number * size == base and base + size <= self._storage.last_index:
+                self.wanted = number
             return None
         if self._serving >= SERVED_AT_ONCE:
             raise PeerError("busy", "This machine gives segments to as many others as it can")

@@ -52,7 +52,7 @@ class Upkeep:
         self.fetcher = Fetcher(
             host.storage, links, links.online, host.configuration_of, self._fetched, self._fetch_failed
         )
-        SegmentServer(host.storage, links)
+        self._server = SegmentServer(host.storage, links)
         host.on_fetch(self.fetch)
 
     def start(self) -> None:
@@ -90,7 +90,9 @@ class Upkeep:
         """Move what is due; rewrite what a purge left to do."""
         storage, writing = self._storage, self.fetcher.writing
         try:
-            while compaction.due(storage, self._ledger.applied) and not (self._host.full or writing.locked()):
+            while compaction.due(storage, self._ledger.applied, self._server.wanted):
+                if self._host.full or writing.locked():
+                    break
                 before = storage.base
                 async with writing:
                     await self._take(compaction.compact(storage, self._host.configuration_of))
@@ -176,6 +178,8 @@ class Upkeep:
         self._round += 1
         count = storage.base.index // storage.segments.size
         if count and self._round % SCRUB_EVERY == 0:
+            if self._broken >= 0:  # who has it may be on by now
+                await self._check(self._broken)
             self._segment = (self._segment + 1) % count
             await self._check(self._segment)
 
@@ -196,7 +200,7 @@ class Upkeep:
         await asyncio.to_thread(segments.check, number, head, erasures)
 
     async def _damaged(self, error: SegmentDamaged) -> None:
-        """Keep a damaged segment's files aside and fetch it again; try again at the next pass where nobody
+        """Keep a damaged segment's files aside and fetch it again; try again every few minutes while nobody
         has it. Files that cannot be read now stay where they are until it came, or they can be read again."""
         unreadable = isinstance(error, SegmentUnreadable)
         if (error.number + 1) * self._storage.segments.size > self._storage.base.index:

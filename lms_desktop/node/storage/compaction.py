@@ -19,9 +19,11 @@ READ_ROWS = 512
 DROP_ROWS = 512
 
 
-def due(storage: Storage, applied: int) -> bool:
-    """Whether a segment can leave `raft_log`: a whole one of applied entries stays there behind it."""
-    return applied >= storage.base.index + 2 * storage.segments.size
+def due(storage: Storage, applied: int, wanted: int | None = None) -> bool:
+    """Whether a segment can leave `raft_log`: a whole one of applied entries stays there behind it, unless it
+    is the one of the number `wanted`, which another machine asked for."""
+    base, size = storage.base.index, storage.segments.size
+    return applied >= base + (size if wanted == base // size else 2 * size)
 
 
 def compact(storage: Storage, configuration_of: Callable[[Entry], Configuration]) -> Steps:

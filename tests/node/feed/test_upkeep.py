@@ -270,6 +270,32 @@ def test_a_segment_that_rots_is_kept_aside_until_it_is_healed(
     run(main)
 
 
+def test_a_segment_is_healed_by_a_machine_that_has_not_made_it_yet(tmp_path: Path) -> None:
+    """That one was off since, and can only catch up by the segments of the first."""
+
+    async def main() -> None:
+        async with school(tmp_path, 3) as made:
+            await leading(made)
+            lagging = next(seat for seat in made if not seat.host.is_leader)
+            others = [seat for seat in made if seat is not lagging]
+            await fill(made, SIZE + 2)
+            await until(lambda: len(lagging.rows()) >= SIZE + 2)
+            await lagging.close()
+            await fill(others, 4 * SIZE)
+            await until(lambda: all(seat.storage.base.index >= 3 * SIZE for seat in others))
+            for seat in others:
+                await seat.close()
+                (seat.folder / "segments" / "000000.bodies").write_bytes(b"")
+            for seat in made:
+                seat.open()
+            assert lagging.storage.base.index == 0
+            await until(lambda: lagging.rows() == others[0].rows())
+            await until(lambda: not any(seat.host.alarms for seat in made))
+            assert len({content(seat.folder / "segments" / "000000.bodies") for seat in made}) == 1
+
+    run(main)
+
+
 def test_a_segment_that_could_not_be_read_for_a_moment_stops_no_machine_that_is_alone(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
