@@ -181,14 +181,14 @@ class SchoolNode:
         on = {host.machine, *self._links.runs.set_back()}  # these speak, from earlier disks
         on.update(filter(self._links.is_online, host.voters))
         off = [each.machine for each in voters if each.machine not in on]
-        there = sum(each.machine in on and not self._has_begun_anew(each) for each in voters)
+        there = sum(record.number in on and self._votes(record) for record in self._ledger.machines())
         count = min(majority(len(voters)) - there, len(off))
         return Awaited(count, tuple(sorted(map(self._name_of, off)))) if count > 0 else Awaited(0, ())
 
-    def _has_begun_anew(self, voter: Server) -> bool:
-        """Whether its machine runs in a later incarnation, which has no vote until somebody leads."""
-        record = self._ledger.machine(voter.machine)
-        return record is not None and self._membership.incarnation(record) != voter.incarnation
+    def _votes(self, record: MachineRecord) -> bool:
+        """Whether it is a voter in its present incarnation: a later one has no vote until somebody leads."""
+        server = Server(record.number, self._membership.incarnation(record))
+        return server in self.host.raft.configuration.voters
 
     async def machines(self) -> MachinesSeen:
         """Every machine as seen from here, and the attempts of strangers. Of those that did not tell this
@@ -235,8 +235,7 @@ class SchoolNode:
             differs = self._gossip.suspects.get(number, 0)
             seen = Sighting(number, 0, self._ledger.applied, self._work.unsafe(), __version__, 0, differs)
         silent = seen.silent_ms if seen is not None else None
-        votes = Server(number, self._membership.incarnation(record)) in self.host.raft.configuration.voters
-        role = "leader" if number == self.host.leader else "voter" if votes else "learner"
+        role = "leader" if number == self.host.leader else "voter" if self._votes(record) else "learner"
         place = news.place if news else (record.host, record.port, record.files_port)
         return MachineSeen(
             number,
@@ -255,6 +254,7 @@ class SchoolNode:
             record.gpu_host,
             record.room is not None,
             record.rules,
+            number in self._links.runs.set_back(),
         )
 
     @property

@@ -8,6 +8,7 @@ caught. `--catastrophes` goes beyond the fault model: most voters lose their dis
 from __future__ import annotations
 
 import argparse
+import logging
 import sys
 import time
 from collections import Counter
@@ -46,8 +47,9 @@ def main() -> int:
     parser.add_argument("--mutants", action="store_true", help="break each rule, and count who notices")
     parser.add_argument("--catastrophes", action="store_true", help="most voters forget at once")
     chosen = parser.parse_args()
+    logging.disable()  # the alarms of simulated machines
     seeds = range(*(int(part) for part in chosen.seeds.split(":")))
-    with ProcessPoolExecutor(chosen.jobs, get_context("spawn")) as pool:
+    with ProcessPoolExecutor(chosen.jobs, get_context("spawn"), logging.disable) as pool:
         if not chosen.mutants:
             run = partial(attempt, world=Catastrophe if chosen.catastrophes else World)
             outcomes = pool.map(run, seeds) if chosen.jobs > 1 else map(run, seeds)

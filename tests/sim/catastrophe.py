@@ -8,14 +8,18 @@ Raft promises nothing then, and the invariants of `checks` do not hold. What is 
 3. Where nobody forges, what a witness remembers, that is a machine which is on when the voters start, is not
    lost; and the school goes on.
 4. Where most voters were wiped, nobody leads.
+5. Where the school goes on without what a machine knew to be decided, every machine names one that has more.
+6. Where nothing was lost, nobody is named.
 
-So what is lost is still on the machine that came too late. That people are told of it is the host's part, and
-tested on real nodes (`tests/node/test_many_disks.py`).
+So what is lost is still on the machine that came too late, and people are led to it. What they see is tested
+on real nodes (`tests/node/test_many_disks.py`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
+from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from lms_desktop.node.raft.configuration import majority
 from lms_desktop.node.raft.types import Decided, RaftRole, Update
@@ -23,6 +27,7 @@ from lms_desktop.protocol.consensus import Message, Position
 from tests.sim.checks import Checks
 from tests.sim.disk import Image
 from tests.sim.liars import Forger
+from tests.sim.lookout import Lookout
 from tests.sim.node import Node, is_leader
 from tests.sim.oracle import Oracle
 from tests.sim.tables import Tables
@@ -36,6 +41,7 @@ LATE_MS = 4_000, 20_000
 """After the voters' start; segments are made every two seconds or so."""
 SETTLE_MS = 10_000
 GOES_ON_MS = 30_000
+TOLD_MS = 10_000
 FORGED = 3
 """Every so many seeds."""
 
@@ -99,14 +105,21 @@ class Catastrophe(World):
         self._nodes = list(self.places.values())
         self._voters = [node for node in self._nodes if node.disk.log]
         self._fed_from = 0
+        self._lookouts: dict[int, Lookout] = {}
+        self._folder = TemporaryDirectory()
 
     def run(self) -> Report:
         """Raises Violation."""
+        with self._folder:
+            return self._three_days()
+
+    def _three_days(self) -> Report:
         self._open()
         self._day()
         yesterday = {node: node.disk.image() for node in self._nodes}
         self._start(self._nodes)
         self._day()
+        require(not self._named(), "nobody is named where nothing was lost", self._named())
         aftermath = self.checks = Aftermath(self)
         self.oracle = Writers(self, self._dice())
         if self.seed % FORGED == FORGED - 1:
@@ -157,10 +170,28 @@ class Catastrophe(World):
         else:
             self.counts["mornings without a witness"] += 1
         leaders = [node for node in self._nodes if is_leader(node)]
-        for node in remember:
-            kept = decided.get(node.place)
-            if kept is not None and not all(holds(leader, kept) for leader in leaders):
-                self.counts["machines that have more"] += 1
+        kept = {node.machine: decided[node.place] for node in remember if node.place in decided}
+        more = {each for each, last in kept.items() if not all(holds(leader, last) for leader in leaders)}
+        self.counts["machines that have more"] += len(more)
+        if leaders:
+            self._is_told(more)
+
+    def _is_told(self, more: set[int]) -> None:
+        """Promises 5 and 6."""
+
+        def all_know() -> bool:
+            named = self._named()
+            return len(named) == len(self._nodes) and set(named.values()) <= more
+
+        if more:
+            require(self._until(all_know, TOLD_MS), "no loss is silent", (more, self._named(), self._nodes))
+        else:
+            require(not self._named(), "nobody is named where nothing was lost", (self._named(), self._nodes))
+
+    def _named(self) -> dict[int, int]:
+        """Machine -> whom it names as one that has more."""
+        holders = {machine: lookout.forgotten.holder for machine, lookout in self._lookouts.items()}
+        return {machine: holder.machine for machine, holder in holders.items() if holder is not None}
 
     def _open(self) -> None:
         self._start(self._nodes)
@@ -178,6 +209,17 @@ class Catastrophe(World):
         for node in self._random.sample(self._nodes, len(self._nodes)):
             self._pass(self._random.randint(0, 300))
             node.crash()
+
+    def _each_second(self) -> None:
+        super()._each_second()
+        lookouts = self._lookouts
+        for node in self._nodes:
+            if node.up and (node.machine not in lookouts or lookouts[node.machine].session != node.session):
+                folder = Path(self._folder.name, str(node.machine))
+                lookouts[node.machine] = Lookout(self, node, folder, lookouts)
+        for node in self._nodes:
+            if not node.busy:
+                lookouts[node.machine].tick()
 
     def _upkeep(self) -> None:
         if self.now < self._fed_from:

@@ -23,6 +23,7 @@ from lms_desktop.node.raft.election import Election
 from lms_desktop.node.raft.log import RaftLog, _fit, fit_append
 from lms_desktop.node.raft.replica import Matches, Promises, Replica
 from lms_desktop.node.raft.replication import Follower, Leader
+from lms_desktop.node.recovery.forgotten import Forgotten
 from lms_desktop.node.storage.segment_format import first_false
 from tests.sim.catastrophe import Catastrophe
 from tests.sim.violation import Violation
@@ -161,6 +162,18 @@ FORGOTTEN: dict[str, Switch] = {
     ),
     "segments of another history replace nothing": _switch(
         Replica.take_segments, "if ours != theirs:", "if False:", seed=4, world=Catastrophe
+    ),
+    "a leader looks for who has more": _switch(
+        Forgotten._claims, "if host.is_leader:", "if host.is_leader:\n        return", seed=0, world=Catastrophe
+    ),
+    "whom voters name is named by all": _switch(
+        Forgotten.tick, "self.hear(named)", "pass", seed=0, world=Catastrophe
+    ),
+    "a second machine that remembers does not take itself for the school": _switch(
+        Forgotten._is_back, " or Alarm.DIVERGENCE in self._host.alarms", "", seed=13, world=Catastrophe
+    ),
+    "what is only on its way is not lost": _switch(
+        Forgotten.tick, "looks + 1 >= needed", "True", seed=0, world=Catastrophe
     ),
     "a forged append cuts nothing that is decided": _switch(
         fit_append, " or conflict <= commit", "", seed=14, world=Catastrophe

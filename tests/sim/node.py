@@ -70,6 +70,7 @@ class Node:
         self.dies_writing: Callable[[], None] | None = None  # cuts the power while a write is under way
         self.up = False
         self.muted = False
+        self.diverged = False  # another log was seen to differ where none can
         self.session = Boot(0, b"")
         self.run = Run(b"", 0, b"")
         self.book = RunBook()
@@ -117,6 +118,12 @@ class Node:
         return not self.up or self.stalled_until > self._world.now
 
     @property
+    def unled(self) -> bool:
+        """Whether it neither leads nor hears a leader."""
+        silent_ms = self._world.now - self._led_at
+        return self.raft.role is not RaftRole.LEADER and silent_ms > self._world.settings.election_ms
+
+    @property
     def whole(self) -> bool:
         """Whether its disk holds all that it ever acknowledged in this life."""
         return self.disk.hard_state.match >= self.owes
@@ -135,7 +142,7 @@ class Node:
         self.latest = {}
         self._wanted = START
         self._asked_for = None
-        self.muted = False
+        self.muted = self.diverged = False
         self.tables = self.disk.tables
         self.seen_stable = 0
         self.seen_match = {}
@@ -274,6 +281,7 @@ class Node:
             self._write(update.seq)
         if update.commit > self.tables.applied:
             self._apply()
+        self.diverged |= update.divergence is not None
         if update.fetch is not None:
             self._want(update.fetch)
         world.trace(self, update)
@@ -347,6 +355,8 @@ class Node:
             if not disk.staged or donor.log[disk.staged - 1].head == disk.staged_head(disk.staged):
                 disk.stage(donor.segment(end))
                 self._world.counts["segments fetched"] += 1
+            else:
+                self.diverged = True
         self._world.at(self._world.now + self._random.randint(1, 40), self._fetch, session)
 
     # --- the feed --------------------------------------------------------------------------------------
@@ -354,8 +364,7 @@ class Node:
     def feed(self) -> None:
         """Where no leader speaks to this machine, take what another one holds that is decided; a voter's
         announcement proves it."""
-        unled = self._world.now - self._led_at > self._world.settings.election_ms
-        if self.raft.role is RaftRole.LEADER or not unled:
+        if not self.unled:
             return
         commit = self.raft.commit
         sources = [

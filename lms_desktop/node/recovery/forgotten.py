@@ -106,10 +106,7 @@ class Forgotten:
                 if claim is not None and not host.applied < claim.last.index <= host.raft.log.last.index:
                     yield claim, reached, LOOKS
             return
-        leader, mine = gossip.news.get(host.leader or 0), self._feed.latest
-        # Not where the leader has only applied less: after an update each applies all anew.
-        is_other = leader is not None and gossip.has_fresh(leader.machine) and leader.machine in gossip.forked
-        is_fork = is_other or self._feed.contradicted
+        mine, is_fork = self._feed.latest, self._is_forked()
         if mine is not None and (is_fork or self._is_left_alone()):
             yield RecordsHolder(host.machine, mine.raw), 0, LOOKS if is_fork else LOOKS_ALONE
         elif host.raft.leader is not None:  # who was away for long tells only the voters of its time
@@ -123,6 +120,12 @@ class Forgotten:
         if status.announced is None or status.applied <= beyond or not self._gossip.has_fresh(machine):
             return None
         return RecordsHolder(machine, status.announced) if self._ledger.announced(status.announced) else None
+
+    def _is_forked(self) -> bool:
+        """Whether the leader, or what voters announce, has other entries than are decided here. Not where the
+        leader has only applied less: after an update each applies all anew."""
+        leader = self._host.leader or 0
+        return self._feed.contradicted or (leader in self._gossip.forked and self._gossip.has_fresh(leader))
 
     def _is_left_alone(self) -> bool:
         """Whether nobody leads because most voters are not any more what they were."""
@@ -146,6 +149,8 @@ class Forgotten:
         if holder.machine == self._host.machine:  # that one has them anyhow: have others come after them?
             latest = self._feed.latest
             return latest is not None and latest.index > last.index
+        if self._is_forked() or Alarm.DIVERGENCE in self._host.alarms:  # this one remembers them too
+            return False
         with contextlib.suppress(SegmentDamaged):
             entry = self._host.entry(last.index) if self._host.applied >= last.index else None
             return entry is not None and entry.head == last.head

@@ -52,6 +52,13 @@ def duty(machine: MachineSeen) -> str:
     return _("Workstation") if machine.active else _("Removed")
 
 
+def presence(machine: MachineSeen) -> tuple[str, str]:
+    """Return whether a machine is on: words and tone. One that runs from an earlier disk is not heard."""
+    if machine.online:
+        return _("On"), "success"
+    return (_("Put back"), "warning") if machine.set_back else (_("Off"), "")
+
+
 def tutoring(machine: MachineSeen, tutor: TutorState | None) -> tuple[str, str]:
     """Return what a machine does for the tutor, which is so if it answered: words and tone; nothing unless
     the machine is tagged a GPU host."""
@@ -132,12 +139,7 @@ class MachinesPage(Page):
                     lambda item: _("{name} (here)").format(name=item.name) if item.here else item.name,
                     strong=True,
                 ),
-                Column(
-                    "",
-                    lambda item: _("On") if item.online else _("Off"),
-                    80,
-                    tone=lambda item: "success" if item.online else "",
-                ),
+                Column("", lambda item: presence(item)[0], 80, tone=lambda item: presence(item)[1]),
                 Column(_("What it does"), duty, 170),
                 Column(
                     _("Tutor"),

@@ -194,6 +194,18 @@ def test_who_is_only_told_of_other_records_knows_it(tmp_path: Path, school: Clas
     assert node.after_a_while(looks=LOOKS).index == 19
 
 
+@pytest.mark.parametrize("how", ["by the leader's log", "by the leader's gossip"])
+def test_a_second_machine_that_remembers_names_the_first(tmp_path: Path, school: Class, how: str) -> None:
+    """That it has those records does not mean that the school has."""
+    node = Node(tmp_path, school, 19, OTHER)
+    if how == "by the leader's log":
+        node.host.alarms.set(Alarm.DIVERGENCE, index=13)
+    else:
+        node.gossip.forked.add(OTHER)
+    node.hears(OTHER, 15, holder=RecordsHolder(THIRD, school.announce(19)))
+    assert node.after_a_while(looks=1) == LostRecords("PC-6", 19, False)
+
+
 def test_who_is_left_alone_by_voters_that_forgot_knows_it(tmp_path: Path, school: Class) -> None:
     node = Node(tmp_path, school, 19, None)
     for machine in (OTHER, THIRD):
