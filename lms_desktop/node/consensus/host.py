@@ -69,9 +69,13 @@ from lms_desktop.protocol.consensus import (
 FLUSH_S = 0.05
 EARLY_S = 0.05
 """A turn may come so much too early: each message puts it off, and a new timer each time would cost more."""
+FAR_S = 0.5
+"""A timer that rings no sooner than that can be put off later."""
 RETRY_S = 1.0
 HAND_OVER_S = 2.0
 MAX_WAITING = 4096
+_OF_A_LEADER = AppendEntries, InstallSegments
+_OF_WHO_WOULD_LEAD = *_OF_A_LEADER, RequestVote, TimeoutNow
 _log = logging.getLogger(__name__)
 
 
@@ -261,14 +265,13 @@ class Host:
         if self._unwritten is not None:
             return
         machine = sender.machine
-        leads = isinstance(message, RequestVote | AppendEntries | InstallSegments | TimeoutNow)
-        if leads and not may_lead(self.raft, self.ledger, machine):
+        if isinstance(message, _OF_WHO_WOULD_LEAD) and not may_lead(self.raft, self.ledger, machine):
             self.links.dropped.note(NO_KEEPER, machine)
             return
         if not leaves_room(self.raft, message, self.clock.utc_ms() + self.fitness.clock.class_ahead_ms):
             self.links.dropped.note(NO_TERM, machine)
             return
-        if isinstance(message, AppendEntries | InstallSegments):
+        if isinstance(message, _OF_A_LEADER):
             self.leadership.heard()
         server = Server(machine, sender.header.incarnation)
         boot = Boot(sender.header.boot, sender.header.nonce)
@@ -467,10 +470,11 @@ class Host:
         self._plan()
 
     def _set_timer(self, deadline_ms: int) -> None:
-        when = self._loop.time() + (deadline_ms - self.clock.monotonic_ms()) / 1000
-        timer = self._timer
+        now, timer = self._loop.time(), self._timer
+        when = now + (deadline_ms - self.clock.monotonic_ms()) / 1000
         if timer is not None and not timer.cancelled():
-            if timer.when() <= when < timer.when() + EARLY_S:
+            rings = timer.when()
+            if rings <= when and (when < rings + EARLY_S or rings > now + FAR_S):
                 return
             timer.cancel()
         self._timer = self._loop.call_at(when, self._woken)

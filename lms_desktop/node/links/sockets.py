@@ -23,6 +23,7 @@ DRAIN_LIMIT = 256
 MAX_FRAMES = 3
 """Of a message between machines: its sender's route, a header and a body."""
 NOBLOCK = int(zmq.NOBLOCK)  # as plain numbers: combining flags of pyzmq's enum costs microseconds
+POLLIN = int(zmq.POLLIN)
 SNDMORE = int(zmq.SNDMORE) | NOBLOCK
 Context = zmq.Context[zmq.Socket[bytes]]
 _log = logging.getLogger(__name__)
@@ -48,7 +49,7 @@ class SocketReader:
 
     def recheck(self) -> None:
         """To be called after sending on the socket."""
-        if not self._planned and not self._closed and events(self._socket) & zmq.POLLIN:
+        if not self._planned and not self._closed and events(self._socket) & POLLIN:
             self._planned = True
             self._loop.call_soon(self._drain)
 

@@ -30,7 +30,7 @@ class Alarms:
 
     def allow(self, duty: Duty) -> bool:
         """Whether none of them forbids this."""
-        return not any(duty in alarm.forbids for alarm in self._raised)
+        return not self._raised or not any(duty in alarm.forbids for alarm in self._raised)
 
     def __contains__(self, alarm: Alarm) -> bool:
         return alarm in self._raised

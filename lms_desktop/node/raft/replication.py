@@ -4,7 +4,7 @@ with that."""
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum
 from typing import Final
@@ -435,13 +435,14 @@ class Leader:
         return Rejected(reason, self._me.machine, detail)
 
 
-def _terms_in(message: AppendEntries | InstallSegments) -> Iterator[int]:
-    """Those that a leader speaks of; its entries ascend."""
-    yield from (each.match.term for each in message.matches)
+def _latest_term_in(message: AppendEntries | InstallSegments) -> int:
+    """Of those that a leader speaks of; its entries ascend."""
+    terms = [each.match.term for each in message.matches]
     if isinstance(message, InstallSegments):
-        yield message.position.term
+        terms.append(message.position.term)
     elif message.entries:
-        yield message.entries[-1].term
+        terms.append(message.entries[-1].term)
+    return max(terms, default=0)
 
 
 class Follower:
@@ -515,7 +516,7 @@ class Follower:
         if message.term < election.term:
             self._reply(sender, 0, False, 0, 0)  # tells the term, and answers no round of another term
             return False
-        if any(term > message.term for term in _terms_in(message)):
+        if _latest_term_in(message) > message.term:
             return False  # nobody acknowledged, wrote or decided anything in a term to come
         if not election.accept_leader(sender, message.term, now):
             return False
