@@ -11,7 +11,7 @@
 
        spin -run epochs.pml
 
-   The core knows nothing of epochs, so there is no trace of it here: tests/node/recovery/test_restart.py has real nodes.
+   With -DTRACE it takes the steps in trace.h instead: whom real machines followed, and whom their links heard.
 */
 
 #define N         3
@@ -62,6 +62,13 @@ inline follow(i, r) {       /* it sets its ledger aside, and is fed from the fou
     for (k : 0 .. LENGTH - 1) { log[i].entry[k] = 0 }
 }
 
+inline notice(i, r) {
+    if
+    :: (along[r] & (1 << i)) && IS_LATER(r, i) -> follow(i, r)
+    :: else
+    fi
+}
+
 inline feed(i, j) {         /* one entry, if the heads before it agree */
     same = true;
     for (k : 0 .. log[i].length - 1) { same = same && log[i].entry[k] == log[j].entry[k] };
@@ -74,6 +81,9 @@ inline feed(i, j) {         /* one entry, if the heads before it agree */
 active proctype school() {
     byte i, j, k, named;
     bool same;
+#ifdef TRACE
+#include "trace.h"
+#else
     do
     :: atomic {
         select(i : 0 .. N - 1);
@@ -84,7 +94,7 @@ active proctype school() {
             restart(i);
             select(named : 0 .. 7);
             along[restarts] = named & ~(1 << i)
-        :: j > 0 && j <= restarts && (along[j] & (1 << i)) && IS_LATER(j, i) -> follow(i, j)
+        :: j > 0 && j <= restarts -> notice(i, j)
         :: HEARS(i, j) && log[j].length > log[i].length -> feed(i, j)
         :: else -> skip
         fi;
@@ -93,4 +103,5 @@ active proctype school() {
         i = 0; j = 0; k = 0; named = 0; same = false
        }
     od
+#endif
 }

@@ -1,17 +1,34 @@
 """Spin tries every order of steps in the models, and finds in them what real cores did."""
 
+import asyncio
 import shutil
 import subprocess
 from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from random import Random
+from typing import Any, cast
 
 import pytest
+from msgspec import structs
 
+from lms_desktop.node.errors import PeerError
+from lms_desktop.node.links import school_file
+from lms_desktop.node.links.school_file import SchoolFile, ThisMachine
+from lms_desktop.node.links.transport import OTHER_EPOCH
+from lms_desktop.node.machine import lifecycle
+from lms_desktop.node.machine.alarms import Alarms
 from lms_desktop.node.machine.runs import Run, RunBook, RunVerdict
-from lms_desktop.protocol.consensus import AppendEntries, Entry, EntryType, MatchIndex
+from lms_desktop.node.recovery.aside import FOLLOW
+from lms_desktop.protocol.consensus import AppendEntries, Entry, EntryType, MatchIndex, TimeoutNow
+from lms_desktop.protocol.peers import FOUNDED, TellRestarted
+from lms_desktop.trust.envelope import Envelope, envelope_hash
+from tests.node.ledger_kit import Replica, School
 from tests.node.raft.cluster import Cluster
 from tests.node.raft.disk import chain
+from tests.node.recovery.test_restart import listening, restart
+from tests.node.stations import Station, stations, until
 
 CHECKER = ("gcc", "-O1", "-w", "-DSAFETY", "-DCOLLAPSE", "-o", "pan", "pan.c")
 QUIET_MS = 1000
@@ -166,7 +183,7 @@ def test_real_cores_do_what_the_model_may(
     assert found in check("acknowledged", tmp_path, "-DTRACE", *options)
 
 
-# --- runs and segments: each step of the real thing is taken in the model, which must come to the same ---
+# --- runs, segments, epochs: each step of the real thing is taken in the model, which must agree ---
 
 
 def replayed(model: str, folder: Path, traces: Sequence[Sequence[str]]) -> str:
@@ -231,6 +248,65 @@ def life_of_a_follower(random: Random) -> list[str]:
             f"&& SHARES({int(is_second)}, length))"
         )
     return steps
+
+
+async def restarts_of_a_school(random: Random, folder: Path, replica: Replica, school: School) -> list[str]:
+    """Two restarts from any of three machines. Real ears take their notices, and real links hear each other
+    or do not."""
+    files = [SchoolFile(school.cluster_id, 1, number, {}) for number in (1, 2, 3)]
+    orders: list[Envelope] = []
+    began, steps = [FOUNDED], []
+    async with stations(1, 2, 3) as made:
+        for number in range(12):
+            place, other = random.sample(range(3), 2)
+            if number in (0, 5):
+                along = [each for each in range(3) if each != place and random.random() < 0.7]
+                order = restart(school, epoch=files[place].epoch + 1, machine=place + 1)
+                order = structs.replace(order, along=tuple(each + 1 for each in along))
+                orders.append(school.sign(school.admin, order))
+                began.append(envelope_hash(orders[-1].raw)[: len(FOUNDED)])
+                files[place] = replace(files[place], epoch=order.epoch, began=began[-1])
+                steps += [f"restart({place})", f"along[restarts] = {sum(1 << each for each in along)}"]
+            else:
+                told, there = random.randrange(len(orders)), folder / str(number)
+                there.mkdir(parents=True)
+                life = lifecycle.Lifecycle(lifecycle.State.MEMBER)
+                ear = listening(files[place], replica, Alarms(), life, there)
+                with suppress(PeerError):
+                    ear._hear(cast(Any, None), TellRestarted(orders[told].raw, 0))
+                files[place] = school_file.load(there / FOLLOW) or files[place]
+                steps.append(f"notice({place}, {told + 1})")
+            heard = await hears(made[place], files[place], made[other], files[other])
+            steps.append(f"assert(began[{place}] == {began.index(files[place].began)})")
+            steps.append(f"assert(HEARS({place}, {other}) == {int(heard)})")
+    return steps
+
+
+async def hears(one: Station, its: SchoolFile, other: Station, theirs: SchoolFile) -> bool:
+    """Whether a message of the other is handed on or dropped, each in the school that its file names."""
+    for station, file in ((one, its), (other, theirs)):
+        station.links.introduce(ThisMachine(Path(), station.identity, file).header)
+    came = list[TimeoutNow]()
+    one.links.on(TimeoutNow, lambda _, message: came.append(message))
+    before = one.links.dropped[OTHER_EPOCH]
+    await until(lambda: other.links.send(one.number, TimeoutNow(1)))
+    await until(lambda: came or one.links.dropped[OTHER_EPOCH] > before)
+    return bool(came)
+
+
+def test_real_machines_follow_restarts_and_hear_each_other_as_the_model_does(tmp_path: Path) -> None:
+    school, replica = School(), Replica()
+    try:
+        replica.apply(school.entries)
+        traces = [
+            asyncio.run(restarts_of_a_school(Random(seed), tmp_path / str(seed), replica, school))
+            for seed in range(12)
+        ]
+    finally:
+        Replica.close_all()
+    assert "errors: 0" in replayed("epochs", tmp_path, traces)
+    for without in ("BY_NUMBER", "ANY_NOTICE"):
+        assert "assertion violated" in check("epochs", tmp_path, "-DTRACE", f"-D{without}")
 
 
 def test_real_run_books_judge_as_the_model_does(tmp_path: Path) -> None:
