@@ -178,7 +178,7 @@ class SchoolNode:
         if is_led or self._lifecycle.state is State.REMOVED:
             return None
         voters = host.raft.configuration.voters
-        on = {host.machine, *self._links.runs.set_back()}  # these speak, from earlier disks
+        on = {host.machine, *filter(self._links.is_set_back, host.voters)}
         on.update(filter(self._links.is_online, host.voters))
         off = [each.machine for each in voters if each.machine not in on]
         there = sum(record.number in on and self._votes(record) for record in self._ledger.machines())
@@ -254,7 +254,7 @@ class SchoolNode:
             record.gpu_host,
             record.room is not None,
             record.rules,
-            number in self._links.runs.set_back(),
+            self._links.is_set_back(number),
         )
 
     @property

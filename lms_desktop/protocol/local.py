@@ -231,7 +231,7 @@ class MachineSeen(Told):
     `differs` is the entry at which its records were seen to differ, or 0; `unsafe` counts what people wrote
     there that is not safe elsewhere; `ahead_ms` is its clock against that of who heard it. `gpu_host`: it
     runs the tutor for all; `guest`: it is reset at boot. It knows the school's `rules` up to that version.
-    `set_back`: it was last started from an earlier copy of its disk, so that nothing counts that it says.
+    `set_back`: it runs from an earlier copy of its disk, so that nothing counts that it says.
     """
 
     machine: int

@@ -3,13 +3,14 @@ THREAT_MODEL.md, row by row. What one machine alone suffers is told by `test_set
 
 import shutil
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
+from itertools import pairwise, product
 from pathlib import Path
 
 import pytest
 
 from lms_desktop.client.machines.restarting import restart_command
 from lms_desktop.doctor.command import examine
+from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import (
     Awaited,
     GetRestartFacts,
@@ -51,6 +52,11 @@ def holder(machine: Process) -> tuple[str, bool]:
     """Whom this machine names as the one that has more, and whether that is itself."""
     told = machine.status.forgotten
     return (told.machine, told.here) if told else ("", False)
+
+
+def shown_as_on(machine: Process) -> set[str]:
+    """The names of those that this machine hears, if only from an earlier disk."""
+    return {each.name for each in machine.call(ListMachines()).machines if each.online or each.set_back}
 
 
 def restart_from(made: Lab, machine: Process, along: Sequence[int] = ()) -> None:
@@ -204,6 +210,7 @@ def test_keepers_set_back_alone_are_told_who_has_more(school: Lab, many: str) ->
     late.start()
     until(lambda: {holder(machine) for machine in back} == {(late.name, False)})
     until(lambda: holder(late) == (late.name, True))
+    until(lambda: shown_as_on(late) >= {machine.name for machine in back})
 
     for number in range(3):  # they write on, further than the others are
         school.add_person(a, f"beside{number}")
@@ -212,7 +219,9 @@ def test_keepers_set_back_alone_are_told_who_has_more(school: Lab, many: str) ->
         machine.start()
     school.add_person(a, "morning")
     until(lambda: {holder(machine)[0] for machine in (*back, late)} == {late.name})
-    for machine in (*back, late):
+    start(rest)  # they remember too
+    until(lambda: all(Alarm.LOST_RECORDS in [each.alarm for each in one.status.alarms] for one in rest))
+    for machine in school.machines:
         assert "fetch everything anew" not in machine.alarm
         assert not any(each.differs for each in machine.call(ListMachines()).machines), (
             "none is shown as one to be rebuilt"
@@ -227,17 +236,17 @@ def test_keepers_set_back_alone_are_told_who_has_more(school: Lab, many: str) ->
     assert facts.forgotten >= 2
     assert facts.since >= 5
     restart_from(school, late, [number for each, number in numbers.items() if each is not late])
-    start(rest)
     until(lambda: all_have(school, latest))
     until(lambda: not any(holder(machine)[0] for machine in school.machines))
 
 
-@pytest.mark.parametrize("many", ["most", "all"])
-@pytest.mark.parametrize("fate", ["wiped", "given its image"])
+@pytest.mark.parametrize(
+    ("many", "fate"), [*product(["most", "all"], ["wiped", "given its image"]), ("others", "given its image")]
+)
 def test_a_school_goes_on_from_a_machine_that_is_left(school: Lab, many: str, fate: str) -> None:
-    """That is a keeper, or where all are gone the workstation."""
-    gone = keepers(school, many)
-    left, *rest = school.machines[len(gone) :]
+    """That is a keeper, or where all are gone the workstation. "others" are all machines but one keeper."""
+    gone = school.machines[1:] if many == "others" else keepers(school, many)
+    left, *rest = (machine for machine in school.machines if machine not in gone)
     along = [number_of(machine) for machine in rest]
     school.add_person(left, "kept")
     school.agree()

@@ -164,16 +164,20 @@ FORGOTTEN: dict[str, Switch] = {
         Replica.take_segments, "if ours != theirs:", "if False:", seed=4, world=Catastrophe
     ),
     "a leader looks for who has more": _switch(
-        Forgotten._claims, "if host.is_leader:", "if host.is_leader:\n        return", seed=0, world=Catastrophe
+        Forgotten._claims,
+        "if host.is_leader:",
+        "if host.is_leader:\n        return",
+        seed=0,
+        world=Catastrophe,
     ),
     "whom voters name is named by all": _switch(
         Forgotten.tick, "self.hear(named)", "pass", seed=0, world=Catastrophe
     ),
     "a second machine that remembers does not take itself for the school": _switch(
-        Forgotten._is_back, " or Alarm.DIVERGENCE in self._host.alarms", "", seed=13, world=Catastrophe
+        Forgotten._is_back, " or Alarm.DIVERGENCE in self._host.alarms", "", seed=25, world=Catastrophe
     ),
-    "what is only on its way is not lost": _switch(
-        Forgotten.tick, "looks + 1 >= needed", "True", seed=0, world=Catastrophe
+    "who merely has records has not more": _switch(
+        Forgotten._claims, "(is_fork or self._is_left_alone())", "True", seed=1, world=Catastrophe
     ),
     "a forged append cuts nothing that is decided": _switch(
         fit_append, " or conflict <= commit", "", seed=14, world=Catastrophe

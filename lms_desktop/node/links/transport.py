@@ -356,6 +356,7 @@ class PeerLinks:
         self._requests = Handlers()
         self._headers: dict[bytes, tuple[bytes, Header]] = {}
         self._runs: dict[int, tuple[Header, float]] = {}
+        self._superseded_at: dict[int, float] = {}
         self._served: Counter[bytes] = Counter()
         self._tasks: set[asyncio.Task[None]] = set()
         self.dropped = Dropped()
@@ -473,6 +474,11 @@ class PeerLinks:
         """Whether a message of that machine came in these last seconds, whatever the wall clock did."""
         known = self._runs.get(machine)
         return known is not None and self._loop.time() - known[1] <= seconds
+
+    def is_set_back(self, machine: int) -> bool:
+        """Whether that machine spoke a moment ago from an earlier disk, and so counts for nothing."""
+        heard = self._superseded_at.get(machine)
+        return heard is not None and self._loop.time() - heard <= ONLINE_MS / 1000
 
     def is_online(self, machine: int) -> bool:
         """Whether a message of that machine came a moment ago."""
@@ -688,6 +694,7 @@ class PeerLinks:
         if known is None or known[0] is not header:
             run = Run(header.incarnation, header.boot, header.nonce, header.confirmed)
             if self.runs.judge(machine, run) is RunVerdict.SUPERSEDED:
+                self._superseded_at[machine] = self._loop.time()
                 return False
             if known is None or known[0].nonce != header.nonce:
                 self._runs[machine] = header, self._loop.time()

@@ -82,7 +82,7 @@ class Forgotten:
         for voter in filter(self._gossip.has_fresh, self._host.voters):
             if (named := self._gossip.news[voter].status.holder) not in (None, self.holder):
                 self.hear(named)
-        if self.holder is not None and self._is_back(self.holder):
+        if self.holder is not None and self._is_back(self.holder, followed=True):
             self._note(None)
         self._tell()
 
@@ -139,8 +139,9 @@ class Forgotten:
         ]
         return self._host.leader is None and bool(voters) and len(gone) >= majority(len(voters))
 
-    def _is_back(self, holder: RecordsHolder) -> bool:
-        """Whether the school goes on from those records, or without that machine."""
+    def _is_back(self, holder: RecordsHolder, *, followed: bool = False) -> bool:
+        """Whether the school goes on from those records, or without that machine. `followed`: only where more
+        was decided after them, since who leads may be known from an old announcement."""
         record, last = self._ledger.machine(holder.machine), holder.last
         if record is not None and not record.active:
             return True
@@ -152,7 +153,7 @@ class Forgotten:
         if self._is_forked() or Alarm.DIVERGENCE in self._host.alarms:  # this one remembers them too
             return False
         with contextlib.suppress(SegmentDamaged):
-            entry = self._host.entry(last.index) if self._host.applied >= last.index else None
+            entry = self._host.entry(last.index) if self._host.applied >= last.index + followed else None
             return entry is not None and entry.head == last.head
         return False
 

@@ -6,6 +6,7 @@ then the order as a RESTART entry, and sorts its outbox for the new epoch. A cra
 there, to be carried out at the next start. The machines that come along learn of it by `notices`.
 """
 
+import asyncio
 import contextlib
 import logging
 from collections.abc import Awaitable, Callable, Sequence
@@ -129,17 +130,21 @@ class Restarting:
         )
 
     async def _parted(self) -> tuple[int, int]:
-        """How many entries follow here the last one that this machine has in common with another voter, and
-        how many there; zeros where none answers."""
+        """How many entries follow here the last one that this machine has in common with the voter that went
+        on furthest without it, and how many there; zeros where none answers. Others may remember too."""
+        others = set(self._host.voters) - {self._host.machine}
+        found = await asyncio.gather(*map(self._parted_from, others))
+        return max(found, key=lambda counts: counts[::-1], default=(0, 0))
+
+    async def _parted_from(self, voter: int) -> tuple[int, int]:
         here = self._host.applied
-        for voter in set(self._host.voters) - {self._host.machine}:
-            with contextlib.suppress(PeerError):
-                common, end, there = 0, here + 1, await self._ask(voter, 0)
-                while end - common > 1:
-                    middle = (common + end) // 2
-                    there = await self._ask(voter, middle)
-                    common, end = (middle, end) if there.head == self._head(middle) else (common, middle)
-                return here - common, max(0, there.last - common)
+        with contextlib.suppress(PeerError):
+            common, end, there = 0, here + 1, await self._ask(voter, 0)
+            while end - common > 1:
+                middle = (common + end) // 2
+                there = await self._ask(voter, middle)
+                common, end = (middle, end) if there.head == self._head(middle) else (common, middle)
+            return here - common, max(0, there.last - common)
         return 0, 0
 
     async def _ask(self, voter: int, index: int) -> DecidedHead:

@@ -206,6 +206,16 @@ def test_a_second_machine_that_remembers_names_the_first(tmp_path: Path, school:
     assert node.after_a_while(looks=1) == LostRecords("PC-6", 19, False)
 
 
+def test_it_takes_a_later_entry_to_show_that_the_school_has_them_again(tmp_path: Path, school: Class) -> None:
+    """Machines that remember feed each other with yesterday's announcement, which names a leader."""
+    node = Node(tmp_path, school, 19, None)
+    node.looks.hear(RecordsHolder(THIRD, school.announce(19)))
+    node.host.leader = OTHER
+    assert node.after_a_while() == LostRecords("PC-6", 19, False)
+    node.move(20)
+    assert node.after_a_while(looks=1) is None
+
+
 def test_who_is_left_alone_by_voters_that_forgot_knows_it(tmp_path: Path, school: Class) -> None:
     node = Node(tmp_path, school, 19, None)
     for machine in (OTHER, THIRD):
