@@ -265,7 +265,7 @@ class CompareBackups(Request[BackupDone]):
 
 
 class GetSpine(Request[bytes | None]):
-    """The spine of a segment (`node.segments.format`); nil where it is not here. Refused by `busy`."""
+    """The spine of a segment (`node.storage.segment_format`); nil where it is not here. Refused by `busy`."""
 
     segment: Count
 

@@ -119,7 +119,6 @@ class Catastrophe(World):
         yesterday = {node: node.disk.image() for node in self._nodes}
         self._start(self._nodes)
         self._day()
-        require(not self._named(), "nobody is named where nothing was lost", self._named())
         aftermath = self.checks = Aftermath(self)
         self.oracle = Writers(self, self._dice())
         if self.seed % FORGED == FORGED - 1:
@@ -170,8 +169,7 @@ class Catastrophe(World):
         else:
             self.counts["mornings without a witness"] += 1
         leaders = [node for node in self._nodes if is_leader(node)]
-        kept = {node.machine: decided[node.place] for node in remember if node.place in decided}
-        more = {each for each, last in kept.items() if not all(holds(leader, last) for leader in leaders)}
+        more = {each for each, last in decided.items() if not all(holds(leader, last) for leader in leaders)}
         self.counts["machines that have more"] += len(more)
         if leaders:
             self._is_told(more)
@@ -220,6 +218,8 @@ class Catastrophe(World):
         for node in self._nodes:
             if not node.busy:
                 lookouts[node.machine].tick()
+        if not isinstance(self.checks, Aftermath):
+            require(not self._named(), "nobody is named where nothing was lost", self._named())
 
     def _upkeep(self) -> None:
         if self.now < self._fed_from:

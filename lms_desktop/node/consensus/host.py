@@ -69,8 +69,6 @@ from lms_desktop.protocol.consensus import (
 FLUSH_S = 0.05
 EARLY_S = 0.05
 """A turn may come so much too early: each message puts it off, and a new timer each time would cost more."""
-FAR_S = 0.5
-"""A timer that rings no sooner than that can be put off later."""
 RETRY_S = 1.0
 HAND_OVER_S = 2.0
 MAX_WAITING = 4096
@@ -470,11 +468,10 @@ class Host:
         self._plan()
 
     def _set_timer(self, deadline_ms: int) -> None:
-        now, timer = self._loop.time(), self._timer
-        when = now + (deadline_ms - self.clock.monotonic_ms()) / 1000
+        when = self._loop.time() + (deadline_ms - self.clock.monotonic_ms()) / 1000
+        timer = self._timer
         if timer is not None and not timer.cancelled():
-            rings = timer.when()
-            if rings <= when and (when < rings + EARLY_S or rings > now + FAR_S):
+            if timer.when() <= when < timer.when() + EARLY_S:
                 return
             timer.cancel()
         self._timer = self._loop.call_at(when, self._woken)

@@ -65,19 +65,20 @@ class OtherHistory(Exception):
 class SegmentServer:
     """Gives segments to machines that lack them. Who asks checks everything, so nothing is checked here."""
 
-    def __init__(self, storage: Storage, links: PeerLinks) -> None:
+    def __init__(self, storage: Storage, links: PeerLinks, voters: Sources = tuple) -> None:
         self._storage = storage
+        self._voters = voters
         self._serving = 0
         self.wanted: int | None = None
-        """The number of a segment that was asked for while its entries lay here as rows: who lost it may find
-        it nowhere else, so it is made before its time."""
+        """The number of a segment that a voter asked for while its entries lay here as rows: one that lost it
+        may find it nowhere else, so it is made before its time."""
         links.serve(GetSpine, self._give_spine)
         links.serve(GetBodies, self._give_bodies)
 
-    async def _give_spine(self, _: Sender, asked: GetSpine) -> bytes | None:
-        return await self._give(asked.segment, partial(self._storage.segments.spine, asked.segment))
+    async def _give_spine(self, sender: Sender, asked: GetSpine) -> bytes | None:
+        return await self._give(sender, asked.segment, partial(self._storage.segments.spine, asked.segment))
 
-    async def _give_bodies(self, _: Sender, asked: GetBodies) -> tuple[bytes, ...] | None:
+    async def _give_bodies(self, sender: Sender, asked: GetBodies) -> tuple[bytes, ...] | None:
         segments, start = self._storage.segments, asked.start
         if not start < asked.stop <= segments.size:
             raise WireError("Bodies are asked for by places in a segment.")
@@ -85,12 +86,13 @@ class SegmentServer:
         first = asked.segment * segments.size + 1
         erasures = segments.erasures(first + start, first + stop)
         read = partial(segments.payloads, asked.segment, start, stop, GIVEN_BYTES, erasures)
-        return await self._give(asked.segment, lambda: tuple(read()))
+        return await self._give(sender, asked.segment, lambda: tuple(read()))
 
-    async def _give(self, number: int, read: Callable[[], T]) -> T | None:
+    async def _give(self, sender: Sender, number: int, read: Callable[[], T]) -> T | None:
         size, base = self._storage.segments.size, self._storage.base.index
         if (number + 1) * size > base:
-            if number * size == base and base + size <= self._storage.last_index:
+            is_next = number * size == base and base + size <= self._storage.last_index
+            if is_next and sender.machine in self._voters():
                 self.wanted = number
             return None
         if self._serving >= SERVED_AT_ONCE:
@@ -221,11 +223,12 @@ class Fetcher:
             for place, payload in configuring
         ]
         if first > self._storage.base.index:
-            self._storage.stage(sealed, history)
+            erased = [index for index, is_gone in self._forms(number).items() if is_gone]
+            self._storage.stage(sealed, history, erased)
         return sealed
 
     def _forms(self, number: int) -> Mapping[int, bool]:
-        """Whether each entry of a segment that is applied here was erased: so it must come, or a purge would
+        """Whether each entry of a segment that is applied here was erased: so it must stay, or a purge would
         be undone, and what nobody erased lost."""
         first = number * self._segments.size + 1
         return applied_forms(self._storage.db, first, first + self._segments.size)
@@ -346,16 +349,22 @@ class _Bodies:
                 where = self._number * len(self._records) + 1 + start + false
                 self._fetcher._lied(machine, SegmentDamaged(self._number, f"came with a false entry {where}"))
                 continue
-            if not self._as_applied(start, payloads):
-                self._fetcher.choice.rest(machine)  # it may not have applied the purge yet
-                continue
-            return payloads
+            if (kept := self._as_applied(start, payloads)) is not None:
+                return kept
+            self._fetcher.choice.rest(machine)  # it may not have applied the purge yet
         return ()
 
-    def _as_applied(self, start: int, payloads: Sequence[bytes]) -> bool:
-        """Whether what this machine knows to be erased, and nothing else that it applied, came erased."""
-        first = self._number * len(self._records) + 1 + start
-        return all(
-            self._forms.get(index, is_erased(payload)) == (is_erased(payload))
-            for index, payload in enumerate(payloads, first)
-        )
+    def _as_applied(self, start: int, payloads: Sequence[bytes]) -> Sequence[bytes] | None:
+        """These with what this machine knows to be erased, and nothing else that it applied, erased. Where
+        one came otherwise its row here is taken: a purge that this machine missed comes after it. None where
+        there is no such row."""
+        storage, first = self._fetcher._storage, self._number * len(self._records) + 1
+        kept = list(payloads)
+        for place, payload in enumerate(payloads, start):
+            index = first + place
+            if self._forms.get(index, is_erased(payload)) != is_erased(payload):
+                row = storage.entry(index) if index > storage.base.index else None
+                if row is None or layout.first_false([self._records[place]], [row.payload]) is not None:
+                    return None
+                kept[place - start] = row.payload
+        return kept

@@ -52,7 +52,7 @@ class Upkeep:
         self.fetcher = Fetcher(
             host.storage, links, links.online, host.configuration_of, self._fetched, self._fetch_failed
         )
-        self._server = SegmentServer(host.storage, links)
+        self._server = SegmentServer(host.storage, links, lambda: host.voters)
         host.on_fetch(self.fetch)
 
     def start(self) -> None:
@@ -90,12 +90,13 @@ class Upkeep:
         """Move what is due; rewrite what a purge left to do."""
         storage, writing = self._storage, self.fetcher.writing
         try:
-            while compaction.due(storage, self._ledger.applied, self._server.wanted):
-                if self._host.full or writing.locked():
-                    break
+            while self._is_due():
                 before = storage.base
+                if writing.locked() and self._server.wanted != before.index // storage.segments.size:
+                    break  # else it waits its turn: this machine's own fetch may hang on that segment
                 async with writing:
-                    await self._take(compaction.compact(storage, self._host.configuration_of))
+                    if self._is_due():
+                        await self._take(compaction.compact(storage, self._host.configuration_of))
                 if storage.base == before:
                     break
             while storage.segments.to_rewrite() is not None and not self._host.full:
@@ -108,6 +109,11 @@ class Upkeep:
             return
         self._host.guarded(storage.forget_erased)
         self._host.alarms.clear(Alarm.SEGMENTS_UNWRITTEN)
+
+    def _is_due(self) -> bool:
+        return not self._host.full and compaction.due(
+            self._storage, self._ledger.applied, self._server.wanted
+        )
 
     async def _take(self, steps: compaction.Steps) -> bool:
         """Take these steps; whether all were taken. Raises SegmentDamaged, OSError."""
@@ -190,7 +196,7 @@ class Upkeep:
             await self._damaged(error)
         else:
             if number == self._broken:
-                self._mended(number)
+                await self._mended(number)
 
     async def _prove(self, number: int) -> None:
         """Read all of a segment. Raises SegmentDamaged."""
@@ -209,25 +215,23 @@ class Upkeep:
             return
         _log.error("%s", error)
         self._host.alarms.set(Alarm.SEGMENT, number=error.number)
-        self._broken = error.number
+        is_known, self._broken = self._broken == error.number, error.number
         try:
             if unreadable:
                 with contextlib.suppress(SegmentDamaged):
                     await self._prove(error.number)
-                    self._mended(error.number)
+                    await self._mended(error.number)
                     return
-            else:
+            elif not is_known:  # else what lies there came of an attempt to heal it
                 aside = await asyncio.to_thread(self._storage.segments.set_aside, error.number)
                 _log.error("kept as %s", " and ".join(aside))
             await self.fetcher.heal(error.number)
         except (SegmentUnavailable, OSError) as reason:
             _log.error("segment %d is not healed yet: %s", error.number, reason)
             return
-        self._mended(error.number)
-        with contextlib.suppress(OSError):
-            await asyncio.to_thread(self._storage.segments.remove_aside, error.number)
+        await self._mended(error.number)
 
-    def _mended(self, number: int) -> None:
+    async def _mended(self, number: int) -> None:
         _log.info("segment %d is whole again", number)
         self._broken = -1
         self._host.alarms.clear(Alarm.SEGMENT)
@@ -235,6 +239,8 @@ class Upkeep:
         awaited = damage.number if damage is not None else stopped_at
         if number == awaited and not self._host.fitness.applies:
             self._host.guarded(self._host.healed)
+        with contextlib.suppress(OSError):
+            await asyncio.to_thread(self._storage.segments.remove_aside, number)
 
     def _give_up(self, what: str) -> None:
         """The database is damaged. Where others vote, go on as another incarnation of this machine; where

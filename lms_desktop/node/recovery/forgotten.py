@@ -31,6 +31,7 @@ from lms_desktop.node.storage.segment_format import SegmentDamaged
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import LostRecords
 from lms_desktop.protocol.peers import RecordsHolder
+from lms_desktop.trust.signed import HeadAnnouncement
 from lms_desktop.trust.wire import WireError, decode, encode
 
 FILE: Final = "forgotten"
@@ -119,7 +120,15 @@ class Forgotten:
         status = self._gossip.news[machine].status
         if status.announced is None or status.applied <= beyond or not self._gossip.has_fresh(machine):
             return None
-        return RecordsHolder(machine, status.announced) if self._ledger.announced(status.announced) else None
+        said = self._ledger.announced(status.announced)
+        return RecordsHolder(machine, status.announced) if said is not None and not self._has(said) else None
+
+    def _has(self, said: HeadAnnouncement) -> bool:
+        """Whether that entry is applied here."""
+        with contextlib.suppress(SegmentDamaged):
+            entry = self._host.entry(said.index) if self._host.applied >= said.index else None
+            return entry is not None and entry.head == said.head
+        return False
 
     def _is_forked(self) -> bool:
         """Whether the leader, or what voters announce, has other entries than are decided here. Not where the
@@ -152,10 +161,7 @@ class Forgotten:
             return latest is not None and latest.index > last.index
         if self._is_forked() or Alarm.DIVERGENCE in self._host.alarms:  # this one remembers them too
             return False
-        with contextlib.suppress(SegmentDamaged):
-            entry = self._host.entry(last.index) if self._host.applied >= last.index + followed else None
-            return entry is not None and entry.head == last.head
-        return False
+        return self._has(last) and (not followed or self._host.applied > last.index)
 
     # --- remembering ---
 

@@ -131,10 +131,10 @@ class Restarting:
 
     async def _parted(self) -> tuple[int, int]:
         """How many entries follow here the last one that this machine has in common with the voter that went
-        on furthest without it, and how many there; zeros where none answers. Others may remember too."""
+        on furthest without them, and how many there; zeros where none answers. Others may remember too."""
         others = set(self._host.voters) - {self._host.machine}
         found = await asyncio.gather(*map(self._parted_from, others))
-        return max(found, key=lambda counts: counts[::-1], default=(0, 0))
+        return max(found, key=lambda counts: (counts[0] > 0, counts[1], counts[0]), default=(0, 0))
 
     async def _parted_from(self, voter: int) -> tuple[int, int]:
         here = self._host.applied

@@ -50,7 +50,7 @@ class Storage:
         self._noted: HardState | None = None
         self._sealing: int | None = None
         self._wal_holds_erased = False
-        self._staged: dict[int, tuple[Spine, History]] = {}
+        self._staged: dict[int, tuple[Spine, History, Sequence[int]]] = {}
         self._look()
 
     @classmethod
@@ -202,11 +202,12 @@ class Storage:
                 self.write(structs.replace(state, commit=last.index), None, ())
             self._look()
 
-    def stage(self, sealed: Spine, history: History) -> None:
-        """Remember a fetched segment, whose files are durable and proven, until `install` enters it."""
+    def stage(self, sealed: Spine, history: History, erased: Sequence[int] = ()) -> None:
+        """Remember a fetched segment, whose files are durable and proven, until `install` enters it. The
+        entries at the indexes `erased` are so in their rows here, and stay so whatever the files hold."""
         entered = self.base.index // self.segments.size
         self._staged = {number: one for number, one in self._staged.items() if number >= entered}
-        self._staged[sealed.number] = replace(sealed, spine=b""), history
+        self._staged[sealed.number] = replace(sealed, spine=b""), history, erased
 
     def staged_history(self, position: Position) -> History:
         """All configurations up to there, as in `Stored`, once the segments on the way are staged."""
@@ -222,7 +223,11 @@ class Storage:
     def install(self, position: Position) -> None:
         """Enter all staged segments up to `position`, the end of one. Raises DiskFull."""
         while self.base.index < position.index:
-            self.enter(*self._staged[self.base.index // self.segments.size])
+            sealed, history, erased = self._staged[self.base.index // self.segments.size]
+            left = [entry for entry in map(self.entry, erased) if entry is not None]
+            self.enter(sealed, history)
+            for entry in left:
+                self.erase(entry.index, entry.payload)
 
     def drop_moved(self, count: int) -> bool:
         """Drop up to `count` rows of entries that lie in segments; whether any was there. Raises DiskFull."""

@@ -294,3 +294,51 @@ async def test_healing_keeps_to_what_was_erased_here(tmp_path: Path, monkeypatch
             assert entry.payload == (left[5] if index == 5 else whole[index])
         for storage in storages.values():
             storage.close()
+
+
+@pytest.mark.parametrize("while_fetching", [False, True])
+@on_a_loop
+async def test_a_machine_that_missed_a_purge_catches_up_and_keeps_to_what_it_applied(
+    tmp_path: Path, while_fetching: bool
+) -> None:
+    """The other has erased entry 5, which this one is to learn of by a later entry; this one has erased 7."""
+    school = School()
+    while len(school.entries) < SIZE + 2:
+        school.do(school.admin, WrappedKeysSet(b"wrapped"))
+    whole = {entry.index: entry.payload for entry in school.entries}
+    left = {index: encode(erase(whole[index], 0, bytes(32), None)) for index in (5, 7)}
+    async with stations(1, 2) as made:
+        for name in ("mine", "theirs"):
+            (tmp_path / name).mkdir()
+        mine, theirs = (
+            filled(tmp_path / "mine", school.entries[:9]),
+            filled(tmp_path / "theirs", school.entries),
+        )
+        run(compact(theirs, lambda entry: configuration(1)))
+        theirs.erase(5, left[5])
+        server = SegmentServer(theirs, made[1].links)
+        mine.db.execute("CREATE TABLE ledger_state AS SELECT 9 AS applied")
+        mine.db.execute("CREATE TABLE school_erased (position INTEGER PRIMARY KEY)")
+
+        def purge() -> None:
+            mine.db.execute("INSERT OR IGNORE INTO school_erased VALUES (7)")
+            mine.erase(7, left[7])
+
+        async def give(sender: Sender, asked: GetBodies) -> tuple[bytes, ...] | None:
+            purge()
+            return await server._give_bodies(sender, asked)
+
+        if while_fetching:
+            made[1].links.serve(GetBodies, give)
+        else:
+            purge()
+        away = Away(made[0], mine, [2])
+        away.fetcher._configuration_of = lambda entry: configuration(1)
+        away.fetcher.want(theirs.base)
+        await until(lambda: away.failures or away.reached)
+        assert away.reached == [theirs.base]
+        assert {entry.index: entry.payload for entry in read(mine, SIZE)} == {
+            index: left[7] if index == 7 else whole[index] for index in range(1, SIZE + 1)
+        }
+        for storage in (mine, theirs):
+            storage.close()

@@ -15,7 +15,8 @@ import pytest
 
 from lms_desktop.node.consensus.applying import Applied, Result
 from lms_desktop.node.consensus.host import Host
-from lms_desktop.node.feed import upkeep
+from lms_desktop.node.feed import fetch, upkeep
+from lms_desktop.node.feed.fetch import SegmentServer
 from lms_desktop.node.feed.upkeep import Upkeep
 from lms_desktop.node.machine.loop import SYSTEM
 from lms_desktop.node.raft.types import Settings
@@ -24,6 +25,7 @@ from lms_desktop.node.storage.segment_format import SegmentDamaged, Spine
 from lms_desktop.node.storage.storage import FILE, Storage
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardState, Server
+from lms_desktop.protocol.peers import GetBodies
 from lms_desktop.trust.envelope import entry_head, payload_hash
 from tests.bench.opaque import Opaque
 from tests.node.stations import Station, acquaint, stops, until
@@ -270,8 +272,12 @@ def test_a_segment_that_rots_is_kept_aside_until_it_is_healed(
     run(main)
 
 
-def test_a_segment_is_healed_by_a_machine_that_has_not_made_it_yet(tmp_path: Path) -> None:
-    """That one was off since, and can only catch up by the segments of the first."""
+def test_a_segment_is_healed_by_a_machine_that_has_not_made_it_yet(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """That one was off since, and tries on and on to catch up by the segments of the others."""
+    monkeypatch.setattr(upkeep, "PERIOD_S", 0.5)
+    monkeypatch.setattr(fetch, "GIVE_UP_S", 1.0)
 
     async def main() -> None:
         async with school(tmp_path, 3) as made:
@@ -292,6 +298,30 @@ def test_a_segment_is_healed_by_a_machine_that_has_not_made_it_yet(tmp_path: Pat
             await until(lambda: lagging.rows() == others[0].rows())
             await until(lambda: not any(seat.host.alarms for seat in made))
             assert len({content(seat.folder / "segments" / "000000.bodies") for seat in made}) == 1
+
+    run(main)
+
+
+def test_a_segment_that_nobody_can_heal_yet_is_set_aside_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(fetch, "GIVE_UP_S", 0.0)
+
+    async def main() -> None:
+        async with school(tmp_path, 3) as (seat, *others):
+            await fill([seat, *others], 2 * SIZE)
+            await until(lambda: all(each.storage.base.index >= SIZE for each in (seat, *others)))
+            asked = list[GetBodies]()
+            for other in others:
+                other.station.links.serve(GetBodies, lambda _, question: asked.append(question))
+            file = seat.folder / "segments" / "000000.bodies"
+            whole = file.read_bytes()
+            file.write_bytes(b"")
+            await until(lambda: len(asked) >= 8)
+            assert len(list(file.parent.glob("*.damaged-*"))) == 2
+            SegmentServer(others[0].storage, others[0].station.links)
+            await until(lambda: content(file) == whole)
+            await until(lambda: not list(file.parent.glob("*.damaged-*")))
 
     run(main)
 

@@ -206,6 +206,14 @@ def test_a_second_machine_that_remembers_names_the_first(tmp_path: Path, school:
     assert node.after_a_while(looks=1) == LostRecords("PC-6", 19, False)
 
 
+def test_a_machine_whose_own_log_is_in_doubt_names_nobody_for_that(tmp_path: Path, school: Class) -> None:
+    node = Node(tmp_path, school, 25, OTHER)
+    node.host.alarms.set(Alarm.DIVERGENCE, index=13)
+    node.gossip.forked.add(PUPILS)
+    node.hears(PUPILS, 19)
+    assert node.after_a_while() is None
+
+
 def test_it_takes_a_later_entry_to_show_that_the_school_has_them_again(tmp_path: Path, school: Class) -> None:
     """Machines that remember feed each other with yesterday's announcement, which names a leader."""
     node = Node(tmp_path, school, 19, None)
