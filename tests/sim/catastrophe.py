@@ -169,7 +169,11 @@ class Catastrophe(World):
         else:
             self.counts["mornings without a witness"] += 1
         leaders = [node for node in self._nodes if is_leader(node)]
-        more = {each for each, last in decided.items() if not all(holds(leader, last) for leader in leaders)}
+        applied = [
+            (node.place, node.disk.log[node.applied - 1].position) for node in self._nodes if node.applied
+        ]
+        known = [*decided.items(), *applied]
+        more = {each for each, last in known if not all(holds(leader, last) for leader in leaders)}
         self.counts["machines that have more"] += len(more)
         if leaders:
             self._is_told(more)

@@ -183,6 +183,7 @@ def test_what_most_keepers_forgot_comes_back_by_the_button_on_the_machine_that_h
     desk = Actor(lab, run, "C").sign_in("ines")
     desk.reads("This computer still has them: bring them back under Machines.")
     desk.press("nav.machines")
+    desk.reads("3 of 3 on")
     desk.press("machines.restart")
     dialog = desk.dialog("restart")
     desk.type("restart.name", room.admin.school)

@@ -250,7 +250,7 @@ class MachinesPage(Page):
     def show_machines(self, page: api.MachinesOverview) -> None:
         """Show what the client found."""
         self._page, status = page, page.status
-        on = sum(machine.online for machine in page.members)
+        on = sum(machine.online or machine.set_back for machine in page.members)
         keepers = sum(machine.keeper for machine in page.members)
         self._facts.setText(
             ngettext(
