@@ -118,6 +118,8 @@ class Host:
         self._ahead = ReadAhead(self._decided, ledger.prepare)
         self._timer: asyncio.TimerHandle | None = None
         self._flush: asyncio.TimerHandle | None = None
+        self._flush_at: float | None = None
+        """When what was applied is to be durable. A commit leaves the timer: new ones would cost more."""
         self._waiting: asyncio.TimerHandle | None = None
         self._unwritten: Update | None = None
         self._on_applied, self._on_role = Listeners(), Listeners()
@@ -405,8 +407,10 @@ class Host:
         self._ahead.took(len(entries), self._loop.time() - began)
         self._pending.applied(entries, outcomes, self.leader)
         self._on_applied.tell(entries, outcomes)
+        if self._flush_at is None:
+            self._flush_at = self._loop.time() + FLUSH_S
         if self._flush is None:
-            self._flush = self._loop.call_later(FLUSH_S, self.guarded, self._flush_rows)
+            self._flush = self._loop.call_at(self._flush_at, self.guarded, self._flush_rows)
         if self.ledger.applied < commit:
             self._go_on()
 
@@ -430,16 +434,16 @@ class Host:
         self.storage.write(hard_state, update.truncate_from, update.entries, self.ledger.payload_hash)
 
     def _commit(self) -> None:
-        if self._flush is not None:
-            self._flush.cancel()
-            self._flush = None
+        self._flush_at = None
         self.storage.commit()
 
     def _flush_rows(self) -> None:
         """Nothing followed: make what was applied durable by itself."""
-        self._flush = None
-        if self._unwritten is None:
-            self.storage.commit()
+        rung, self._flush = self._flush, None
+        if rung is not None and self._flush_at is not None and self._flush_at > rung.when():
+            self._flush = self._loop.call_at(self._flush_at, self.guarded, self._flush_rows)
+        elif self._flush_at is not None and self._unwritten is None:
+            self._commit()
 
     def _freeze(self, error: DiskFull) -> None:
         """The disk is full, the open transaction rolled back: be as if switched off, and try again later."""

@@ -1,6 +1,8 @@
 """The host over real links, real SQLite and the real core: proposals, refusals, full disks, crashes."""
 
 import asyncio
+import sqlite3
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -116,6 +118,18 @@ def test_applied_rows_that_were_not_fsynced_are_applied_again(
             seat.open()
             assert seat.machine.applied < 12
             await until(lambda: seat.rows() == rows)
+
+    run(main)
+
+
+def test_applied_rows_become_durable_where_nothing_follows(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with seats(tmp_path, 1) as (seat,):
+            await leading([seat])
+            for number in range(10):
+                await seat.propose(b"%d" % number)
+            with closing(sqlite3.connect(seat.storage.path)) as beside:
+                await until(lambda: beside.execute("SELECT count(*) FROM opaque").fetchone() == (10,))
 
     run(main)
 
