@@ -307,7 +307,8 @@ class Node:
 
     def _join_school(self, asked: local.JoinSchool) -> None:
         file = parse_provisioning(asked.file)
-        if self.lifecycle.state.is_out and file.cluster_id == self.cluster_id:
+        is_stranded = any(raised.alarm is Alarm.STRANDED for raised in self._status().told)
+        if (self.lifecycle.state.is_out or is_stranded) and file.cluster_id == self.cluster_id:
             self._join_again(asked.file)
             return
         self.lifecycle.become(State.JOINING)  # refused before anything is written

@@ -297,13 +297,10 @@ class Alarm(Enum):
     )
     STRANDED = _About(
         "stranded",
-        N_(
-            "Machine {server} offers a later ledger, announced by machine {voter}, which this machine does "
-            "not know as a keeper; none of those that it knows is there."
-        ),
+        N_("None of the keepers that this machine knows is there, but another machine is: {other}."),
         N_(
             "Switch one of them on; if they were replaced while this machine was off, let it join again with "
-            "a new provisioning file."
+            "a new provisioning file: lms-desktop admin join FILE."
         ),
     )
     DROPPED = _About(
@@ -333,5 +330,5 @@ class Alarm(Enum):
         return Duty.FEED in self.forbids
 
 
-COMPARED: Final = frozenset((Alarm.DIFFERS, Alarm.SPLIT, Alarm.DIVERGENCE, Alarm.FORK))
-"""What comes of comparing records. Where most keepers lost some, it names the wrong machines."""
+COMPARED: Final = frozenset((Alarm.DIFFERS, Alarm.SPLIT, Alarm.DIVERGENCE, Alarm.FORK, Alarm.STRANDED))
+"""What comes of comparing with others. Where most keepers lost records, it names the wrong machines."""

@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from random import Random
 
 from lms_desktop.client.errors import ClientError
+from lms_desktop.node.links import school_file
 from tests.campaign.machines import Machine
 from tests.campaign.network import Network, pairs
 from tests.campaign.schedule import CLOCK_MS, LEADER, OF_ALL, Fault, Kind
@@ -16,8 +17,8 @@ DAMAGED_BYTES = 8192
 
 
 class Faults:
-    """Does one fault at a time, or two on different machines. `rejoin` brings a machine with an empty disk
-    back into the school; `quiet` waits until all machines are whole."""
+    """Does one fault at a time, or two on different machines. `rejoin` brings a machine with an empty disk,
+    or too old a one, back into the school; `quiet` waits until all machines are whole."""
 
     def __init__(
         self,
@@ -224,6 +225,13 @@ class Faults:
                 machine.wipe()
             machine.start()
         for machine, kind in losses:
-            if kind is Kind.WIPE:
+            if kind is Kind.WIPE or (kind is Kind.SET_BACK and self._knows_nobody(machine)):
                 await self._rejoin(machine)
         await self._quiet()
+
+    def _knows_nobody(self, machine: Machine) -> bool:
+        """Whether all others were wiped, and joined anew, since its image was made."""
+        assert machine.image is not None
+        then = school_file.load(machine.image)
+        now = [school_file.load(other.data) for other in self._machines if other is not machine]
+        return then is not None and not any(each is not None and each.machine in then.peers for each in now)

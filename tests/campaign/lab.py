@@ -15,6 +15,8 @@ from lms_desktop.client.session import Session
 from lms_desktop.config import Provisioning, Seed
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.node.machine import identity
+from lms_desktop.node.recovery.aside import let_join_again
+from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import JoinSchool, NodeStatus
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.courses import Course
@@ -109,8 +111,9 @@ class Lab(DemoSchool):
         return Class(admin, tuple(zip(pupils, seats, assignments, strict=True)))
 
     async def rejoin(self, machine: Machine, run: Callable[[Command], Awaitable[int]]) -> None:
-        """Let a machine with an empty disk join as a new one, which replaces what it was. `run` hands in a
-        command of the administrator and waits for its outcome's code."""
+        """Let a machine join as a new one, which replaces what it was: one with an empty disk, or one that
+        says that it knows nobody. `run` hands in a command of the administrator and waits for its outcome's
+        code."""
         token = new_token()
         signing, curve = token_keys(token)
         expires = int(time.time() * 1000) + DAY_MS
@@ -120,7 +123,11 @@ class Lab(DemoSchool):
         file = Provisioning(await self._cluster_id(others[0]), seeds, token).to_json()
         await machine.ready()
         before = self._numbers[machine.name]
+        if (await machine.link.hello()).machine is not None:
+            await self._until(lambda states: _is_stranded(states[self.machines.index(machine)]), "no alarm")
+            let_join_again(machine.data, file)
         await machine.link.call(JoinSchool(file))
+        await self._until(lambda states: not any(map(_is_stranded, states)), "an alarm stays")
         number = await number_of(machine)
         await _accepted(run(MachineSet(number, None, True, None, False)))
         await _accepted(run(MachineSet(before, None, None, None, True)))
@@ -201,6 +208,10 @@ async def _accepted(outcome: Awaitable[int]) -> None:
     code = await outcome
     if code:
         raise Violation(f"a command of the administrator was refused with {code}")
+
+
+def _is_stranded(status: NodeStatus) -> bool:
+    return any(raised.alarm is Alarm.STRANDED for raised in status.alarms)
 
 
 def _curve(machine: Machine) -> bytes:

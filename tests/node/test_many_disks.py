@@ -10,6 +10,7 @@ import pytest
 
 from lms_desktop.client.machines.restarting import restart_command
 from lms_desktop.doctor.command import examine
+from lms_desktop.node.recovery.aside import let_join_again
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import (
     Awaited,
@@ -260,3 +261,29 @@ def test_a_school_goes_on_from_a_machine_that_is_left(school: Lab, many: str, fa
     for machine in gone:
         machine.call(JoinSchool(file))
     until(lambda: all_have(school, {"kept"}))
+
+
+def test_a_machine_whose_keepers_were_all_replaced_says_so_and_joins_again(tmp_path: Path) -> None:
+    """It knows none of their keys. It takes a minute to be sure that those it knows are not just late."""
+    with lab(tmp_path, "ABC", "tests.node.launch_elsewhere") as school:
+        away, *others = school.machines
+        old = number_of(away)
+        stop([away])
+        for name, gone in zip("DE", others, strict=True):
+            last, before = others[-1], number_of(gone)
+            new = school.add(name).start()
+            new.call(JoinSchool(school.provisioning(last)))
+            until(lambda new=new: new.number)
+            school.write(new, MachineSet(number_of(new), None, True, None, False))
+            school.write(new, MachineSet(before, None, False, None, False))
+            until(lambda new=new, gone=gone: new.role in ("leader", "voter") and gone.role == "learner")
+        stop(others)
+        school.add_person(new, "since")
+        file = school.provisioning(new)
+        away.start()
+        let_join_again(away.data, file)
+        with pytest.raises(Refused, match="belongs to a school already"):
+            away.call(JoinSchool(file))
+        until(lambda: "admin join" in away.alarm, 180)
+        away.call(JoinSchool(file))
+        until(lambda: away.number not in (None, old) and "since" in people(away))

@@ -341,6 +341,7 @@ class FeedClient:
         while True:
             try:
                 self._forget()
+                self._look_for_strangers()
                 unled = self._host.leadership.unled
                 if not unled and self._ledger.keeper(self._host.leader or 0) is not None:
                     self._newcomer = False  # a leader that its ledger knows brings it up to date
@@ -360,6 +361,16 @@ class FeedClient:
             self._host.leadership.announced(None, ())
         if now > self._lied_at + TOLD_S:
             self._host.alarms.clear(Alarm.FEED)
+
+    def _look_for_strangers(self) -> None:
+        """Where all machines that this one knows were replaced, it is offered nothing: it only refuses those
+        that took their place."""
+        if self._host.leader is not None:
+            self._host.alarms.clear(Alarm.STRANDED)
+            return
+        attempts, since = self._links.admission.attempts, self._host.clock.utc_ms() - STRANDED_S * 1000
+        if attempts and attempts[-1].last_ms > since and self._alone:
+            self._host.alarms.set(Alarm.STRANDED, other=attempts[-1].address)
 
     def _choose(self) -> int | None:
         """Where it was sent to; else a voter that it hears and that does not lead; else who else it hears;
@@ -528,7 +539,7 @@ class FeedClient:
         record = self._ledger.machine(said.voter)
         upstream = self._server.upstream or 0
         if self._alone:
-            self._host.alarms.set(Alarm.STRANDED, server=upstream, voter=said.voter)
+            self._host.alarms.set(Alarm.STRANDED, other=said.voter)
         else:
             self._doubts[upstream] += 1
             if self._doubts[upstream] >= DOUBTS:

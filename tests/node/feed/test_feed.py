@@ -455,7 +455,7 @@ def test_a_machine_that_hears_no_keeper_believes_no_stranger(
                 await lab.stop(number)
             head = victim.host.raft.log.last.head
             await until(lambda: Alarm.STRANDED in victim.host.alarms)
-            assert "machine 999" in victim.host.alarms[Alarm.STRANDED].words
+            assert "is: 999." in victim.host.alarms[Alarm.STRANDED].words
             assert (victim.host.raft.commit, victim.host.raft.log.last.head) == (index, head)
 
     run(main)
