@@ -97,11 +97,7 @@ def shown(value: float) -> str:
 
 def compare(name: str, commit: str, *options: str, pairs: int) -> Comparison:
     """Run a benchmark on this build and on the commit's, in turns. Raises NotMeasured."""
-    with _checked_out(commit) as other:
-        shutil.rmtree(other / "tests")
-        shutil.copytree(ROOT / "tests", other / "tests", ignore=shutil.ignore_patterns("__pycache__"))
-        for build in (ROOT, other):
-            _compile(build)
+    with beside(commit) as other:
         done = []
         for number in range(1, pairs + 1):
             now = _run(ROOT, name, options)
@@ -120,12 +116,16 @@ def compare(name: str, commit: str, *options: str, pairs: int) -> Comparison:
 
 
 @contextlib.contextmanager
-def _checked_out(commit: str) -> Iterator[Path]:
-    """A folder that holds the commit, and goes at the end."""
+def beside(commit: str) -> Iterator[Path]:
+    """A folder that holds the commit with this build's tests, and goes at the end. Raises NotMeasured."""
     with tempfile.TemporaryDirectory(prefix="lms-against-", ignore_cleanup_errors=True) as folder:
         where = Path(folder, "build")
         _git(ROOT, "worktree", "add", "--detach", "--quiet", str(where), commit)
         try:
+            shutil.rmtree(where / "tests")
+            shutil.copytree(ROOT / "tests", where / "tests", ignore=shutil.ignore_patterns("__pycache__"))
+            for build in (ROOT, where):
+                _compile(build)
             yield where
         finally:
             _git(ROOT, "worktree", "remove", "--force", str(where))
@@ -137,7 +137,7 @@ def _git(folder: Path, *arguments: str) -> None:
         raise NotMeasured(done.stderr.strip())
 
 
-def _environment(build: Path) -> dict[str, str]:
+def environment(build: Path) -> dict[str, str]:
     """Ours, with the build's own package, and with compiled code kept: a benchmark starts many processes."""
     kept = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
     return {**kept, "PYTHONPATH": str(build)}
@@ -145,7 +145,7 @@ def _environment(build: Path) -> dict[str, str]:
 
 def _compile(build: Path) -> None:
     command = (sys.executable, "-m", "compileall", "-q", "lms_desktop", "tests")
-    subprocess.run(command, cwd=build, env=_environment(build), check=False)
+    subprocess.run(command, cwd=build, env=environment(build), check=False)
 
 
 def _run(build: Path, name: str, options: Sequence[str]) -> dict[str, float]:
@@ -154,7 +154,7 @@ def _run(build: Path, name: str, options: Sequence[str]) -> dict[str, float]:
         file = Path(folder, "figures.json")
         command = (sys.executable, "-m", "tests.bench", name, *options, "--json", str(file))
         done = subprocess.run(
-            command, cwd=build, env=_environment(build), stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+            command, cwd=build, env=environment(build), stdout=subprocess.PIPE, stderr=subprocess.STDOUT
         )
         if done.returncode or not file.exists():
             said = done.stdout.decode("utf-8", "replace").strip()

@@ -19,7 +19,7 @@ import tempfile
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from itertools import chain as joined
 from itertools import cycle, islice, repeat
@@ -74,6 +74,22 @@ def measure(quick: bool) -> Mapping[str, float]:
         figures["check_cpu_us"] = _check_us(school)
         figures |= {"node_rss_mb": raw.memory_mb(), "signed_node_rss_mb": signed.memory_mb()}
     return {**figures, **(_ratios(figures) if etcd else {})}
+
+
+@contextmanager
+def one_at_a_time(folder: Path, span: float) -> Iterator[Callable[[], dict[str, float]]]:
+    """Both clusters; gives what takes one turn of `span` seconds on each, and returns its figures."""
+    with closing(_raw(_folder(folder, "raw"))) as raw:
+        signed, school = _signed(_folder(folder, "signed"))
+
+        def turn() -> dict[str, float]:
+            found: Figures = defaultdict(list)
+            _note(found, "commit", 1, _load(raw, _opaque, 1, span))
+            _note(found, "signed", 1, _load(signed, partial(_changes, school), 1, span))
+            return {name: value for name, (value,) in found.items()}
+
+        with closing(signed):
+            yield turn
 
 
 def _folder(parent: Path, name: str) -> Path:
