@@ -263,20 +263,25 @@ def test_a_school_goes_on_from_a_machine_that_is_left(school: Lab, many: str, fa
     until(lambda: all_have(school, {"kept"}))
 
 
+def replace_keeper(school: Lab, old: Process, name: str, desk: Process) -> Process:
+    """A new machine of that name votes instead; the administrator sits at `desk`."""
+    new = school.add(name).start()
+    new.call(JoinSchool(school.provisioning(desk)))
+    until(lambda: new.number)
+    school.write(desk, MachineSet(number_of(new), None, True, None, False))
+    school.write(desk, MachineSet(number_of(old), None, False, None, False))
+    until(lambda: new.role in ("leader", "voter") and old.role == "learner")
+    return new
+
+
 def test_a_machine_whose_keepers_were_all_replaced_says_so_and_joins_again(tmp_path: Path) -> None:
     """It knows none of their keys. It takes a minute to be sure that those it knows are not just late."""
     with lab(tmp_path, "ABC", "tests.node.launch_elsewhere") as school:
         away, *others = school.machines
         old = number_of(away)
         stop([away])
-        for name, gone in zip("DE", others, strict=True):
-            last, before = others[-1], number_of(gone)
-            new = school.add(name).start()
-            new.call(JoinSchool(school.provisioning(last)))
-            until(lambda new=new: new.number)
-            school.write(last, MachineSet(number_of(new), None, True, None, False))
-            school.write(last, MachineSet(before, None, False, None, False))
-            until(lambda new=new, gone=gone: new.role in ("leader", "voter") and gone.role == "learner")
+        replace_keeper(school, others[0], "D", others[1])
+        new = replace_keeper(school, others[1], "E", others[1])
         stop(others)
         school.add_person(new, "since")
         file = school.provisioning(new)
