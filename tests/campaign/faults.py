@@ -226,6 +226,7 @@ class Faults:
             machine.start()
         for machine, kind in losses:
             if kind is Kind.WIPE or (kind is Kind.SET_BACK and self._knows_nobody(machine)):
+                machine.image = None  # of a machine that is none any more
                 await self._rejoin(machine)
         await self._quiet()
 
