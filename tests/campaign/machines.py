@@ -30,13 +30,16 @@ class InsideLink(Link):
 @dataclass(slots=True)
 class Machine(Seat):
     """`disks` counts the disks that this machine has had: what lay only on an earlier one is gone.
-    `filled` counts how often the present one was filled up, `full` is whether it is."""
+    `filled` counts how often the present one was filled up, `full` is whether it is; `rejoined` and
+    `rejoins` tell the same of joining anew."""
 
     place: int = field(kw_only=True)
     network: Network = field(kw_only=True)
     disks: int = 0
     filled: int = 0
     full: bool = False
+    rejoins: bool = False
+    rejoined: int = 0
     stopped: bool = False
     disk: Disk | None = None
     image: Path | None = None
@@ -56,10 +59,12 @@ class Machine(Seat):
         self.disk = Disk(self.data)
 
     @property
-    def life(self) -> tuple[int, int] | None:
-        """What changes when the node may have to apply again what it had applied: it was off, or its disk was
-        full. None while that lasts."""
-        return None if self.pid is None or self.full else (self.pid, self.filled)
+    def life(self) -> tuple[int, int, int] | None:
+        """What changes when the node may have to apply again what it had applied: it was off, its disk was
+        full, or it joined anew. None while that lasts."""
+        return (
+            None if self.pid is None or self.full or self.rejoins else (self.pid, self.filled, self.rejoined)
+        )
 
     def fill_up(self) -> None:
         """Take away all room that is left."""
