@@ -2,7 +2,8 @@
 exactly.
 
 `--mutants` instead breaks one rule of consensus after another and says in how many of the seeds that is
-caught. `--catastrophes` goes beyond the fault model: most voters lose their disks at once.
+caught. `--world catastrophe` goes beyond the fault model: most voters lose their disks at once. In `--world
+flood` one machine sends all that it can.
 """
 
 from __future__ import annotations
@@ -20,8 +21,11 @@ from multiprocessing import get_context
 
 from tests.sim.campaign import Coverage, attempt
 from tests.sim.catastrophe import Catastrophe
-from tests.sim.mutants import CORNERS, FORGOTTEN, OUTSIDERS, TRAITORS, catches
+from tests.sim.flood import Flood
+from tests.sim.mutants import CORNERS, FLOODS, FORGOTTEN, OUTSIDERS, TRAITORS, catches
 from tests.sim.world import Report, World
+
+WORLDS = {"faults": World, "catastrophe": Catastrophe, "flood": Flood}
 
 
 def campaign(seeds: range, outcomes: Iterator[Report | str]) -> int:
@@ -45,17 +49,17 @@ def main() -> int:
     parser.add_argument("--seeds", default="0:300", metavar="A:B", help="from A up to, not including, B")
     parser.add_argument("--jobs", type=int, default=1, metavar="N", help="processes at a time")
     parser.add_argument("--mutants", action="store_true", help="break each rule, and count who notices")
-    parser.add_argument("--catastrophes", action="store_true", help="most voters forget at once")
+    parser.add_argument("--world", choices=WORLDS, default="faults", help="what goes wrong")
     chosen = parser.parse_args()
     logging.disable()  # the alarms of simulated machines
     seeds = range(*(int(part) for part in chosen.seeds.split(":")))
     with ProcessPoolExecutor(chosen.jobs, get_context("spawn"), logging.disable) as pool:
         if not chosen.mutants:
-            run = partial(attempt, world=Catastrophe if chosen.catastrophes else World)
+            run = partial(attempt, world=WORLDS[chosen.world])
             outcomes = pool.map(run, seeds) if chosen.jobs > 1 else map(run, seeds)
             return 1 if campaign(seeds, iter(outcomes)) else 0
         uncaught = 0
-        for name, switch in {**CORNERS, **OUTSIDERS, **TRAITORS, **FORGOTTEN}.items():
+        for name, switch in {**CORNERS, **OUTSIDERS, **TRAITORS, **FORGOTTEN, **FLOODS}.items():
             by = Counter(filter(None, pool.map(catches, repeat(switch), seeds)))
             print(f"{name}: caught in {by.total()} of {len(seeds)} seeds, by {dict(by)}", flush=True)
             uncaught += not by

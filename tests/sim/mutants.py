@@ -16,6 +16,7 @@ from typing import Any
 
 from lms_desktop.node.consensus.judge import leaves_room, may_lead
 from lms_desktop.node.ledger.audit import first_altered
+from lms_desktop.node.links.costs import Cost, Costs
 from lms_desktop.node.machine.runs import Run, RunBook
 from lms_desktop.node.raft.configuration import Configurations, check_change
 from lms_desktop.node.raft.core import Raft
@@ -26,6 +27,7 @@ from lms_desktop.node.raft.replication import Follower, Leader
 from lms_desktop.node.recovery.forgotten import Forgotten
 from lms_desktop.node.storage.segment_format import first_false
 from tests.sim.catastrophe import Catastrophe
+from tests.sim.flood import Flood
 from tests.sim.violation import Violation
 from tests.sim.world import World
 
@@ -184,6 +186,18 @@ FORGOTTEN: dict[str, Switch] = {
     ),
 }
 """What keeps records where most voters have lost them, or one forges."""
+
+FLOODS: dict[str, Switch] = {
+    "messages are limited": _switch(Cost.exceeds, "self.messages > most.messages", "False", 0, Flood),
+    "bytes are limited": _switch(Cost.exceeds, "self.size > most.size", "False", 1, Flood),
+    "time is limited": _switch(Cost.exceeds, "self.thread_s > most.thread_s", "False", 2, Flood),
+    "costs add up for a span": _switch(Costs.excessive, "now_s - self._since >= SPAN_S", "True", 2, Flood),
+    "a span ends": _switch(Costs.excessive, "self._spent.clear()", "pass", 2, Flood),
+    "each machine is held to its own costs": _switch(
+        Costs.excessive, "cost.exceeds(MOST)", "any(c.exceeds(MOST) for c in self._spent.values())", 2, Flood
+    ),
+}
+"""What bounds the cost of one machine to the others."""
 
 OVERLOOKED: dict[str, Switch] = {
     "entries that were altered": _switch(first_altered, "head != entry.head", "False", seed=14),

@@ -4,7 +4,7 @@ say so. `python -m tests.sim --mutants` counts in how many seeds it does.
 
 import pytest
 
-from tests.sim.mutants import CORNERS, FORGOTTEN, OUTSIDERS, OVERLOOKED, TRAITORS, Switch, catches
+from tests.sim.mutants import CORNERS, FLOODS, FORGOTTEN, OUTSIDERS, OVERLOOKED, TRAITORS, Switch, catches
 
 MOST = 60
 """Seeds that may pass without anybody noticing."""
@@ -103,6 +103,11 @@ def test_a_traitor_leaves_nothing_behind(name: str, capsys: pytest.CaptureFixtur
 @pytest.mark.parametrize("name", FORGOTTEN)
 def test_what_most_voters_forgot_is_kept(name: str, capsys: pytest.CaptureFixture[str]) -> None:
     noticed(name, FORGOTTEN[name], capsys)
+
+
+@pytest.mark.parametrize("name", FLOODS)
+def test_a_flood_is_ended(name: str, capsys: pytest.CaptureFixture[str]) -> None:
+    noticed(name, FLOODS[name], capsys)
 
 
 @pytest.mark.parametrize("name", OVERLOOKED)

@@ -6,7 +6,7 @@ import types
 from collections import defaultdict
 from collections.abc import Callable, Coroutine, Generator
 from dataclasses import dataclass
-from time import monotonic, thread_time
+from time import thread_time
 from typing import Any, Final
 
 SPAN_S: Final = 10.0
@@ -34,7 +34,7 @@ class Costs:
 
     def __init__(self) -> None:
         self._spent: defaultdict[bytes, Cost] = defaultdict(Cost)
-        self._since = monotonic()
+        self._since = 0.0
 
     def add(self, key: bytes, size: int, thread_s: float) -> None:
         """A message came, and this was done for it at once."""
@@ -43,14 +43,14 @@ class Costs:
         cost.size += size
         cost.thread_s += thread_s
 
-    def excessive(self) -> list[bytes]:
-        """Who went beyond `MOST`: to be asked each second. They begin anew then."""
+    def excessive(self, now_s: float) -> list[bytes]:
+        """Who went beyond `MOST`: to be asked each second of a monotonic clock. They begin anew then."""
         found = [key for key, cost in self._spent.items() if cost.exceeds(MOST)]
         for key in found:
             del self._spent[key]
-        if monotonic() - self._since >= SPAN_S:
+        if now_s - self._since >= SPAN_S:
             self._spent.clear()
-            self._since = monotonic()
+            self._since = now_s
         return found
 
     async def of(self, key: bytes, work: Callable[[], Coroutine[Any, Any, None]]) -> None:

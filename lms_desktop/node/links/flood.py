@@ -13,6 +13,7 @@ import asyncio
 import ctypes
 import logging
 import sys
+import time
 from collections.abc import Callable
 from functools import partial
 
@@ -54,7 +55,7 @@ class Flood:
         try:
             while True:
                 await asyncio.sleep(to_beat(LOOK_S))
-                for key in self._links.costs.excessive():
+                for key in self._links.costs.excessive(time.monotonic()):
                     await self._links.shut_out(key)
                 usual = min(usual, _held())
                 if not await self._is_within(usual + ROOM):
