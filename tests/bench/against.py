@@ -1,27 +1,37 @@
 """Two builds measured in turns on this machine, so that what disturbs it disturbs both.
 
 The other build is a commit in a git worktree of its own. This build's benchmark drives both; where it cannot
-drive the other, that one's own does.
+drive the other, that one's own does. A benchmark that has `turns` stays up in both builds, which take many
+short ones, so that a few per cent can be told.
 """
 
 import contextlib
 import json
 import os
+import random
 import shutil
 import statistics
 import subprocess
 import sys
 import tempfile
+from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from subprocess import PIPE
 
 ROOT = Path(__file__).resolve().parents[2]
 PAIRS, PAIRS_QUICK = 5, 3
+Pair = tuple[Mapping[str, float], Mapping[str, float]]
+"""Figures of this build, and of the other."""
 
 
 class NotMeasured(Exception):
-    """A build that cannot be measured; the message says which and why."""
+    """A build that cannot be measured; the message says which and why. `build` is its folder, if any."""
+
+    def __init__(self, words: str, build: Path | None = None) -> None:
+        super().__init__(words)
+        self.build = build
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,19 +57,22 @@ class Comparison:
     only_before: tuple[str, ...]
 
     @classmethod
-    def of(cls, pairs: Sequence[tuple[Mapping[str, float], Mapping[str, float]]]) -> "Comparison":
-        """Compare the figures of pairs of runs: (this build's, the other's)."""
-        now, before = (set.intersection(*(set(pair[side]) for pair in pairs)) for side in (0, 1))
+    def of(cls, pairs: Sequence[Pair]) -> "Comparison":
+        """Compare each figure by the pairs in which both have it."""
+        found: defaultdict[str, list[tuple[float, float]]] = defaultdict(list)
+        for one, other in pairs:
+            for name in filter(other.__contains__, one):
+                found[name].append((one[name], other[name]))
         figures = {
             name: Compared(
-                statistics.median(one[name] for one, _ in pairs),
-                statistics.median(other[name] for _, other in pairs),
-                tuple(one[name] / other[name] for one, other in pairs if other[name]),
+                statistics.median(now for now, _ in values),
+                statistics.median(before for _, before in values),
+                tuple(now / before for now, before in values if before),
             )
-            for name in pairs[0][0]
-            if name in now & before
+            for name, values in found.items()
         }
-        return cls(figures, tuple(sorted(now - before)), tuple(sorted(before - now)))
+        now, before = ({name for pair in pairs for name in pair[side]} - set(found) for side in (0, 1))
+        return cls(figures, tuple(sorted(now)), tuple(sorted(before)))
 
     def flat(self) -> dict[str, float | list[str]]:
         """For `--json`: of each figure NAME, NAME_before, NAME_ratio, NAME_ratio_min and NAME_ratio_max."""
@@ -95,24 +108,67 @@ def shown(value: float) -> str:
     return f"{value:,.0f}" if abs(value) >= 100 else f"{value:,.3f}"
 
 
-def compare(name: str, commit: str, *options: str, pairs: int) -> Comparison:
-    """Run a benchmark on this build and on the commit's, in turns. Raises NotMeasured."""
+def compare(name: str, commit: str, *options: str, pairs: int, has_turns: bool = False) -> Comparison:
+    """Run a benchmark on this build and on the commit's, so many times each. Raises NotMeasured."""
     with beside(commit) as other:
-        done = []
+        pair = _turns if has_turns else _runs
+        done: list[Pair] = []
         for number in range(1, pairs + 1):
-            now = _run(ROOT, name, options)
             try:
-                before = _run(other, name, options)
-            except NotMeasured:
-                if number > 1:
+                done += pair(other, name, options)
+            except NotMeasured as error:
+                if number > 1 or error.build != other:
                     raise
                 print(f"{commit} is measured by its own benchmark, which may differ", flush=True)
                 shutil.rmtree(other / "tests")
                 _git(other, "checkout", "--", "tests")
-                before = _run(other, name, options)
-            done.append((now, before))
+                pair = _runs
+                done += pair(other, name, options)
             print(f"pair {number} of {pairs} is done", flush=True)
     return Comparison.of(done)
+
+
+def _runs(other: Path, name: str, options: Sequence[str]) -> list[Pair]:
+    """One whole run of each build. Raises NotMeasured."""
+    before = _run(other, name, options)
+    return [(_run(ROOT, name, options), before)]
+
+
+def _turns(other: Path, name: str, options: Sequence[str]) -> list[Pair]:
+    """All turns of both builds; chance says which of two is first. Raises NotMeasured."""
+    command = (sys.executable, "-m", "tests.bench", name, *options, "--turns")
+    with contextlib.ExitStack() as stack:
+        running = {
+            build: stack.enter_context(
+                subprocess.Popen(command, cwd=build, env=environment(build), stdin=PIPE, stdout=PIPE)
+            )
+            for build in (ROOT, other)
+        }
+        pairs: list[Pair] = []
+        while True:
+            taken = {build: _turn(build, running[build]) for build in random.sample(list(running), 2)}
+            now, before = taken[ROOT], taken[other]
+            if now is None or before is None:
+                return pairs
+            pairs.append((now, before))
+
+
+def _turn(build: Path, running: subprocess.Popen[bytes]) -> dict[str, float] | None:
+    """The figures of the next turn, None after the last. Raises NotMeasured."""
+    assert running.stdin is not None
+    assert running.stdout is not None
+    with contextlib.suppress(BrokenPipeError):
+        os.write(running.stdin.fileno(), b"\n")
+    line = next((line for line in running.stdout if line.startswith(b"{")), None)
+    if line is None and running.wait():
+        raise NotMeasured(f"a turn failed in {build}", build)
+    return None if line is None else dict(json.loads(line))
+
+
+def take_turns(turns: Iterator[Mapping[str, float]]) -> None:
+    """The other end of `_turn`: one turn for each line that comes in."""
+    for _, figures in zip(sys.stdin, turns, strict=False):
+        print(json.dumps(figures), flush=True)
 
 
 @contextlib.contextmanager
@@ -154,10 +210,10 @@ def _run(build: Path, name: str, options: Sequence[str]) -> dict[str, float]:
         file = Path(folder, "figures.json")
         command = (sys.executable, "-m", "tests.bench", name, *options, "--json", str(file))
         done = subprocess.run(
-            command, cwd=build, env=environment(build), stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+            command, cwd=build, env=environment(build), stdout=PIPE, stderr=subprocess.STDOUT
         )
         if done.returncode or not file.exists():
             said = done.stdout.decode("utf-8", "replace").strip()
-            raise NotMeasured(f"{name} failed in {build}:\n{said[-2_000:]}")
+            raise NotMeasured(f"{name} failed in {build}:\n{said[-2_000:]}", build)
         document = json.loads(file.read_bytes())
     return {key: float(value) for key, value in document.items() if type(value) in (int, float)}

@@ -19,10 +19,10 @@ import tempfile
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing
 from functools import partial
 from itertools import chain as joined
-from itertools import cycle, islice, repeat
+from itertools import cycle, islice, product, repeat
 from pathlib import Path
 
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType
@@ -42,6 +42,7 @@ VOTERS = (2, 4, 6)
 LANES = 64
 UNDER_WAY = (1, 64, 256)
 TRIES = 5
+TURNS, TURN_S = 12, 0.5
 CHECKS = 5_000
 MOST_PER_S = 12_000
 """Commands signed ahead for each second."""
@@ -54,16 +55,12 @@ def measure(quick: bool) -> Mapping[str, float]:
     found: Figures = defaultdict(list)
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        raw = stack.enter_context(closing(_raw(_folder(folder, "raw"))))
-        signed, school = _signed(_folder(folder, "signed"))
-        stack.callback(signed.close)
+        raw, signed, school = _clusters(stack, folder)
         reason = missing()
         etcd = None if reason else stack.enter_context(closing(Etcd(_folder(folder, "etcd"))))
         if reason:
             print(f"etcd is left out: {reason}")
         changes = partial(_changes, school)
-        _load(raw, _opaque, 64, span / 2)  # warm up
-        _load(signed, changes, 64, span / 2)
         for _ in range(rounds):
             for count in UNDER_WAY:
                 _note(found, "commit", count, _load(raw, _opaque, count, span))
@@ -72,24 +69,34 @@ def measure(quick: bool) -> Mapping[str, float]:
                 _note(found, "signed", count, _load(signed, changes, count, span))
         figures = {name: statistics.median(values) for name, values in found.items()}
         figures["check_cpu_us"] = _check_us(school)
-        figures |= {"node_rss_mb": raw.memory_mb(), "signed_node_rss_mb": signed.memory_mb()}
+        figures |= _memory(raw, signed)
     return {**figures, **(_ratios(figures) if etcd else {})}
 
 
-@contextmanager
-def one_at_a_time(folder: Path, span: float) -> Iterator[Callable[[], dict[str, float]]]:
-    """Both clusters; gives what takes one turn of `span` seconds on each, and returns its figures."""
-    with closing(_raw(_folder(folder, "raw"))) as raw:
-        signed, school = _signed(_folder(folder, "signed"))
+def turns(quick: bool) -> Iterator[Mapping[str, float]]:
+    """Our own figures in short turns, for `--against`: on a shared machine they differ by a third from one
+    minute to the next."""
+    with ExitStack() as stack:
+        raw, signed, school = _clusters(stack, Path(stack.enter_context(tempfile.TemporaryDirectory())))
+        yield {}  # they are up
+        loads = (("commit", raw, _opaque), ("signed", signed, partial(_changes, school)))
+        for _, count, (name, cluster, commands) in product(range(1 if quick else TURNS), UNDER_WAY, loads):
+            yield _named(name, count, _load(cluster, commands, count, TURN_S))
+        yield _memory(raw, signed)
 
-        def turn() -> dict[str, float]:
-            found: Figures = defaultdict(list)
-            _note(found, "commit", 1, _load(raw, _opaque, 1, span))
-            _note(found, "signed", 1, _load(signed, partial(_changes, school), 1, span))
-            return {name: value for name, (value,) in found.items()}
 
-        with closing(signed):
-            yield turn
+def _clusters(stack: ExitStack, folder: Path) -> tuple[Cluster, Cluster, Classroom]:
+    """The opaque one, the signed one and its school; both have worked already."""
+    raw = stack.enter_context(closing(_raw(_folder(folder, "raw"))))
+    signed, school = _signed(_folder(folder, "signed"))
+    stack.callback(signed.close)
+    _load(raw, _opaque, 64, TURN_S)
+    _load(signed, partial(_changes, school), 64, TURN_S)
+    return raw, signed, school
+
+
+def _memory(raw: Cluster, signed: Cluster) -> dict[str, float]:
+    return {"node_rss_mb": raw.memory_mb(), "signed_node_rss_mb": signed.memory_mb()}
 
 
 def _folder(parent: Path, name: str) -> Path:
@@ -113,11 +120,15 @@ def _load(cluster: Cluster, commands: Callable[[int], Iterator[bytes]], count: i
 
 
 def _note(found: Figures, name: str, count: int, sample: Sample) -> None:
+    for figure, value in _named(name, count, sample).items():
+        found[figure].append(value)
+
+
+def _named(name: str, count: int, sample: Sample) -> dict[str, float]:
+    cpu = {f"{name}_cpu_us_{count}": sample.cpu_us}
     if count == 1:
-        found[f"{name}_p50_ms_1"].append(sample.p50_ms)
-    else:
-        found[f"{name.replace('commit', 'commits')}_per_s_{count}"].append(sample.per_s)
-    found[f"{name}_cpu_us_{count}"].append(sample.cpu_us)
+        return {f"{name}_p50_ms_1": sample.p50_ms, **cpu}
+    return {f"{name.replace('commit', 'commits')}_per_s_{count}": sample.per_s, **cpu}
 
 
 def _ratios(figures: Mapping[str, float]) -> dict[str, float]:

@@ -14,6 +14,10 @@ from lms_desktop import SECONDS
 {more}
 json.dump({{"bench": "x", "quick": True, "start_s": SECONDS, "{key}": 1.0}}, open(sys.argv[-1], "w"))
 """
+TURNS = """
+from tests.bench.against import take_turns
+sys.exit(take_turns(iter([{"start_s": SECONDS}, {"start_s": 2 * SECONDS}, {"memory_mb": 50}])))
+"""
 
 
 def _build(root: Path, *, seconds: float, key: str, more: str = "") -> None:
@@ -60,6 +64,17 @@ def test_a_commit_that_it_cannot_drive_is_measured_by_its_own(
     assert (compared.only_now, compared.only_before) == (("new_s",), ("old_s",))
     compared.show("HEAD")
     assert "HEAD lacks new_s" in capsys.readouterr().out
+
+
+def test_both_builds_stay_up_and_take_turns(repository: Path) -> None:
+    _build(repository, seconds=1.0, key="new_s", more=TURNS)
+    shutil.copy(against.__file__, repository / "tests/bench")
+    (repository / "tests/__init__.py").touch()
+    compared = against.compare("x", "HEAD", pairs=2, has_turns=True)
+    assert {name: each.ratios for name, each in compared.figures.items()} == {
+        "start_s": (0.25,) * 4,
+        "memory_mb": (1.0,) * 2,
+    }
 
 
 def test_the_ratio_is_the_median_of_the_pairs() -> None:

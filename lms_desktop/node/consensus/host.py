@@ -25,7 +25,7 @@ from typing import get_args
 
 from lms_desktop.node.consensus.applying import NotAccepted, OnDone, Pending, ReadAhead
 from lms_desktop.node.consensus.fitness import Fitness, listed
-from lms_desktop.node.consensus.judge import OwnClock, judge_append, leaves_room, may_lead
+from lms_desktop.node.consensus.judge import OwnClock, are_ordinary, judge_append, leaves_room, may_lead
 from lms_desktop.node.consensus.leadership import Leadership
 from lms_desktop.node.errors import DiskFull
 from lms_desktop.node.ledger.ledger import Ledger
@@ -264,19 +264,19 @@ class Host:
     def _receive(self, sender: Sender, message: Message) -> None:
         if self._unwritten is not None:
             return
-        machine = sender.machine
+        machine, utc_ms = sender.machine, self.clock.utc_ms()
         if isinstance(message, _OF_WHO_WOULD_LEAD) and not may_lead(self.raft, self.ledger, machine):
             self.links.dropped.note(NO_KEEPER, machine)
             return
-        if not leaves_room(self.raft, message, self.clock.utc_ms() + self.fitness.clock.class_ahead_ms):
+        if not leaves_room(self.raft, message, utc_ms + self.fitness.clock.class_ahead_ms):
             self.links.dropped.note(NO_TERM, machine)
             return
         if isinstance(message, _OF_A_LEADER):
             self.leadership.heard()
         server = Server(machine, sender.header.incarnation)
         boot = Boot(sender.header.boot, sender.header.nonce)
-        if isinstance(message, AppendEntries) and message.entries:
-            now = self.clock.utc_ms() if self.fitness.clock.right else None
+        if isinstance(message, AppendEntries) and not are_ordinary(message.entries, utc_ms):
+            now = utc_ms if self.fitness.clock.right else None
             waits = self.ledger.waits_for is not None
             elsewhere = self.leadership.applied_elsewhere()
             message, refusal = judge_append(self.raft, message, self.ledger, now, elsewhere, waits)

@@ -23,7 +23,7 @@ from lms_desktop.protocol.consensus import (
     Message,
     decode_configuration,
 )
-from lms_desktop.trust.envelope import is_erased
+from lms_desktop.trust.envelope import COMMAND, is_erased
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.wire import encode
 
@@ -106,6 +106,14 @@ def leaves_room(raft: Raft, message: Message, utc_ms: int) -> bool:
     """
     reached = max(utc_ms, EARLIEST_MS) * TERMS_A_MS
     return message.term <= max(reached, raft.term + NEAR_TERMS)
+
+
+def are_ordinary(entries: Sequence[Entry], now_ms: int) -> bool:
+    """Whether `judge_append` has nothing to judge, as nearly always: whole commands, none from the future."""
+    latest = now_ms + AHEAD_MS
+    return all(
+        entry.type == COMMAND and entry.stamp <= latest and not is_erased(entry.payload) for entry in entries
+    )
 
 
 def judge_append(
