@@ -137,7 +137,13 @@ def _run(app: QApplication, work: Coroutine[Any, Any, None]) -> int:
 
     loop.set_exception_handler(on_loop_error)
     with loop:
-        loop.run_until_complete(work)
+        task = loop.create_task(work)
+        try:
+            loop.run_until_complete(task)
+        except RuntimeError:
+            if task.done():
+                raise
+            log.warning("the system ended the app before it was done")  # which is no crash to report
     return 0
 
 

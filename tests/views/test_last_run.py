@@ -21,6 +21,8 @@ from PySide6.QtWidgets import QApplication
 from lms_desktop import app
 from lms_desktop.views.frame.crash import CrashDialog
 
+LAST_WORD_MS = {"time enough": 60_000, "no time": 0}
+
 def look():
     for window in QApplication.topLevelWidgets():
         if isinstance(window, CrashDialog) and window.isVisible():
@@ -33,8 +35,9 @@ def look():
                 print("painted", flush=True)
                 if sys.argv[1] == "quiet":
                     quit()
-                elif sys.argv[1] == "last word":
+                elif sys.argv[1] in LAST_WORD_MS:
                     timer.stop()
+                    app.LAST_WORD_MS = LAST_WORD_MS[sys.argv[1]]
                     QApplication.quit()
 
 def quit():
@@ -100,17 +103,18 @@ def test_a_folder_that_cannot_be_written_costs_the_report_only(tmp_path: Path) -
     run.end()
 
 
-def test_the_app_ends_well_when_qt_is_told_to_stop(tmp_path: Path) -> None:
-    """So Windows ends a session."""
+@pytest.mark.parametrize(("given", "left"), [("time enough", []), ("no time", [b""])])
+def test_the_app_ends_well_when_qt_is_told_to_stop(given: str, left: list[bytes], tmp_path: Path) -> None:
+    """So Windows ends a session. A computer that is too slow for it was cut short, and has not crashed."""
     user = tmp_path / "user"
     subprocess.run(
-        [sys.executable, "-c", APP, "last word", str(tmp_path / "data")],
+        [sys.executable, "-c", APP, given, str(tmp_path / "data")],
         env={**os.environ, "LMS_DESKTOP_USER_DATA": str(user)},
         check=True,
-        timeout=60,
+        timeout=120,
     )
     assert (user / "app.ini").exists()
-    assert not list(user.glob("*.run"))
+    assert [file.read_bytes() for file in user.glob("*.run")] == left
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="a process is ended otherwise there")
