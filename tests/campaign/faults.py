@@ -227,9 +227,9 @@ class Faults:
         for machine, kind in losses:
             if kind is Kind.WIPE or (kind is Kind.SET_BACK and self._knows_nobody(machine)):
                 machine.image = None  # of a machine that is none any more
-                machine.rejoins, machine.rejoined = True, machine.rejoined + 1
+                machine.unsettle()
                 await self._rejoin(machine)
-                machine.rejoins = False
+                machine.unsettled = False
         await self._quiet()
 
     def _knows_nobody(self, machine: Machine) -> bool:

@@ -30,16 +30,13 @@ class InsideLink(Link):
 @dataclass(slots=True)
 class Machine(Seat):
     """`disks` counts the disks that this machine has had: what lay only on an earlier one is gone.
-    `filled` counts how often the present one was filled up, `full` is whether it is; `rejoined` and
-    `rejoins` tell the same of joining anew."""
+    `unsettled` is whether the present one is full or joins anew, `setbacks` how often it was."""
 
     place: int = field(kw_only=True)
     network: Network = field(kw_only=True)
     disks: int = 0
-    filled: int = 0
-    full: bool = False
-    rejoins: bool = False
-    rejoined: int = 0
+    setbacks: int = 0
+    unsettled: bool = False
     stopped: bool = False
     disk: Disk | None = None
     image: Path | None = None
@@ -59,25 +56,27 @@ class Machine(Seat):
         self.disk = Disk(self.data)
 
     @property
-    def life(self) -> tuple[int, int, int] | None:
+    def life(self) -> tuple[int, int] | None:
         """What changes when the node may have to apply again what it had applied: it was off, its disk was
         full, or it joined anew. None while that lasts."""
-        return (
-            None if self.pid is None or self.full or self.rejoins else (self.pid, self.filled, self.rejoined)
-        )
+        return None if self.pid is None or self.unsettled else (self.pid, self.setbacks)
+
+    def unsettle(self) -> None:
+        """What it has applied says nothing, until `unsettled` is taken back."""
+        self.unsettled = True
+        self.setbacks += 1
 
     def fill_up(self) -> None:
         """Take away all room that is left."""
         assert self.disk is not None
-        self.full = True
-        self.filled += 1
+        self.unsettle()
         self.disk.fill_up()
 
     def make_room(self) -> None:
         """Give the room back."""
         assert self.disk is not None
         self.disk.make_room()
-        self.full = False
+        self.unsettled = False
 
     def cut_power(self) -> None:
         """End the node, and lose what its disk has not flushed."""

@@ -1,6 +1,7 @@
 """What a voter checks of a leader's entries, case by case; and whose clock is wrong."""
 
 import pytest
+from msgspec.structs import replace
 
 from lms_desktop.node.consensus.judge import (
     AHEAD_MS,
@@ -10,6 +11,7 @@ from lms_desktop.node.consensus.judge import (
     Cut,
     OwnClock,
     VotersClocks,
+    are_ordinary,
     judge_clocks,
     judge_configurations,
     judge_erased,
@@ -64,6 +66,14 @@ def test_content_can_only_be_missing_from_what_a_purge_came_after() -> None:
         assert ruling is not None
         assert ruling.keep == 1
         assert "entry 2" in (ruling.reason or "")
+
+
+def test_all_is_judged_but_whole_commands_of_no_time_to_come() -> None:
+    plain, last, early = stamped(0, NOW + AHEAD_MS, NOW + AHEAD_MS + 1)
+    assert are_ordinary([plain, last], NOW)
+    others = [replace(plain, type=kind) for kind in EntryType if kind != EntryType.COMMAND]
+    for odd in (early, replace(plain, payload=b"\x9a\xc0"), *others):
+        assert not are_ordinary([plain, odd, last], NOW)
 
 
 def test_stamps_cannot_climb_by_small_steps() -> None:
