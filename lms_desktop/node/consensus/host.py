@@ -67,7 +67,7 @@ from lms_desktop.protocol.consensus import (
 )
 
 FLUSH_S = 0.05
-EARLY_S = 0.05
+EARLY_MS = 50
 """A turn may come so much too early: each message puts it off, and a new timer each time would cost more."""
 RETRY_S = 1.0
 HAND_OVER_S = 2.0
@@ -117,6 +117,7 @@ class Host:
         self._planned = self._closed = False
         self._ahead = ReadAhead(self._decided, ledger.prepare)
         self._timer: asyncio.TimerHandle | None = None
+        self._timer_ms = 0
         self._flush: asyncio.TimerHandle | None = None
         self._flush_at: float | None = None
         """When what was applied is to be durable. A commit leaves the timer: new ones would cost more."""
@@ -472,13 +473,12 @@ class Host:
         self._plan()
 
     def _set_timer(self, deadline_ms: int) -> None:
-        when = self._loop.time() + (deadline_ms - self.clock.monotonic_ms()) / 1000
-        timer = self._timer
-        if timer is not None and not timer.cancelled():
-            if timer.when() <= when < timer.when() + EARLY_S:
+        if self._timer is not None:
+            if 0 <= deadline_ms - self._timer_ms < EARLY_MS:
                 return
-            timer.cancel()
-        self._timer = self._loop.call_at(when, self._woken)
+            self._timer.cancel()
+        self._timer_ms = deadline_ms
+        self._timer = self._loop.call_later((deadline_ms - self.clock.monotonic_ms()) / 1000, self._woken)
 
     def _woken(self) -> None:
         self._timer = None

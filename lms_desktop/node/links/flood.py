@@ -45,51 +45,50 @@ class Flood:
             ("machines of the school", links.dropped, links.connect_anew),
         )
         self._on_failure = on_failure
+        self._process = psutil.Process()
         self._task = asyncio.get_running_loop().create_task(self._watch())
 
     async def close(self) -> None:
         await end(self._task)
 
     async def _watch(self) -> None:
-        usual = _held()
+        usual = self._held()
         try:
             while True:
                 await asyncio.sleep(to_beat(LOOK_S))
                 for key in self._links.costs.excessive(time.monotonic()):
                     await self._links.shut_out(key)
-                usual = min(usual, _held())
-                if not await self._is_within(usual + ROOM):
-                    usual = _held()
+                held = self._held()
+                usual = min(usual, held)
+                if held > usual + ROOM and not await self._shrinks_to(usual + ROOM):
+                    usual = self._held()
                     _log.warning("this node's own work takes %d MB of memory", usual >> 20)
         except Exception as error:  # a port may be lost: the node has to begin again
             self._on_failure(error)
 
-    async def _is_within(self, bound: int) -> bool:
-        """Whether this process holds no more than that, if need be after connections were dropped."""
-        if _held() <= bound:
-            return True
+    def _held(self) -> int:
+        return self._process.memory_info().rss
+
+    async def _shrinks_to(self, bound: int) -> bool:
+        """Whether this process comes to hold no more than that, if need be after connections were dropped."""
         _give_back()
-        if _held() <= bound:
+        if self._held() <= bound:
             return True
         for whose, dropped, drop in self._ports:
-            before = _held()
+            before = self._held()
             await drop()
             await asyncio.sleep(FREED_S)
             _give_back()
-            if _held() <= bound:
+            if self._held() <= bound:
                 if not dropped[ENDLESS]:  # the count tells of the others
                     _log.warning(
                         "%d MB came in messages without an end: the connections of %s were dropped",
-                        before - _held() >> 20,
+                        before - self._held() >> 20,
                         whose,
                     )
                 dropped[ENDLESS] += 1
                 return True
         return False
-
-
-def _held() -> int:
-    return psutil.Process().memory_info().rss
 
 
 def _give_back() -> None:

@@ -55,6 +55,7 @@ class Membership:
         self._folder = me.folder
         self._school = me.school
         self._identity = me.identity
+        self._rules = newest_rules()
         self._host = host
         self._ledger = host.ledger
         self._links = host.links
@@ -185,7 +186,7 @@ class Membership:
 
     def _news(self, mine: MachineRecord) -> Iterator[Command]:
         """Where this machine listens, in which incarnation, which rules it knows; that all know the next."""
-        here = MachineAddress(*self._links.place, self._identity.incarnation, newest_rules())
+        here = MachineAddress(*self._links.place, self._identity.incarnation, self._rules)
         known = MachineAddress(mine.host, mine.port, mine.files_port, mine.incarnation, mine.rules)
         if here != known or self._ledger.stamp - mine.said > limits.MACHINE_SPEAKS_MS:
             yield here
