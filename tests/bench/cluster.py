@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing
 from functools import partial
 from itertools import chain as joined
-from itertools import cycle, islice, product, repeat
+from itertools import cycle, islice, repeat
 from pathlib import Path
 
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType
@@ -79,9 +79,9 @@ def turns(quick: bool) -> Iterator[Mapping[str, float]]:
     with ExitStack() as stack:
         raw, signed, school = _clusters(stack, Path(stack.enter_context(tempfile.TemporaryDirectory())))
         yield {}  # they are up
-        loads = (("commit", raw, _opaque), ("signed", signed, partial(_changes, school)))
-        for _, count, (name, cluster, commands) in product(range(1 if quick else TURNS), UNDER_WAY, loads):
-            yield _named(name, count, _load(cluster, commands, count, TURN_S))
+        for count in UNDER_WAY * (1 if quick else TURNS):
+            yield _named("commit", count, _load(raw, _opaque, count, TURN_S))
+            yield _named("signed", count, _load(signed, partial(_changes, school), count, TURN_S))
         yield _memory(raw, signed)
 
 
