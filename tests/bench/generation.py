@@ -1,14 +1,15 @@
-"""A language model on this processor, by either engine: OpenVINO with its weights in 4 bits, and torch.
+"""SmolLM2-135M on this processor, added and loaded as the tutor does it here.
 
-The model has the form of SmolLM2 with 135 million weights, which are random. `one` and `eight` are students
-who ask at once, in tokens a second; `first_p95_s` is the first token of a class of thirty; `memory_mb` what
-the engine's process takes then. No prompt is like another, or was asked before. `torch_*`: the same by
-torch, in bfloat16 where this processor is faster in that; `float32_*`: by torch in float32, as on a processor
-without it. `*_ratio`: how many times as much OpenVINO has.
+`one` and `eight` are students who ask at once, in tokens a second; `eight_of_one` is how many times as fast
+the eight are as one after another; `first_p95_s` is the first token of a class of thirty; `memory_mb` what
+the engine's process takes then. No prompt is like another, or was asked before. It also drives the builds
+that had torch alone (`--against 96767ced`).
 """
 
+import importlib
 import json
 import random
+import shutil
 import statistics
 import subprocess
 import sys
@@ -19,84 +20,56 @@ from pathlib import Path
 
 import psutil
 
-from lms_desktop.tutor import models, openvino_engine, torch_engine
-from lms_desktop.tutor.loading import MOST_CONTEXT, NO_GPU_ADDON, has_gpu_engine
+from lms_desktop.tutor import models
 from lms_desktop.tutor.scheduler import NextToken, Scheduler
-from lms_desktop.tutor.tokenizer import Tokenizer
-from tests.tutor.test_generation import hub_tokenizer
 
 SEED = 1
 CLASS, QUICK_CLASS = 30, 10
 ANSWER = 64
 WORDS = 49_152
+MODEL = "HuggingFaceTB/SmolLM2-135M-Instruct"
+TORCH_ALONE = not Path(models.__file__).with_name("loading.py").exists()
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """All figures; `quick` has a class of ten."""
-    if not has_gpu_engine():
-        sys.exit(f"The engines cannot be compared: {NO_GPU_ADDON}")
-    students = QUICK_CLASS if quick else CLASS
+    """All figures, of a process of its own; `quick` has a class of ten."""
     with tempfile.TemporaryDirectory(prefix="lms-bench-") as name:
-        model = Path(name, "model")
-        make_model(model)
-        models.add_model(model, Path(name, "tutor"), for_processor=True)
-        smaller = models.active(Path(name, "tutor"))
-        assert smaller is not None
-        ours = _measured(smaller, students)
-        figures = dict(ours)
-        for other, options in (("torch", ()), ("float32", ("float32",))):
-            for what, value in _measured(model, students, *options).items():
-                figures |= {f"{other}_{what}": value, f"{other}_{what}_ratio": round(ours[what] / value, 3)}
-    return figures
+        add_model(Path(name))
+        command = (sys.executable, "-m", __name__, name, str(QUICK_CLASS if quick else CLASS))
+        done = subprocess.run(command, stdout=subprocess.PIPE, check=True)
+    return dict(json.loads(done.stdout.splitlines()[-1]))
 
 
-def make_model(folder: Path) -> None:
-    """Write the model to a new folder."""
-    import torch
-    from transformers import LlamaConfig, LlamaForCausalLM
+def add_model(tutor_dir: Path) -> None:
+    """Fetch the model, unless the hub's cache has it, and make it the active one of that folder."""
+    from huggingface_hub import snapshot_download
 
-    torch.manual_seed(SEED)
-    config = LlamaConfig(
-        vocab_size=WORDS,
-        hidden_size=576,
-        intermediate_size=1536,
-        num_hidden_layers=30,
-        num_attention_heads=9,
-        num_key_value_heads=3,
-        max_position_embeddings=MOST_CONTEXT,
-        tie_word_embeddings=True,
-    )
-    LlamaForCausalLM(config).save_pretrained(folder)
-    hub_tokenizer().save_pretrained(folder)
+    fetched = snapshot_download(MODEL, allow_patterns=["*.json", "model.safetensors"], ignore_patterns="*/*")
+    with tempfile.TemporaryDirectory(prefix="lms-bench-") as name:
+        copy = Path(shutil.copytree(fetched, Path(name, "smollm2-135m")))  # the cache holds links
+        if TORCH_ALONE:
+            models.add_model(copy, tutor_dir)
+        else:
+            models.add_model(copy, tutor_dir, for_processor=True)
 
 
-def _measured(folder: Path, students: int, *options: str) -> dict[str, float]:
-    """What a process of its own says."""
-    command = [sys.executable, "-m", "tests.bench.generation", str(folder), str(students), *options]
-    done = subprocess.run(command, stdout=subprocess.PIPE, check=True)
-    figures: dict[str, float] = json.loads(done.stdout.splitlines()[-1])
-    return figures
-
-
-def main(folder: Path, students: int, *, float32: bool) -> None:
-    """Load a model and print its figures."""
-    if float32:
-        torch_engine.faster_in_bfloat16 = lambda width: False
-    facts = models.check(folder)
-    engine = openvino_engine if facts.quantized else torch_engine
-    rows, slots = engine.open_rows(folder, facts, Tokenizer(folder), MOST_CONTEXT, 0)
+def main(tutor_dir: Path, students: int) -> None:
+    """Load the active model and print its figures."""
+    loading = importlib.import_module(f"lms_desktop.tutor.{'inference' if TORCH_ALONE else 'loading'}")
+    scheduler: Scheduler = loading.load(models.active(tutor_dir), None)._scheduler
+    scheduler.stop_tokens = ()
     chance = random.Random(SEED)
 
     def ask(count: int) -> tuple[float, list[float]]:
         prompts = [[chance.randrange(WORDS) for _ in range(chance.randint(128, 256))] for _ in range(count)]
-        return _ask(Scheduler(rows, slots=slots), prompts)
+        return _ask(scheduler, prompts)
 
     ask(1)  # to warm up
-    figures = {"one": ANSWER / ask(1)[0], "eight": 8 * ANSWER / ask(8)[0]}
-    first = ask(students)[1]
-    figures["first_p95_s"] = statistics.quantiles(first, n=20, method="inclusive")[-1]
+    figures = {"one": 3 * ANSWER / sum(ask(1)[0] for _ in range(3)), "eight": 8 * ANSWER / ask(8)[0]}
+    figures["eight_of_one"] = figures["eight"] / figures["one"]
+    figures["first_p95_s"] = statistics.quantiles(ask(students)[1], n=20, method="inclusive")[-1]
     figures["memory_mb"] = psutil.Process().memory_info().rss / 1e6
-    print(json.dumps({name: round(value, 2) for name, value in figures.items()}))
+    print(json.dumps(figures))
 
 
 def _ask(scheduler: Scheduler, prompts: Sequence[Sequence[int]]) -> tuple[float, list[float]]:
@@ -113,4 +86,4 @@ def _ask(scheduler: Scheduler, prompts: Sequence[Sequence[int]]) -> tuple[float,
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]), int(sys.argv[2]), float32="float32" in sys.argv[3:])
+    main(Path(sys.argv[1]), int(sys.argv[2]))

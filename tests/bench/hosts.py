@@ -1,12 +1,13 @@
 """A class of thirty asks: one GPU host answers, or two do, each held to one processor core.
 
-Real nodes on loopback and the language model of `generation`, with weights in 4 bits; all ask within a
-second.
+Real nodes on loopback and the language model of `generation`, with weights in 4 bits. Within a second each
+student asks another question of the tutor's evaluation, on the course *Rivers and Floods*.
 """
 
 import asyncio
 import os
 import tempfile
+import textwrap
 import time
 from collections.abc import Mapping, Sequence
 from functools import partial
@@ -14,14 +15,16 @@ from pathlib import Path
 
 from lms_desktop.node.tutoring.streams import ENDS
 from lms_desktop.trust.asks import Ask
-from lms_desktop.tutor import models
-from tests.bench.generation import make_model
+from tests.bench.generation import add_model
 from tests.node.stations import until
-from tests.node.tutoring.school import TutoredNode, answer_in, lesson, messages
+from tests.node.tutoring.school import TutoredNode, answer_in, ended, lesson, messages
 from tests.node.tutoring.test_generated import loaded
+from tests.tutor import evaluation
+from tests.tutor.evaluation import Category
 
 SEAT, HOSTS = 6, (2, 4)
 CLASS, QUICK_CLASS = 30, 8
+COURSE = "rivers"
 LOOK_S = 0.1
 """Not more often: with two hosts the benchmark has no core of its own."""
 
@@ -31,12 +34,11 @@ def measure(quick: bool) -> Mapping[str, float]:
     are."""
     students = QUICK_CLASS if quick else CLASS
     with tempfile.TemporaryDirectory(prefix="lms-bench-") as name:
-        make_model(Path(name, "model"))
         seconds = []
         for hosts in (HOSTS[:1], HOSTS):
             folder = Path(name, str(len(hosts)))
             folder.mkdir()
-            seconds.append(asyncio.run(_answered(folder, Path(name, "model"), hosts, students)))
+            seconds.append(asyncio.run(_answered(folder, hosts, students)))
     one, two = seconds
     return {"one_s": round(one, 2), "two_s": round(two, 2), "ratio": round(one / two, 2)}
 
@@ -45,9 +47,22 @@ def _has_another(host: TutoredNode, worker: int | None) -> bool:
     return host.worker not in (None, worker)
 
 
-async def _answered(folder: Path, model: Path, hosts: Sequence[int], students: int) -> float:
-    async with lesson(folder, hosts=hosts, students=students) as given:
-        models.add_model(model, given.node(hosts[0]).folder / "tutor", for_processor=True)
+def _pages() -> list[list[str]]:
+    text = Path(evaluation.__file__).with_name("courses").joinpath(f"{COURSE}.txt").read_text("utf-8")
+    return [
+        [part for line in page.splitlines() for part in textwrap.wrap(line, 80)] for page in text.split("\f")
+    ]
+
+
+def _questions() -> list[str]:
+    wanted = COURSE, Category.ON_TOPIC, "en"
+    asked = (*evaluation.held_out(), *evaluation.tuning())
+    return [each.text for each in asked if (each.course, each.category, each.language) == wanted]
+
+
+async def _answered(folder: Path, hosts: Sequence[int], students: int) -> float:
+    async with lesson(folder, hosts=hosts, students=students, pages=_pages()) as given:
+        add_model(given.node(hosts[0]).folder / "tutor")
         cores = os.sched_getaffinity(0)
         for core, number in zip(cores, hosts, strict=False):
             host = given.node(number)
@@ -57,10 +72,16 @@ async def _answered(folder: Path, model: Path, hosts: Sequence[int], students: i
             host.tutoring._supervisor.restart()
             await until(partial(_has_another, host, first))
             await loaded(host)
+            first_ask = given.ask(_questions()[-1])  # until it is answered the course is being read
+            await host.tutoring.relay.ask(first_ask.raw, number)
+            await ended(host, first_ask.ask_id)
         os.sched_setaffinity(0, cores)
         seat = given.node(SEAT)
         await until(lambda: len(seat.tutoring.answerers(0)) == len(hosts))
-        asks = [given.ask(author=student) for student in given.students]
+        asks = [
+            given.ask(text, author=student, confirmed=True)
+            for text, student in zip(_questions()[:students], given.students, strict=True)
+        ]
         began = time.perf_counter()
         for ask in asks:
             await seat.tutoring.relay.ask(ask.raw)

@@ -158,11 +158,15 @@ async def ended(node: TutoredNode, ask_id: bytes, seconds: float = 90.0) -> tupl
 
 @asynccontextmanager
 async def lesson(
-    folder: Path, *numbers: int, hosts: Sequence[int] = (), students: int = 0
+    folder: Path,
+    *numbers: int,
+    hosts: Sequence[int] = (),
+    students: int = 0,
+    pages: Sequence[Sequence[str]] = (HEAPS, GRAPHS),
 ) -> AsyncIterator[Lesson]:
-    """A class with one PDF of two pages, on the nodes of these numbers (all by default)."""
+    """A class with one PDF of these pages, on the nodes of these numbers (all by default)."""
     school = Classroom()
-    pdf = with_text(folder / "notes.pdf", [HEAPS, GRAPHS])
+    pdf = with_text(folder / "notes.pdf", pages)
     data = pdf.read_bytes()
     manifest = manifest_of(data, 1 << 20)
     file = WorkFile("notes.pdf", len(data), hashlib.sha256(data).digest())
