@@ -488,7 +488,8 @@ class Asker(threading.Thread):
             self._report(AskUpdate(ask.id, judged))
             self._end(waiting, Finished("records" if is_answered else "", "", ()))
             return
-        judged, sources = self._sources(ask, course, judgement)
+        writer = None if ask.hints_only else self._writer
+        judged, sources = sources_of(ask, course, judgement, writes=writer is not None)
         only_asks = {each.document for each in sources} <= {*course.tasks}
         if judged.reason in BY_TEXT and only_asks and not course.complete:
             waiting.read = course  # its assignments are at hand alone, which answer nothing
@@ -499,35 +500,11 @@ class Asker(threading.Thread):
             self._fail(waiting, "no_text", words, retryable=False)
             return
         self._report(AskUpdate(ask.id, Quoted(sources)))
-        if self._writer is not None and not ask.hints_only and judged.reason not in STEPS:
-            self._writer.write(ask, sources, waiting.deadline)
+        if writer is not None and judged.reason not in STEPS:
+            writer.write(ask, sources, waiting.deadline)
             self._waiting.remove(waiting)
         else:
             self._end(waiting, Finished("extractive", extractive_answer(sources), ()))
-
-    def _sources(
-        self, ask: PermittedAsk, course: IndexedCourse, judgement: Judgement
-    ) -> tuple[Judged, tuple[QuotedPassage, ...]]:
-        """What answers a question, and its judgement, which tells the step of help that this is."""
-        judged, query, vector = judgement
-        encoder, closed = self._indexer.encoder, {*ask.closed, *ask.solutions}
-        no_answer = {*closed, *course.tasks}  # an assignment asks
-        if ask.shown and judged.reason != RelevanceReason.HINT:
-            among = course.tasks.get(ask.assignment, ())
-            writes = self._writer is not None and not ask.hints_only
-            if not writes and (lacking := untouched(ask.shown, among, encoder)):
-                return replace(judged, reason=RelevanceReason.DRAFT), tuple(map(quote_of, lacking[:PASSAGES]))
-            if line := explained_line(ask.shown, course.index, no_answer, encoder):
-                query, vector = f"{ask.text} {line[0]}", line[1]
-                return judged, quoted(retrieve(course.index, query, vector, PASSAGES, no_answer))
-        if judged.reason not in (RelevanceReason.TASK, RelevanceReason.HINT):
-            found = retrieve(course.index, query, vector, PASSAGES, no_answer)
-            return judged, quoted(found or retrieve(course.index, query, vector, PASSAGES, closed))
-        task = TaskHelp(course.index, encoder, ask, judgement, course.tasks)
-        if judged.reason == RelevanceReason.TASK:
-            return judged, task.explained()
-        reason, sources = task.step(_hints(course.classifier, ask), ask.steps)
-        return replace(judged, reason=reason), sources
 
     def _fail(self, waiting: _Waiting, code: str, words: str, *, retryable: bool = True) -> None:
         self._end(waiting, Failed(code, words, retryable))
@@ -535,6 +512,31 @@ class Asker(threading.Thread):
     def _end(self, waiting: _Waiting, terminal: Finished | Failed) -> None:
         self._waiting.remove(waiting)
         self._report(AskUpdate(waiting.ask.id, terminal))
+
+
+def sources_of(
+    ask: PermittedAsk, course: IndexedCourse, judgement: Judgement, *, writes: bool
+) -> tuple[Judged, tuple[QuotedPassage, ...]]:
+    """What answers a question, and its judgement, which tells the step of help that this is.
+    `writes`: whether a language model will answer from them. Raises IndexDamaged, IndexFailed."""
+    judged, query, vector = judgement
+    encoder, closed = course.classifier.encoder, {*ask.closed, *ask.solutions}
+    no_answer = {*closed, *course.tasks}  # an assignment asks
+    if ask.shown and judged.reason != RelevanceReason.HINT:
+        among = course.tasks.get(ask.assignment, ())
+        if not writes and (lacking := untouched(ask.shown, among, encoder)):
+            return replace(judged, reason=RelevanceReason.DRAFT), tuple(map(quote_of, lacking[:PASSAGES]))
+        if line := explained_line(ask.shown, course.index, no_answer, encoder):
+            query, vector = f"{ask.text} {line[0]}", line[1]
+            return judged, quoted(retrieve(course.index, query, vector, PASSAGES, no_answer))
+    if judged.reason not in (RelevanceReason.TASK, RelevanceReason.HINT):
+        found = retrieve(course.index, query, vector, PASSAGES, no_answer)
+        return judged, quoted(found or retrieve(course.index, query, vector, PASSAGES, closed))
+    task = TaskHelp(course.index, encoder, ask, judgement, course.tasks)
+    if judged.reason == RelevanceReason.TASK:
+        return judged, task.explained()
+    reason, sources = task.step(_hints(course.classifier, ask), ask.steps)
+    return replace(judged, reason=reason), sources
 
 
 def _by_what_is_shown(ask: PermittedAsk, course: IndexedCourse, judgement: Judgement) -> Judgement:

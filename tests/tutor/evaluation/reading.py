@@ -7,18 +7,19 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from lms_desktop.protocol.tutor import Document, Indexed, Open, Report
+from lms_desktop.protocol.tutor import Document, Indexed, Open, PermittedAsk, Report
 from lms_desktop.trust.asks import QuotedPassage
 from lms_desktop.tutor.encoder import load_encoder
 from lms_desktop.tutor.relevance import Features, Judgement, Questions, judge, weigh
-from lms_desktop.tutor.retrieval import quoted, retrieve
-from lms_desktop.tutor.worker import PASSAGES, Indexer
+from lms_desktop.tutor.steps import in_its_place
 from lms_desktop.tutor.worker import IndexedCourse as CourseRead
+from lms_desktop.tutor.worker import Indexer, sources_of
 from tests.tutor.courses import ask
 from tests.tutor.evaluation import Course, Question, courses
 from tests.tutor.evaluation.distractors import document
 
 PATIENCE_S = 600.0
+SOLUTIONS = "answers"  # the name of such a document
 _TOGETHER = 30  # questions judged at once, as a class asks
 
 
@@ -43,9 +44,20 @@ class Reading:
         yield from (asked[start : start + _TOGETHER] for start in range(0, len(asked), _TOGETHER))
 
     def sources(self, question: Question, judgement: Judgement) -> tuple[QuotedPassage, ...]:
-        """Return what would be quoted for it, were it answered."""
-        course = self.read[question.course]
-        return quoted(retrieve(course.index, judgement.query, judgement.vector, PASSAGES, course.tasks))
+        """Return what the worker would quote for it, were it answered, but for its own task, which the
+        student is shown again."""
+        course, asked = self.read[question.course], self._ask(question)
+        judgement = in_its_place(asked, course.tasks.get(asked.assignment, ()), judgement)
+        _, found = sources_of(asked, course, judgement, writes=False)
+        return tuple(each for each in found if each.document != asked.assignment)
+
+    def _ask(self, question: Question) -> PermittedAsk:
+        """Who asks on an assignment's page still has time for it: solutions are closed."""
+        asked, course = ask(question.text, question.history), self.courses[question.course]
+        if not question.assignment:
+            return asked
+        solutions = (course.document(SOLUTIONS).document,) if SOLUTIONS in course.names else ()
+        return replace(asked, assignment=course.document(question.assignment).document, solutions=solutions)
 
     def right_pages(self, question: Question) -> set[tuple[int, int]]:
         """Return (document, page) of what answers it."""
