@@ -39,7 +39,8 @@ GIVE_UP_S = 30.0
 PEACE_S = 1.5
 COMMAND_BYTES = 340
 LONG_S = 600.0
-FAULTS = ("kill", "stop", "cut")
+FAULTS = ("kill", "stop", "cut", "handover")
+TIMES, QUICK_TIMES = 30, 3
 
 
 class System(ABC):
@@ -47,6 +48,7 @@ class System(ABC):
 
     def __init__(self, network: Network) -> None:
         self.network = network
+        self._calm_at = 0.0
 
     @abstractmethod
     async def leads(self, place: int) -> bool:
@@ -80,7 +82,7 @@ class System(ABC):
 
     async def failover(self, fault: str) -> float:
         """Take the leader away; seconds until the others accept a write. Then bring it back."""
-        leader = await self.leader()
+        leader = await self._calm()
         others = [place for place in range(COUNT) if place != leader]
         links = pairs([leader], others)
         async with _load(self, others) as acknowledged:
@@ -110,7 +112,7 @@ class System(ABC):
 
     async def handover(self) -> float:
         """Stop the leader in good order; the longest time without an acknowledgement, in s."""
-        leader = await self.leader()
+        leader = await self._calm()
         others = [place for place in range(COUNT) if place != leader]
         async with _load(self, others) as acknowledged:
             await asyncio.sleep(0.5)
@@ -124,14 +126,23 @@ class System(ABC):
         return max(later - earlier for earlier, later in itertools.pairwise(moments))
 
     async def _peace(self) -> None:
-        """All three are there again, and none is about to campaign."""
+        """All three are there again."""
         await self.leader()
         give_up = time.monotonic() + GIVE_UP_S
         for place in range(COUNT):
             while not await self.write(place):
                 if time.monotonic() > give_up:
                     raise RuntimeError("a machine did not come back")
-        await asyncio.sleep(PEACE_S)
+        self._calm_at = time.monotonic() + PEACE_S
+
+    async def _calm(self) -> int:
+        """The leader, once none is about to campaign."""
+        await asyncio.sleep(self._calm_at - time.monotonic())
+        return await self.leader()
+
+    async def suffer(self, fault: str) -> float:
+        """One of `FAULTS`; its time in s."""
+        return await (self.handover() if fault == "handover" else self.failover(fault))
 
 
 class Ours(System):
@@ -199,9 +210,22 @@ class Etcd(System):
 
 def measure(quick: bool) -> Mapping[str, float]:
     """`<fault>_median_s` and `_worst_s` of ours, `etcd_...` of etcd's, `kill_of_etcd` their ratio."""
-    if not namespaces_work():
-        raise RuntimeError("this benchmark needs root, ip, iptables and tc, to cut links")
-    return asyncio.run(_measure(3 if quick else 30))
+    return asyncio.run(_measure(QUICK_TIMES if quick else TIMES))
+
+
+def turns(quick: bool) -> Iterator[Mapping[str, float]]:
+    """Our own figures, for `--against`: the builds suffer each fault in turn, and the last turn has all."""
+    spans: dict[str, list[float]] = {fault: [] for fault in FAULTS}
+    with asyncio.Runner() as runner:
+        stack = contextlib.AsyncExitStack()
+        try:
+            ours = runner.run(stack.enter_async_context(_ours()))
+            for fault in FAULTS * (QUICK_TIMES if quick else TIMES):
+                yield {}
+                spans[fault].append(runner.run(ours.suffer(fault)))
+        finally:
+            runner.run(stack.aclose())
+    yield _figures(spans)
 
 
 def measure_long() -> Mapping[str, float]:
@@ -217,16 +241,19 @@ async def _measure(times: int) -> Mapping[str, float]:
     async with _ours() as ours, _etcd() if not reason else contextlib.nullcontext() as theirs:
         for _ in range(times):
             for fault in FAULTS:
-                spans.setdefault(fault, []).append(await ours.failover(fault))
-                if theirs is not None:
+                spans.setdefault(fault, []).append(await ours.suffer(fault))
+                if theirs is not None and fault != "handover":
                     spans.setdefault(f"etcd_{fault}", []).append(await theirs.failover(fault))
-            spans.setdefault("handover", []).append(await ours.handover())
-    figures = {}
-    for name, values in spans.items():
-        figures[f"{name}_median_s"] = statistics.median(values)
-        figures[f"{name}_worst_s"] = max(values)
+    figures = _figures(spans)
     if not reason:
         figures["kill_of_etcd"] = figures["kill_median_s"] / figures["etcd_kill_median_s"]
+    return figures
+
+
+def _figures(spans: Mapping[str, Sequence[float]]) -> dict[str, float]:
+    figures = {}
+    for name, values in spans.items():
+        figures |= {f"{name}_median_s": statistics.median(values), f"{name}_worst_s": max(values)}
     return figures
 
 
@@ -270,6 +297,8 @@ def _burn() -> None:
 
 @contextlib.asynccontextmanager
 async def _ours() -> AsyncIterator[Ours]:
+    if not namespaces_work():
+        raise RuntimeError("this benchmark needs root, ip, iptables and tc, to cut links")
     network = Namespaces(COUNT)
     try:
         with tempfile.TemporaryDirectory(prefix="lms-bench-") as folder:
