@@ -20,7 +20,7 @@ from lms_desktop.node.ledger import roster
 from lms_desktop.node.links.school_file import ThisMachine
 from lms_desktop.node.links.transport import Sender
 from lms_desktop.node.machine.lifecycle import Lifecycle, State
-from lms_desktop.node.machine.loop import end
+from lms_desktop.node.machine.loop import end, to_beat
 from lms_desktop.node.membership.joining import find_provisioning
 from lms_desktop.node.recovery.aside import ask_to_set_aside
 from lms_desktop.node.recovery.notices import Notices, is_administrators
@@ -72,7 +72,7 @@ class Removal:
                 await self._tell_refused()
             except Exception:  # a disk that fails now may not at the next round
                 _log.exception("removed machines have to be told later")
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(to_beat(LOOK_S))
 
     def _join_by_file(self) -> None:
         """A provisioning file that IT put into the folder lets this machine in."""

@@ -28,6 +28,7 @@ from lms_desktop.node.links.school_file import ThisMachine
 from lms_desktop.node.links.transport import Sender
 from lms_desktop.node.machine import identity as identities
 from lms_desktop.node.machine import runs
+from lms_desktop.node.machine.loop import to_beat
 from lms_desktop.node.raft.configuration import majority
 from lms_desktop.node.recovery.forgotten import Forgotten
 from lms_desktop.protocol.alarms import Alarm
@@ -154,7 +155,7 @@ class Renewal:
 
     async def _keep(self) -> None:
         while True:
-            await asyncio.sleep(SAVE_S)
+            await asyncio.sleep(to_beat(SAVE_S))
             try:
                 self._name_forgetful()
                 self._forgive()

@@ -23,7 +23,7 @@ from lms_desktop.node.errors import NodeError, PeerError
 from lms_desktop.node.ledger.erasing import file_of
 from lms_desktop.node.ledger.lanes import Key
 from lms_desktop.node.links.transport import Sender
-from lms_desktop.node.machine.loop import end
+from lms_desktop.node.machine.loop import end, to_beat
 from lms_desktop.node.work.delivery import Delivery
 from lms_desktop.node.work.keeping import Keeping
 from lms_desktop.node.work.outbox import Outbox
@@ -96,7 +96,7 @@ class Holding:
     async def _run(self) -> None:
         loop = asyncio.get_running_loop()
         while True:
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(to_beat(LOOK_S))
             try:
                 if self._host.leader is None:
                     self._led_since = None
