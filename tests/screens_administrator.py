@@ -97,17 +97,21 @@ async def administrator_screens(
     camera.shoot("machines-differing", window)
     machines._ask_rebuild()
     await camera.opened("machine-rebuild", window, "machines.rebuild_ask")
+    stranded = structs.replace(page.status, alarms=(raised(Alarm.STRANDED, other="10.0.4.17"),))
+    put_back = (here, *(structs.replace(row, online=False, set_back=True) for row in (other, *more)))
     status, shell = await session.status(), window.shell
     assert shell is not None
-    for name, forgotten in (
-        ("machines-forgotten", LostRecords(other.name, 1234, False)),
-        ("machines-has-more", LostRecords(here.name, 1234, True)),
+    elsewhere = structs.replace(status, forgotten=LostRecords(other.name, 1234, False))
+    has_more = structs.replace(status, forgotten=LostRecords(here.name, 1234, True))
+    for name, shown in (
+        ("machines-stranded", replace(page, status=stranded)),
+        ("machines-forgotten", replace(page, status=elsewhere)),
+        ("machines-has-more", replace(page, status=has_more, machines=put_back)),
     ):
-        lost = structs.replace(status, forgotten=forgotten)
-        shell.show_standing(lost)
-        machines.show_machines(replace(page, status=lost))
+        shell.show_standing(shown.status)
+        machines.show_machines(shown)
         await quiet(lambda: settled(window))
-        machines.show_machines(replace(page, status=lost))
+        machines.show_machines(shown)
         camera.shoot(name, window)
     shell.show_standing(status)
     along = tuple((row.machine, row.name) for row in (other, *more))

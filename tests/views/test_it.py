@@ -13,6 +13,7 @@ from lms_desktop.client.people import people
 from lms_desktop.client.work.assignment import assignment_page
 from lms_desktop.config import Provisioning
 from lms_desktop.school.school import CARE
+from lms_desktop.views.machines.machines import presence
 from tests.views.actor import Actor
 from tests.views.gate import faults
 
@@ -62,6 +63,16 @@ def test_a_machine_is_renamed_and_the_room_is_asked_about(ines: Actor) -> None:
     keys(ines, "rename_machine", "Return")
     ines.closed("rename_machine")
     ines.waits(lambda: [row.name for row in ines.page.table.rows.rows] == ["A", "B", "C"])
+
+
+def test_a_machine_that_runs_from_an_earlier_disk_is_not_called_off(ines: Actor) -> None:
+    ines.press("nav.machines")
+    shown = ines.still()._page
+    first, second, third = (structs.replace(row, online=False) for row in shown.machines)
+    rows = (structs.replace(first, online=True), structs.replace(second, set_back=True), third)
+    ines.page.show_machines(replace(shown, machines=rows))
+    assert [presence(row)[0] for row in ines.page.table.rows.rows] == ["On", "Put back", "Off"]
+    assert ines.page._facts.text().startswith("2 of 3 on")
 
 
 def test_a_rooms_file_is_made_listed_and_ended(ines: Actor, tmp_path: Path) -> None:
