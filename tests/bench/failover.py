@@ -251,7 +251,7 @@ async def _measure(times: int) -> Mapping[str, float]:
 
 
 def _figures(spans: Mapping[str, Sequence[float]]) -> dict[str, float]:
-    figures = {}
+    figures: dict[str, float] = {}
     for name, values in spans.items():
         figures |= {f"{name}_median_s": statistics.median(values), f"{name}_worst_s": max(values)}
     return figures
