@@ -15,6 +15,7 @@ import sys
 import tarfile
 import tempfile
 import zipfile
+from contextlib import closing
 from pathlib import Path
 
 import addon
@@ -109,8 +110,8 @@ def build(given: Path | None, certificate: Path | None, date: int) -> list[Path]
     """
     python = prepare(given)
     # Not below the project: drive Z is this computer's root, and setuptools would follow it for ever.
-    with tempfile.TemporaryDirectory() as computer:
-        frozen = Wine(Path(computer)).run(
+    with tempfile.TemporaryDirectory() as prefix, closing(Wine(Path(prefix))) as computer:
+        frozen = computer.run(
             str(python / "python.exe"), path_on(ROOT / "packaging" / "build.py"), "frozen",
             timeout_s=FREEZE_S, PYTHONPATH=path_on(ROOT), SOURCE_DATE_EPOCH=str(date),
         )  # fmt: skip

@@ -22,6 +22,7 @@ OLDEST = 9
 RELEASE = "trixie"
 UNPACKED = ROOT / "build" / "wine"
 PROGRAM = "/usr/lib/wine/wine64"
+SERVER = "/usr/lib/wine/wineserver"
 ZLIB = Path("usr/x86_64-w64-mingw32/lib/zlib1.dll")
 """Wine's own libraries need it; Debian keeps it where Wine finds it by WINEDLLPATH, and a new prefix not."""
 LIBRARIES = Path("usr/lib/x86_64-linux-gnu/wine")
@@ -123,8 +124,10 @@ class Wine:
         )
 
     def close(self) -> None:
-        """End all that runs in this prefix, its services too."""
-        self.run("wineboot", "--kill")
+        """End all that runs in this prefix, and wait for Wine's server: left alone, it writes the registry
+        there some time after the last program has ended. Raises TimeoutExpired."""
+        for order in ("--kill", "--wait"):
+            subprocess.run([*self._before, SERVER, order], env=self.environment(), timeout=START_S)
 
 
 def path_on(path: Path) -> str:
