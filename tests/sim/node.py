@@ -7,9 +7,9 @@ from random import Random
 from typing import TYPE_CHECKING
 
 from lms_desktop.node.consensus.judge import (
-    AHEAD_MS,
     ASTRAY_MS,
     VotersClocks,
+    are_ordinary,
     cut,
     judge_append,
     leaves_room,
@@ -31,7 +31,6 @@ from lms_desktop.node.raft.types import (
     Update,
 )
 from lms_desktop.protocol.consensus import (
-    CONFIGURING,
     NO_MATCH,
     START,
     AppendEntries,
@@ -394,9 +393,8 @@ class Node:
     def _admitted(self, event: Receive, message: AppendEntries) -> Iterator[Event]:
         """The append as far as this host accepts it; then, if the leader is at fault, silence."""
         entries = message.entries
-        odd = entries[-1].stamp > self.utc + AHEAD_MS or any(e.type in CONFIGURING for e in entries)
         refusal = None
-        if odd:
+        if not are_ordinary(entries, self.utc):
             message, refusal = judge_append(self.raft, message, self, self.utc if self.eligible else None)
         elif self.refuses and entries[0].index > self.raft.log.last.index:
             self.refuses -= 1

@@ -100,9 +100,19 @@ class Election:
 
     def wait(self, now: int) -> None:
         """Draw the time of the next campaign. A sole voter has nobody to wait for but its disk."""
-        self.deadline = now + self._span + self._random.randrange(self._span)
+        self.deadline = now + self._span + self._turn(self._span)
         if self._replica.configurations.voters == self._alone and self.role is RaftRole.FOLLOWER:
             self.deadline = now if self._may_campaign else self.deadline
+
+    def _turn(self, span: int) -> int:
+        """A delay below `span`. The followers of a leader take turns, by their numbers and with a pause
+        between, so that they do not split the vote. Where nobody is followed, chance alone decides."""
+        me, voters = self._server.machine, self._replica.configurations.voters
+        if self.leader not in voters or me not in voters:
+            return self._random.randrange(span)
+        slot = span // len(voters)
+        ahead = sum(voter < me and voter != self.leader for voter in voters)
+        return ahead * slot + self._random.randrange(slot // 2 + 1)
 
     def listen(self, now: int) -> None:
         """Time has passed unnoticed: as if a leader had been heard just now."""
@@ -154,7 +164,7 @@ class Election:
         """The link to the leader broke. If it lives, its next heartbeat comes by another; if this link alone
         is broken, the others hear it, and say nothing when they are asked."""
         self._heard = LONG_AGO
-        soon = now + self._heartbeat + self._random.randrange(self._span // 2)
+        soon = now + self._heartbeat + self._turn(self._span // 2)
         self.deadline = min(self.deadline, soon)
 
     # --- campaigns -------------------------------------------------------------------------------------
@@ -240,6 +250,9 @@ class Election:
         else:
             granted = request.term == self.term and not self._led and self.vote in (0, sender)
         current = (request.last_term, request.last_index) >= (last.term, last.index)
+        silent = self.leader is not None and not protects
+        if silent and not current and sender in self._replica.configurations.voters:
+            self.deadline = now  # its turn is lost for its shorter log: do not wait for the own
         granted = granted and current and self.whole
         if granted and request.match < self._replica.matches.of(sender):
             granted = False

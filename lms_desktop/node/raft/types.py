@@ -27,7 +27,7 @@ class Settings:
     """
 
     heartbeat_ms: int = 150  # three within the shortest election timeout
-    election_ms: int = 500  # a node campaigns after this much silence, and up to as much again, at random
+    election_ms: int = 500  # a node campaigns after this much silence, and up to as much again
     notice_ms: int = 10  # an idle cluster learns of a commit at the latest after this
     batch_entries: int = 256
     batch_bytes: int = 256 * 1024

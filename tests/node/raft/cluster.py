@@ -57,13 +57,18 @@ class Patience:
 
 
 class Cluster:
-    """`wire` holds what was sent and not delivered; `slow` names machines whose writes wait for `fsync`."""
+    """`wire` holds what was sent and not delivered; `slow` names machines whose writes wait for `fsync`.
+
+    The test says who campaigns first (`favour`), unless it asks for the `turns` that followers really take.
+    """
 
     def __init__(
         self,
         voters: Iterable[int] = (1, 2, 3),
         learners: Iterable[int] = (),
         settings: Settings | None = None,
+        *,
+        turns: bool = False,
     ) -> None:
         self.now = 0
         self.wire: list[Sent] = []
@@ -73,6 +78,7 @@ class Cluster:
         self.updates: dict[int, list[Update]] = {}
         self.disks: dict[int, Disk] = {}
         self._settings = settings or Settings()
+        self._turns = turns
         self._patience: dict[int, Patience] = {}
         self._boots: dict[int, int] = {}
         founding = configuration(voters, learners)
@@ -105,6 +111,8 @@ class Cluster:
             self.now,
             self._settings,
         )
+        if not self._turns:
+            self.nodes[machine]._election._turn = self._patience[machine].randrange  # type: ignore[method-assign,assignment]
 
     def session(self, machine: int) -> Boot:
         return Boot(self._boots[machine], b"")

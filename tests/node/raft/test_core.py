@@ -22,6 +22,7 @@ from lms_desktop.node.raft.types import (
     Settings,
     Stored,
     TransferLeadership,
+    Unreachable,
 )
 from lms_desktop.protocol.consensus import (
     MAX_VOTERS,
@@ -297,6 +298,44 @@ def test_only_the_present_leader_can_ask_for_a_campaign() -> None:
     cluster.receive(3, 2, TimeoutNow(term))
     cluster.receive(1, 2, TimeoutNow(term - 1))
     assert cluster.nodes[2].role is RaftRole.FOLLOWER
+
+
+@pytest.mark.parametrize("voters", [(1, 2, 3), (1, 2, 3, 4, 5)])
+@pytest.mark.parametrize("link_breaks", [False, True])
+def test_followers_take_turns_and_do_not_split_the_vote(voters: tuple[int, ...], link_breaks: bool) -> None:
+    """Although all of them have drawn the same."""
+    cluster = Cluster(voters, turns=True)
+    term = cluster.elect(2).term
+    cluster.run(300)
+    cluster.stop(2)
+    for machine in cluster.nodes if link_breaks else ():
+        cluster.step(machine, Unreachable(2))
+    cluster.run(200 if link_breaks else 600)
+    assert cluster.leaders() == [1]
+    assert {raft.term for raft in cluster.nodes.values()} == {term + 1}
+
+
+def test_the_next_in_turn_campaigns_where_the_first_is_gone_too() -> None:
+    cluster = Cluster((1, 2, 3, 4, 5), turns=True)
+    cluster.elect(2)
+    cluster.run(300)
+    cluster.stop(1)
+    cluster.stop(2)
+    cluster.run(700)
+    assert cluster.leaders() == [3]
+
+
+def test_who_has_more_than_the_first_in_turn_does_not_wait_for_its_own() -> None:
+    cluster = Cluster(turns=True)
+    cluster.elect(2)
+    cluster.run(300)
+    cluster.propose(2, b"a")
+    cluster.take(AppendEntries, target=1)
+    cluster.settle()
+    cluster.stop(2)
+    cluster.run(600)
+    assert cluster.leaders() == [3]
+    assert cluster.commands(1) == [b"a"]
 
 
 def test_a_leader_without_a_quorum_steps_down() -> None:
