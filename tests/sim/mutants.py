@@ -81,17 +81,17 @@ CORNERS: dict[str, Switch] = {
         Leader.decided, "return index if index >= self.first else 0", "return index"
     ),
     "06 replies of earlier terms are void": _switch(
-        Leader.on_append_reply, "peer is None or reply.term != self.term", "peer is None", seed=6
+        Leader.on_append_reply, "peer is None or reply.term != self.term", "peer is None", seed=2
     ),
     "06 what an earlier session sent is void": Switch(
         (
             Change(Raft._hears, "boot.boot <= current.boot", "False"),
             Change(RunBook.judge, "known.run.supersedes(run)", "False"),
         ),
-        2,
+        5,
     ),
     "07 a read waits for a commit of the term": _switch(Leader.read, "if commit < self.first:", "if False:"),
-    "07 a read waits for a round of its own": _switch(Leader.read, "self._round += 1", "pass", seed=9),
+    "07 a read waits for a round of its own": _switch(Leader.read, "self._round += 1", "pass", seed=14),
     "08 no change before a commit of the term": _switch(
         Leader.change, "if commit < self.first:", "if False:", seed=61
     ),
@@ -109,20 +109,20 @@ CORNERS: dict[str, Switch] = {
         Leader.reconfigure, "self.votes = self._me in configuration.voters", "self.votes = True", seed=8
     ),
     "12 nobody deposes a healthy leader": _switch(
-        Election.on_request_vote, "if protects and not request.transfer:", "if False:", seed=9
+        Election.on_request_vote, "if protects and not request.transfer:", "if False:", seed=15
     ),
     "13 segments discard a suffix that conflicts": _switch(
-        RaftLog.install, "if self.handed > base.index:", "if False:", seed=5
+        RaftLog.install, "if self.handed > base.index:", "if False:", seed=7
     ),
     "13 stale segments roll nothing back": _switch(Follower.fetched, "if not known:", "if True:", seed=4),
     "13 who is behind a truncated log catches up": _switch(
-        Follower.on_segments, "self.fetch = position", "pass", seed=1
+        Follower.on_segments, "self.fetch = position", "pass", seed=13
     ),
     "14 a late fsync vouches for nothing that was replaced": _switch(
-        RaftLog._unsettle, "(seq, min(at, end))", "(seq, at)", seed=12
+        RaftLog._unsettle, "(seq, min(at, end))", "(seq, at)", seed=2
     ),
     "15 what was acknowledged is remembered": _switch(
-        Matches.of, "self._matches.get(machine, NO_MATCH)", "NO_MATCH", seed=31
+        Matches.of, "self._matches.get(machine, NO_MATCH)", "NO_MATCH", seed=8
     ),
     "15 the runs that were heard are remembered": _switch(
         RunBook.judge, "known.run.supersedes(run)", "False", seed=4
@@ -136,10 +136,10 @@ CORNERS: dict[str, Switch] = {
 
 OUTSIDERS: dict[str, Switch] = {
     "who was not asked for entries ends no office": _switch(
-        Raft._on_append_reply, "sender not in self._leadership.peers", "False", seed=10
+        Raft._on_append_reply, "sender not in self._leadership.peers", "False", seed=2
     ),
     "who was not asked for a vote answers nothing": _switch(
-        Election.on_vote_reply, "if sender not in self._replica.configurations.voters:", "if False:", seed=7
+        Election.on_vote_reply, "if sender not in self._replica.configurations.voters:", "if False:", seed=5
     ),
     "who keeps nothing does not lead": _switch(may_lead, "or register.is_keeper(machine)", "or True", seed=2),
 }
@@ -147,10 +147,10 @@ OUTSIDERS: dict[str, Switch] = {
 
 TRAITORS: dict[str, Switch] = {
     "a term leaves room for others": _switch(
-        leaves_room, "return message.term <= max(reached, raft.term + NEAR_TERMS)", "return True"
+        leaves_room, "return message.term <= max(reached, raft.term + NEAR_TERMS)", "return True", seed=2
     ),
     "a term that was driven up is entered": _switch(
-        leaves_room, "max(reached, raft.term + NEAR_TERMS)", "raft.term + NEAR_TERMS", seed=3
+        leaves_room, "max(reached, raft.term + NEAR_TERMS)", "raft.term + NEAR_TERMS", seed=2
     ),
     "nobody acknowledged what no leader had": _switch(
         Leader.on_append_reply, "reply.match > MatchIndex(self.term, self._log.last.index)", "False", seed=37
@@ -176,13 +176,13 @@ FORGOTTEN: dict[str, Switch] = {
         Forgotten.tick, "self.hear(named)", "pass", seed=0, world=Catastrophe
     ),
     "a second machine that remembers does not take itself for the school": _switch(
-        Forgotten._is_back, " or Alarm.DIVERGENCE in self._host.alarms", "", seed=25, world=Catastrophe
+        Forgotten._is_back, " or Alarm.DIVERGENCE in self._host.alarms", "", seed=21, world=Catastrophe
     ),
     "who merely has records has not more": _switch(
         Forgotten._claims, "(is_fork or self._is_left_alone())", "True", seed=1, world=Catastrophe
     ),
     "a forged append cuts nothing that is decided": _switch(
-        fit_append, " or conflict <= commit", "", seed=14, world=Catastrophe
+        fit_append, " or conflict <= commit", "", seed=32, world=Catastrophe
     ),
 }
 """What keeps records where most voters have lost them, or one forges."""
@@ -200,9 +200,9 @@ FLOODS: dict[str, Switch] = {
 """What bounds the cost of one machine to the others."""
 
 OVERLOOKED: dict[str, Switch] = {
-    "entries that were altered": _switch(first_altered, "head != entry.head", "False", seed=14),
+    "entries that were altered": _switch(first_altered, "head != entry.head", "False"),
     "bodies that were altered": _switch(
-        first_false, "payload_hash(record.type, payload) != record.payload_hash", "False", seed=3
+        first_false, "payload_hash(record.type, payload) != record.payload_hash", "False", seed=6
     ),
 }
 """Checks of the disk that a product without eyes would lack."""
