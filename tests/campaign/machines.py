@@ -30,12 +30,12 @@ class InsideLink(Link):
 @dataclass(slots=True)
 class Machine(Seat):
     """`disks` counts the disks that this machine has had: what lay only on an earlier one is gone.
-    `unsettled` is whether the present one is full or joins anew, `setbacks` how often it was."""
+    `unsettled` is whether the present one is full or joins anew, `upsets` how often it was."""
 
     place: int = field(kw_only=True)
     network: Network = field(kw_only=True)
     disks: int = 0
-    setbacks: int = 0
+    upsets: int = 0
     unsettled: bool = False
     stopped: bool = False
     disk: Disk | None = None
@@ -59,12 +59,12 @@ class Machine(Seat):
     def life(self) -> tuple[int, int] | None:
         """What changes when the node may have to apply again what it had applied: it was off, its disk was
         full, or it joined anew. None while that lasts."""
-        return None if self.pid is None or self.unsettled else (self.pid, self.setbacks)
+        return None if self.pid is None or self.unsettled else (self.pid, self.upsets)
 
     def unsettle(self) -> None:
         """What it has applied says nothing, until `unsettled` is taken back."""
         self.unsettled = True
-        self.setbacks += 1
+        self.upsets += 1
 
     def fill_up(self) -> None:
         """Take away all room that is left."""

@@ -14,16 +14,6 @@ def test_a_seed_replays_exactly(seed: int) -> None:
     assert first == second
 
 
-@pytest.mark.parametrize("seed", [2303])
-def test_a_late_copy_of_a_request_accuses_nobody(seed: int) -> None:
-    World(seed).run()  # "nobody forgets": the sender has acknowledged more since it asked
-
-
-@pytest.mark.parametrize("seed", [2739])
-def test_a_length_that_a_disk_altered_is_damage_too(seed: int) -> None:
-    assert World(seed).run().counts["damage found"]
-
-
 @pytest.mark.parametrize("seed", [11060])
 def test_a_segment_that_nobody_else_has_made_yet_is_healed(seed: int) -> None:
     assert World(seed).run().counts["segments asked for early"]

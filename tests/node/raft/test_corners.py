@@ -798,14 +798,18 @@ def test_corner_15_who_was_told_that_it_forgot_votes_for_nobody() -> None:
     assert cluster.commands(3) == [b"committed", b"more"]
 
 
-def test_corner_15_a_request_that_comes_after_its_senders_appends_accuses_nobody() -> None:
-    """3 does not hold what 1 appended; it was only told that 1 has acknowledged it."""
+@pytest.mark.parametrize("voted", [False, True])
+def test_corner_15_a_request_that_comes_after_its_senders_appends_accuses_nobody(voted: bool) -> None:
+    """3 does not hold what 1 appended; it was only told that 1 has acknowledged it. Where it has `voted`,
+    the request is a late copy, and 3 has been restarted since."""
     cluster = Cluster()
     cluster.campaign(1)
     late = []
     while cluster.leaders() != [1]:
         late += cluster.take(RequestVote, target=3)
         cluster.receive(*cluster.wire.pop(0))
+    if voted:
+        assert cluster.receive(*late[-1]).hard_state
     cluster.take(AppendEntries, target=3)
     cluster.settle()
     cluster.now += Settings().heartbeat_ms
@@ -813,6 +817,8 @@ def test_corner_15_a_request_that_comes_after_its_senders_appends_accuses_nobody
     [heartbeat] = cluster.take(AppendEntries, target=3)
     cluster.receive(*heartbeat)
     cluster.stop(1)
+    if voted:
+        cluster.start(3)
     while cluster.nodes[3].role is RaftRole.FOLLOWER:
         cluster.now += 100
         cluster.step(3)

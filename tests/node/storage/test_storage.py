@@ -287,6 +287,15 @@ def test_a_schema_that_is_no_text_any_more_is_damage(tmp_path: Path, old: bytes,
     assert Storage.open(tmp_path).set_aside is not None
 
 
+def test_a_length_that_a_disk_altered_is_damage_too(tmp_path: Path) -> None:
+    """SQLite does not call it corrupt, but too big; nothing that a node writes is."""
+    storage = Storage.open(tmp_path)
+    with pytest.raises(sqlite3.DataError) as raised:
+        storage.db.execute("SELECT zeroblob(1 << 31)")
+    assert database.is_damage(raised.value)
+    storage.close()
+
+
 def test_damage_that_was_found_while_it_was_open_sets_it_aside_at_the_next_start(tmp_path: Path) -> None:
     storage = Storage.open(tmp_path)
     storage.write(STATE, None, [entry(1)])
