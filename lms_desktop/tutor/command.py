@@ -20,7 +20,7 @@ from lms_desktop.protocol.trials import VERDICTS, read_questions
 from lms_desktop.translation import N_, _, decimal, whole
 from lms_desktop.tutor import models
 from lms_desktop.tutor.download import discard, fetch, get
-from lms_desktop.tutor.encoder import EncoderError, keep
+from lms_desktop.tutor.encoder import EncoderError, is_kept, keep
 from lms_desktop.tutor.endpoint import choose, find_service, read_service
 from lms_desktop.tutor.loading import lacks, on_processor
 from lms_desktop.tutor.models import ModelError, ModelFacts
@@ -85,6 +85,8 @@ def _run(options: argparse.Namespace, folder: Path) -> None:
             models.remove(folder, options.name)
             discard(folder, options.name)
             print(_("{name} is no longer on this machine.").format(name=options.name))
+        case "get" if options.name == MINILM.name and is_kept(MINILM_FOLDER):
+            print(_("The tutor's encoder is in {folder}.").format(folder=MINILM_FOLDER))
         case "get":
             published = PUBLISHED[options.name]
             address = options.address or published.address

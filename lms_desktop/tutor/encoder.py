@@ -89,6 +89,19 @@ def keep(published: Path, folder: Path) -> None:
     save_file(weights, folder / WEIGHTS)
 
 
+def is_kept(folder: Path) -> bool:
+    """Whether the folder holds what `keep` makes of the published encoder, byte for byte. Raises OSError."""
+    wanted = {file.name: file.sha256 for file in MINILM.files} | {WEIGHTS: MODEL_SHA256}
+    return all(
+        (folder / name).is_file() and _sha256(folder / name) == known for name, known in wanted.items()
+    )
+
+
+def _sha256(path: Path) -> str:
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
+
+
 def has_gpu() -> bool:
     """Whether NVIDIA's driver finds a GPU: asked of the driver, for torch takes seconds to import."""
     try:
@@ -111,9 +124,7 @@ def find_model() -> Path:
 def check_weights(model: Path) -> None:
     """Raise EncoderError unless the weights in this folder are, byte for byte, the ones that we know."""
     path = model / WEIGHTS
-    with path.open("rb") as file:
-        found = hashlib.file_digest(file, "sha256").hexdigest()
-    if found != MODEL_SHA256:
+    if (found := _sha256(path)) != MODEL_SHA256:
         raise EncoderError(
             f"{path} is not the model that it should be: its SHA-256 is {found}, not {MODEL_SHA256}. "
             f"Delete it. {_FETCH}"

@@ -137,6 +137,12 @@ def test_what_was_fetched_stays_whole_where_it_cannot_be_made_smaller_yet(
     assert sorted(each.name for each in (tutor / "models").iterdir()) == ["active", "small"]
 
 
+def test_the_encoder_is_not_fetched_where_it_is_whole(mirror: Mirror, tmp_path: Path) -> None:
+    """The set-up asks for it whenever a library has changed, and it is half a gigabyte."""
+    assert command.main(["get", "minilm", "--from", mirror.address], data=tmp_path) == 0
+    assert not mirror.asked
+
+
 def test_the_encoder_comes_to_the_installation_with_the_folders_that_it_has(
     mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
