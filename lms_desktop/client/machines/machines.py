@@ -247,7 +247,7 @@ def of_machine(machine: MachineSeen, page: MachinesOverview) -> MayShutDown:
     if machine.unsafe:
         return MayShutDown(False, _("No: {held}").format(held=_held(machine.unsafe)))
     if _has_more(machine, page):
-        return MayShutDown(False, _("No: it has records that others lost"))
+        return MayShutDown(False, _("No: others need it"))
     if can_spare(page, machine):
         return MayShutDown(True, _("Yes"))
     return MayShutDown(False, _("No: work would wait"))
