@@ -14,11 +14,11 @@ import json
 import os
 import shutil
 import threading
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import partial
-from itertools import groupby
+from itertools import chain, groupby
 from pathlib import Path
 from typing import Final, Protocol
 
@@ -202,7 +202,7 @@ class NumpyEncoder:
     def __init__(self, model: Path) -> None:
         self._pieces = Pieces(model)
         get = partial(_tensor, model / WEIGHTS)
-        self._words = _mapped(model / WEIGHTS, "embeddings.word_embeddings.weight")
+        self._words = _Table(model / WEIGHTS, "embeddings.word_embeddings.weight")
         self._positions = get("embeddings.position_embeddings.weight")[:MAX_TOKENS]
         self._positions += get("embeddings.token_type_embeddings.weight")[0]
         self._norm = get("embeddings.LayerNorm.weight"), get("embeddings.LayerNorm.bias")
@@ -238,7 +238,7 @@ class NumpyEncoder:
     def _forward(self, ids: list[list[int]], layers: Sequence[_Layer]) -> Floats:
         """Return the vectors of texts sorted by length."""
         lengths = [len(row) for row in ids]
-        rows = self._words[np.concatenate(ids)].astype(np.float32)
+        rows = self._words.rows(chain.from_iterable(ids))
         rows += np.concatenate([self._positions[:length] for length in lengths])
         _normalise(rows, *self._norm)
         for layer in layers:
@@ -274,14 +274,24 @@ def _adapted(get: Callable[[str], Floats], low_rank: Mapping[str, Floats], name:
     return found + (down @ up).T
 
 
-def _mapped(weights: Path, name: str) -> NDArray[np.float16]:
-    """Return a table of the file as it lies on the disk: a row is read when it is used. The form of the file:
-    https://huggingface.co/docs/safetensors."""
-    with weights.open("rb") as file:
-        head = int.from_bytes(file.read(8), "little")
-        tensor = json.loads(file.read(head))[name]
-    start, _ = tensor["data_offsets"]
-    return np.memmap(weights, "<f2", "r", 8 + head + start, tuple(tensor["shape"]))
+class _Table:
+    """A table of float16 rows that stays in its file (https://huggingface.co/docs/safetensors). Not mapped:
+    Linux maps up to 2 MB around a row that is touched, and a few pages of text would bring in all of it."""
+
+    def __init__(self, weights: Path, name: str) -> None:
+        with weights.open("rb") as file:
+            head = int.from_bytes(file.read(8), "little")
+            self._start = 8 + head + json.loads(file.read(head))[name]["data_offsets"][0]
+        self._weights = weights
+
+    def rows(self, numbers: Iterable[int]) -> Floats:
+        """Return these rows, shape (len(numbers), 384). Raises OSError."""
+        size, found = 2 * WIDTH, bytearray()
+        with self._weights.open("rb", buffering=0) as file:
+            for number in numbers:
+                file.seek(self._start + number * size)
+                found += file.read(size)
+        return np.frombuffer(found, "<f2").reshape(-1, WIDTH).astype(np.float32)
 
 
 def _read_layer(get: Callable[[str], Floats], prefix: str) -> _Layer:

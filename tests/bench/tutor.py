@@ -49,7 +49,8 @@ def measure(quick: bool) -> Mapping[str, float]:
     """`ready_s`: from the first sign that somebody will ask to a worker that takes questions, with a course
     that it has read before. `relevance_p50_ms` and `thirty_ms`: from the worker's socket to its verdict, of
     one question and of the last of thirty. `extract_ms`: from asking to the quoted passages at the app,
-    median. `index_500_pages_s` (`index_50_pages_s` if quick), and meanwhile `worst_loop_lag_ms` of the node.
+    median. `index_500_pages_s` (`index_50_pages_s` if quick), and meanwhile `worst_loop_lag_ms` of the node;
+    the worker's `memory_mb` before that, and `memory_after_reading_mb`.
     """
     with tempfile.TemporaryDirectory(prefix="lms-bench-") as folder:
         times, pages = (20, QUICK_PAGES) if quick else (60, PAGES)
@@ -199,4 +200,6 @@ async def _reading(seat: TutoredNode, given: Lesson, pages: int) -> dict[str, fl
     await until(read, 600)
     seconds = time.perf_counter() - began
     watching.cancel()
-    return {f"index_{pages}_pages_s": seconds, "worst_loop_lag_ms": worst}
+    assert seat.worker is not None
+    memory = psutil.Process(seat.worker).memory_info().rss / 1e6
+    return {f"index_{pages}_pages_s": seconds, "worst_loop_lag_ms": worst, "memory_after_reading_mb": memory}

@@ -10,6 +10,7 @@ import sys
 from pathlib import Path
 
 import numpy as np
+import psutil
 import pytest
 from numpy.typing import NDArray
 from pypdf import PdfReader
@@ -52,6 +53,14 @@ def texts() -> list[str]:
 @pytest.fixture(scope="module")
 def vectors(encoder: NumpyEncoder, texts: list[str]) -> NDArray[np.float32]:
     return encoder.encode(texts)
+
+
+def test_the_vocabulary_stays_on_the_disk(encoder: NumpyEncoder) -> None:
+    """It has 192 MB."""
+    process = psutil.Process()
+    before = process.memory_info().rss
+    assert encoder._words.rows(range(0, 250_000, 100)).shape == (2500, under_test.WIDTH)
+    assert process.memory_info().rss - before < 30e6
 
 
 @pytest.mark.skipif(
