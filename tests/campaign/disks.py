@@ -17,7 +17,7 @@ from pathlib import Path
 from tests.campaign.network import execute
 
 SIZE = 1_000_000_000
-OPTIONS = "loop,commit=300,noauto_da_alloc"
+OPTIONS = "commit=300,noauto_da_alloc"
 FILLER = "filler"
 BLOCK = 4096
 FREE_S = 30.0
@@ -39,7 +39,13 @@ class Disk:
         self._mount()
 
     def _mount(self) -> None:
-        execute("mount", "-t", "ext4", "-o", OPTIONS, str(self._file), str(self._folder))
+        """By a new device: a mount namespace that somebody made meanwhile keeps the old one, without its
+        power, and `mount -o loop` would take that again."""
+        device = execute("losetup", "--find", "--show", str(self._file)).strip()
+        try:
+            execute("mount", "-t", "ext4", "-o", OPTIONS, device, str(self._folder))
+        finally:
+            execute("losetup", "--detach", device)  # once it is unmounted
 
     def fill_up(self) -> None:
         """Take away all room that is left."""

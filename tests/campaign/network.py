@@ -141,9 +141,9 @@ def namespaces_work() -> bool:
     return True
 
 
-def execute(*command: str) -> None:
-    """Run a command of the system. Raises CalledProcessError, OSError."""
-    subprocess.run(command, check=True, capture_output=True)
+def execute(*command: str) -> str:
+    """Run a command of the system; what it printed. Raises CalledProcessError, OSError."""
+    return subprocess.run(command, check=True, capture_output=True, text=True).stdout
 
 
 def pairs(group: Sequence[int], rest: Sequence[int]) -> list[tuple[int, int]]:

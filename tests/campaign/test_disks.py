@@ -1,6 +1,7 @@
 """The campaign's disks lose at a power cut what was not flushed, and nothing else."""
 
 import os
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -30,6 +31,20 @@ def test_a_power_cut_takes_what_was_not_flushed(disk: Disk, tmp_path: Path) -> N
     disk.restore_power()
     assert (tmp_path / "data" / "file").read_bytes() == b"flushed"
     assert not (tmp_path / "data" / "other").exists()
+
+
+def test_power_returns_though_another_test_has_made_a_mount_namespace(disk: Disk, tmp_path: Path) -> None:
+    holder = ["unshare", "--mount", "sh", "-c", "echo && cat"]
+    with subprocess.Popen(holder, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
+        assert other.stdout is not None
+        assert other.stdout.readline()
+        disk.cut_power()
+        disk.restore_power()
+        (tmp_path / "data" / "file").write_bytes(b"written")
+        disk.flush()
+    disk.cut_power()
+    disk.restore_power()
+    assert (tmp_path / "data" / "file").read_bytes() == b"written"
 
 
 def test_a_full_disk_takes_nothing_until_there_is_room_again(disk: Disk, tmp_path: Path) -> None:
