@@ -224,12 +224,17 @@ class Faults:
             else:
                 machine.wipe()
             machine.start()
-        for machine, kind in losses:
-            if kind is Kind.WIPE or (kind is Kind.SET_BACK and self._knows_nobody(machine)):
-                machine.image = None  # of a machine that is none any more
-                machine.unsettle()
-                await self._rejoin(machine)
-                machine.unsettled = False
+        strangers = [
+            machine
+            for machine, kind in losses
+            if kind is Kind.WIPE or (kind is Kind.SET_BACK and self._knows_nobody(machine))
+        ]
+        for machine in strangers:  # all at first: none of them is the way in for another
+            machine.image = None  # of a machine that is none any more
+            machine.unsettle()
+        for machine in strangers:
+            await self._rejoin(machine)
+            machine.unsettled = False
         await self._quiet()
 
     def _knows_nobody(self, machine: Machine) -> bool:

@@ -118,7 +118,7 @@ class Lab(DemoSchool):
         signing, curve = token_keys(token)
         expires = int(time.time() * 1000) + DAY_MS
         await _accepted(run(TokenAdd("again", signing.public, curve.public, 1, expires)))
-        others = [each for each in self.machines if each is not machine]
+        others = [each for each in self.machines if each is not machine and not each.unsettled]
         seeds = tuple(Seed(each.host, each.port, each.files_port, _curve(each)) for each in others)
         file = Provisioning(await self._cluster_id(others[0]), seeds, token).to_json()
         await machine.ready()
