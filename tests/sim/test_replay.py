@@ -14,7 +14,7 @@ def test_a_seed_replays_exactly(seed: int) -> None:
     assert first == second
 
 
-@pytest.mark.parametrize("seed", [11060])
+@pytest.mark.parametrize("seed", [1974])
 def test_a_segment_that_nobody_else_has_made_yet_is_healed(seed: int) -> None:
     assert World(seed).run().counts["segments asked for early"]
 
