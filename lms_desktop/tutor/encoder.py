@@ -276,7 +276,7 @@ def _adapted(get: Callable[[str], Floats], low_rank: Mapping[str, Floats], name:
 
 class _Table:
     """A table of float16 rows that stays in its file (https://huggingface.co/docs/safetensors). Not mapped:
-    Linux maps up to 2 MB around a row that is touched, and a few pages of text would bring in all of it."""
+    each row that is touched would bring its neighbours into memory, and a few pages of text most of them."""
 
     def __init__(self, weights: Path, name: str) -> None:
         with weights.open("rb") as file:
