@@ -222,6 +222,10 @@ class World:
         if len(voters) == 2:  # on the way to three: each needs the other
             return
         followers = [node for node in self.places.values() if node is not leader]
+        if self.traitor.machine and any(
+            node.raft.term > term for node in followers if node.machine in voters
+        ):
+            return  # the traitor's last word is about to cost an election
         victim = self._random.choice([node for node in followers if node.machine in voters] or followers)
         others = [leader] if self._random.random() < 0.5 else list(self.places.values())
         directions = self._random.choice(("in", "out", "both"))
