@@ -8,7 +8,6 @@ without padding, so that every matrix product is large; attention runs over all 
 """
 
 import ctypes
-import hashlib
 import importlib.util
 import json
 import os
@@ -30,7 +29,7 @@ from safetensors.numpy import load_file, save_file
 from sentencepiece import SentencePieceProcessor
 
 from lms_desktop.resources import resource
-from lms_desktop.tutor.published import MINILM, MINILM_FOLDER
+from lms_desktop.tutor.published import MINILM, MINILM_FOLDER, sha256_of
 
 Floats = NDArray[np.float32]
 
@@ -93,13 +92,8 @@ def is_kept(folder: Path) -> bool:
     """Whether the folder holds what `keep` makes of the published encoder, byte for byte. Raises OSError."""
     wanted = {file.name: file.sha256 for file in MINILM.files} | {WEIGHTS: MODEL_SHA256}
     return all(
-        (folder / name).is_file() and _sha256(folder / name) == known for name, known in wanted.items()
+        (folder / name).is_file() and sha256_of(folder / name) == known for name, known in wanted.items()
     )
-
-
-def _sha256(path: Path) -> str:
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 def has_gpu() -> bool:
@@ -124,7 +118,7 @@ def find_model() -> Path:
 def check_weights(model: Path) -> None:
     """Raise EncoderError unless the weights in this folder are, byte for byte, the ones that we know."""
     path = model / WEIGHTS
-    if (found := _sha256(path)) != MODEL_SHA256:
+    if (found := sha256_of(path)) != MODEL_SHA256:
         raise EncoderError(
             f"{path} is not the model that it should be: its SHA-256 is {found}, not {MODEL_SHA256}. "
             f"Delete it. {_FETCH}"

@@ -5,7 +5,6 @@ weights (https://github.com/huggingface/safetensors). Whatever could carry code 
 `auto_map`) is refused unopened. Nothing here imports torch: a model is judged before anything is loaded.
 """
 
-import hashlib
 import json
 import math
 import os
@@ -22,6 +21,7 @@ from safetensors import SafetensorError, safe_open
 
 from lms_desktop import files
 from lms_desktop.translation import _, decimal
+from lms_desktop.tutor.published import sha256_of
 from lms_desktop.tutor.quantize import METHOD, BadWeights, quantize
 
 MANIFEST: Final = "SHA256SUMS"
@@ -542,13 +542,8 @@ def _copy_quantized(source: Path, folder: Path, name: str) -> None:
 
 def _write_manifest(folder: Path) -> None:
     """Write the files' hashes as `sha256sum` does."""
-    lines = [f"{_sha256(folder / name)}  {name}\n" for name in sorted(_files(folder)) if name != MANIFEST]
+    lines = [f"{sha256_of(folder / name)}  {name}\n" for name in sorted(_files(folder)) if name != MANIFEST]
     (folder / MANIFEST).write_text("".join(lines), encoding="utf-8", newline="\n")
-
-
-def _sha256(path: Path) -> str:
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 def _replace(folder: Path, place: Path) -> None:
@@ -573,7 +568,7 @@ def _check_manifest(folder: Path, files: dict[str, int]) -> None:
         digest, _gap, name = line.partition("  ")
         expected[name] = digest
     for name in sorted((files.keys() | expected.keys()) - {MANIFEST}):
-        if name not in files or _sha256(folder / name) != expected.get(name):
+        if name not in files or sha256_of(folder / name) != expected.get(name):
             raise ModelError(
                 _("{folder} is not what was added: it was altered or damaged. Add the model again.").format(
                     folder=folder / name

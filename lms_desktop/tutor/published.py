@@ -1,11 +1,18 @@
 """The models that LMS Desktop fetches: where they were published, and what they were then, byte for byte."""
 
+import hashlib
 import sys
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 HUB: Final = "https://huggingface.co"
+
+
+def sha256_of(path: Path) -> str:
+    """The SHA-256 of a file, in hexadecimal. Raises OSError."""
+    with path.open("rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 @dataclass(frozen=True, slots=True)
