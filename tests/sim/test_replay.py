@@ -19,6 +19,10 @@ def test_a_segment_that_nobody_else_has_made_yet_is_healed(seed: int) -> None:
     assert World(seed).run().counts["segments asked for early"]
 
 
+def test_a_voter_that_the_leader_alone_knows_to_be_set_back_catches_up() -> None:
+    assert World(14539).run().counts["disks set back"]
+
+
 def test_a_seed_replays_exactly_in_another_process() -> None:
     here = World(5).run()
     assert here.trace != World(6).run().trace

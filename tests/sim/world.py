@@ -279,7 +279,7 @@ class World:
         if not known:
             self._confirm(node)
             forgot = not node.whole and node.server in node.raft.configuration.voters
-            if self.healed and not forgot and self.is_doubted(node):
+            if self.healed and self.is_doubted(node) and not (forgot and self._leader_hears(node)):
                 self._end_doubt(node)
             return
         if node.place > TWIN:
@@ -301,6 +301,10 @@ class World:
         ]
         known = [run for run in saying if run is not None]
         return known if len(known) >= majority(len(voters)) else []
+
+    def _leader_hears(self, node: Node) -> bool:
+        """Whether no leader knows of a later run of this machine, so that it can catch up."""
+        return not any(is_leader(other) and node.superseded(other.book) for other in self.places.values())
 
     def _end_doubt(self, node: Node) -> None:
         """Too few say that it was set back: a machine that most know begins again until the others do, any

@@ -9,8 +9,9 @@ nothing (`runs`). There are two reasons:
 - they had known this run, so another computer has started with its identity since: it gives that up and
   joins the school anew, by its old key, as another machine (`joining`).
 
-Where only few know a later run, while somebody leads, nothing that this machine says counts for those: after
-a while it takes a new incarnation too.
+Where only few know a later run, nothing that this machine says counts for those. That does no harm while
+another leads. Else it begins again after a while with a boot counter above theirs: in a new incarnation too,
+unless most voters had known its run.
 
 What people wrote here waits in the outbox and goes on from there. A single voter cannot send a machine away
 while the others answer, and none can drive its boot counter far (`runs.MAX_JUMP`); of a disk that is so old
@@ -58,7 +59,7 @@ class Renewal:
         self._begin_again = begin_again
         self._known = False
         self._forgave = 0.0
-        self._answered_at = 0.0
+        self._counted_at = 0.0
         self._told: dict[int, int] = {}
         self._tasks: list[asyncio.Task[None]] = []
         host.links.serve(GetKnownRun, self._answer)
@@ -66,7 +67,7 @@ class Renewal:
     def start(self) -> None:
         """Begin to ask, and to keep what is heard."""
         loop = asyncio.get_running_loop()
-        self._answered_at = loop.time()
+        self._counted_at = loop.time()
         self._tasks = [loop.create_task(self._ask_on()), loop.create_task(self._keep())]
 
     async def close(self) -> None:
@@ -105,18 +106,15 @@ class Renewal:
         mine, leader = len(answers) - len(later), self._host.leader
         enough = majority(len(voters))
         now = asyncio.get_running_loop().time()
-        if mine and (leader is None or not later):
-            self._answered_at = now
-        stranded = not self._known and now - self._answered_at > STRANDED_S
-        if others and (len(later) >= enough or (later and stranded)):
-            if self._known:
-                _log.error(
-                    "another computer runs with this machine's identity: it joins anew as another machine"
-                )
-                identities.give_up(self._folder)
-            else:
-                _log.error("this machine's disk was set back: it comes back in a new incarnation")
-                identities.renew_incarnation(self._folder, self._identity, above_boot=max(later.values()))
+        if self._known:
+            counts = not later or leader == self._host.machine or leader in answers.keys() - later
+        else:
+            counts = mine > 0 and (leader is None or not later)
+        if counts:
+            self._counted_at = now
+        by_most = len(later) >= enough
+        if later and (by_most or now - self._counted_at > STRANDED_S):
+            self._give_way(max(later.values()), by_most=by_most)
             self._begin_again()
             await asyncio.Event().wait()  # until the node ends, which begins again
         is_confirmed = mine + (self._host.machine in voters) >= enough and leader not in (None, *later)
@@ -124,6 +122,18 @@ class Renewal:
             await asyncio.to_thread(identities.confirm, self._folder, self._identity)
             self._known = True
             await asyncio.gather(*map(self._ask_one, others))  # they hear of it
+
+    def _give_way(self, boot: int, *, by_most: bool) -> None:
+        """Prepare the next start, since voters know a later run than this one, up to that boot counter."""
+        if not self._known:
+            _log.error("this machine's disk was set back: it comes back in a new incarnation")
+            identities.renew_incarnation(self._folder, self._identity, above_boot=boot)
+        elif by_most:
+            _log.error("another computer runs with this machine's identity: it joins anew as another machine")
+            identities.give_up(self._folder)
+        else:
+            _log.error("a voter that is needed knows a later start of this machine: it begins again")
+            identities.catch_up(self._folder, self._identity, boot)
 
     async def _ask_one(self, voter: int) -> KnownRun | None:
         try:

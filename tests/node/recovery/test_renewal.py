@@ -1,6 +1,7 @@
 """What voters can tell a machine of its own runs, and what they cannot talk it into."""
 
 import asyncio
+import math
 from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
@@ -79,7 +80,7 @@ def test_a_lie_is_no_answer_of_the_majority_that_sends_a_machine_away(tmp_path: 
     async def story() -> None:
         again = asyncio.Event()
         asks = asking(tmp_path, {2: runs.MAX_BOOT, 3: 10, 4: None}, again.set)
-        asks._answered_at = asyncio.get_running_loop().time()
+        asks._counted_at = asyncio.get_running_loop().time()
         await asks._ask()
         assert not again.is_set()
 
@@ -118,6 +119,47 @@ def test_who_counts_for_some_alone_takes_a_new_incarnation_while_somebody_leads(
         after = identities.start(tmp_path, ())
         assert after.boot == 12 + 1
         assert after.incarnation != MINE.incarnation
+
+    asyncio.run(story())
+
+
+async def confirmed(folder: Path, again: asyncio.Event) -> tuple[Renewal, Any]:
+    """One of three voters, whose run the leader, 2, knows, and 3 does not; and its host."""
+    asks = asking(folder, {ME: None, 2: BOOT, 3: 12}, again.set)
+    asks._counted_at = math.inf
+    await asks._ask()
+    return asks, asks._host
+
+
+@pytest.mark.parametrize("leader", [3, None, 2], ids=["it leads", "nobody leads", "the leader is silent"])
+def test_a_confirmed_run_begins_again_for_the_one_voter_that_is_needed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, leader: int | None
+) -> None:
+    monkeypatch.setattr(renewal, "STRANDED_S", 0.1)
+    monkeypatch.setattr(renewal, "OTHERS_S", 0.01)
+
+    async def story() -> None:
+        again = asyncio.Event()
+        asks, host = await confirmed(tmp_path, again)
+        host.leader, host.links.answers[2] = leader, None
+        asks.start()
+        await until(again.is_set)
+        await asks.close()
+        after = identities.start(tmp_path, ())
+        assert (after.boot, after.incarnation) == (12 + 1, MINE.incarnation)
+
+    asyncio.run(story())
+
+
+@pytest.mark.parametrize("leader", [2, ME])
+def test_one_voter_makes_nobody_begin_again_while_another_leads(tmp_path: Path, leader: int) -> None:
+    async def story() -> None:
+        again = asyncio.Event()
+        asks, host = await confirmed(tmp_path, again)
+        host.leader = leader
+        asks._counted_at = -math.inf
+        await asyncio.wait_for(asks._ask(), 10)
+        assert not again.is_set()
 
     asyncio.run(story())
 
