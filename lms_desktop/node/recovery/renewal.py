@@ -10,8 +10,9 @@ nothing (`runs`). There are two reasons:
   joins the school anew, by its old key, as another machine (`joining`).
 
 Where only few know a later run, nothing that this machine says counts for those. That does no harm while
-another leads. Else it begins again after a while with a boot counter above theirs: in a new incarnation too,
-unless most voters had known its run.
+another leads. Else it begins again after a while, in a new incarnation unless most voters had known its run.
+It waits for the majority's word where those few had known its run themselves: a copy has started since, and
+the two would drive each other out by turns.
 
 What people wrote here waits in the outbox and goes on from there. A single voter cannot send a machine away
 while the others answer, and none can drive its boot counter far (`runs.MAX_JUMP`); of a disk that is so old
@@ -58,6 +59,7 @@ class Renewal:
         self._forgotten = forgotten
         self._begin_again = begin_again
         self._known = False
+        self._known_to: set[int] = set()
         self._forgave = 0.0
         self._counted_at = 0.0
         self._told: dict[int, int] = {}
@@ -103,13 +105,14 @@ class Renewal:
         asked = dict(zip(others, await asyncio.gather(*map(self._ask_one, others)), strict=True))
         answers = {voter: answer for voter, answer in asked.items() if answer is not None}
         later = {voter: each.boot for voter, each in answers.items() if each.nonce != self._identity.nonce}
-        mine, leader = len(answers) - len(later), self._host.leader
+        knowing, leader = answers.keys() - later, self._host.leader
         enough = majority(len(voters))
         now = asyncio.get_running_loop().time()
+        self._known_to |= knowing
         if self._known:
-            counts = not later or leader == self._host.machine or leader in answers.keys() - later
+            counts = leader in (self._host.machine, *knowing) or later.keys() <= self._known_to
         else:
-            counts = mine > 0 and (leader is None or not later)
+            counts = bool(knowing) and (leader is None or not later)
         if counts:
             self._counted_at = now
         by_most = len(later) >= enough
@@ -117,8 +120,8 @@ class Renewal:
             self._give_way(max(later.values()), by_most=by_most)
             self._begin_again()
             await asyncio.Event().wait()  # until the node ends, which begins again
-        is_confirmed = mine + (self._host.machine in voters) >= enough and leader not in (None, *later)
-        if is_confirmed and not self._known:
+        known_to_most = len(knowing) + (self._host.machine in voters) >= enough
+        if known_to_most and leader not in (None, *later) and not self._known:
             await asyncio.to_thread(identities.confirm, self._folder, self._identity)
             self._known = True
             await asyncio.gather(*map(self._ask_one, others))  # they hear of it
@@ -133,7 +136,6 @@ class Renewal:
             identities.give_up(self._folder)
         else:
             _log.error("a voter that is needed knows a later start of this machine: it begins again")
-            identities.catch_up(self._folder, self._identity, boot)
 
     async def _ask_one(self, voter: int) -> KnownRun | None:
         try:

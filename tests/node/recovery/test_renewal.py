@@ -146,7 +146,7 @@ def test_a_confirmed_run_begins_again_for_the_one_voter_that_is_needed(
         await until(again.is_set)
         await asks.close()
         after = identities.start(tmp_path, ())
-        assert (after.boot, after.incarnation) == (12 + 1, MINE.incarnation)
+        assert (after.boot, after.incarnation) == (BOOT + 1, MINE.incarnation)
 
     asyncio.run(story())
 
@@ -157,6 +157,18 @@ def test_one_voter_makes_nobody_begin_again_while_another_leads(tmp_path: Path, 
         again = asyncio.Event()
         asks, host = await confirmed(tmp_path, again)
         host.leader = leader
+        asks._counted_at = -math.inf
+        await asyncio.wait_for(asks._ask(), 10)
+        assert not again.is_set()
+
+    asyncio.run(story())
+
+
+def test_a_copy_that_one_voter_has_heard_since_is_not_driven_out(tmp_path: Path) -> None:
+    async def story() -> None:
+        again = asyncio.Event()
+        asks, host = await confirmed(tmp_path, again)
+        host.leader, host.links.answers = None, {2: 12, 3: None}
         asks._counted_at = -math.inf
         await asyncio.wait_for(asks._ask(), 10)
         assert not again.is_set()
