@@ -178,6 +178,9 @@ FORGOTTEN: dict[str, Switch] = {
     "a second machine that remembers does not take itself for the school": _switch(
         Forgotten._is_back, " or Alarm.DIVERGENCE in self._host.alarms", "", seed=21, world=Catastrophe
     ),
+    "a leader that steps down again and again still names another history": _switch(
+        Forgotten.tick, "if self._host.raft.leader is None:", "if False:", seed=456, world=Catastrophe
+    ),
     "who merely has records has not more": _switch(
         Forgotten._claims, "(is_fork or self._is_left_alone())", "True", seed=1, world=Catastrophe
     ),

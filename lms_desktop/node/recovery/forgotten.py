@@ -72,6 +72,8 @@ class Forgotten:
     def tick(self) -> None:
         """Look whether anybody has more, or whether the school has it again."""
         before, self._suspected = self._suspected, {}
+        if self._host.raft.leader is None:  # a leader that most voters refuse leads only a second at a time
+            self._suspected = {machine: before[machine] for machine in before.keys() & self._gossip.forked}
         for claim, reached, needed in self._claims():
             looks, index = before.get(claim.machine, (0, claim.last.index))
             if index <= reached:  # that much was only on its way
