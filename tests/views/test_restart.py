@@ -41,7 +41,10 @@ def test_where_most_keepers_forgot_something_it_comes_back_by_a_button_that_says
     ines.press("nav.machines")
     page = ines.run(machines_page(ines.window.session))
     lost = replace(page.status, forgotten=LostRecords("A", 100, here=True))
+    ines.page.show_machines(page)
+    assert "Complete" in map(ines.page._records, page.machines)
     ines.page.show_machines(dataclasses.replace(page, status=lost))
+    assert not any(map(ines.page._records, page.machines)), "nobody is shown as complete, or as behind"
     offer = ines.page.findChild(QPushButton, "machines.restart")
     assert offer.isVisibleTo(ines.page)
     assert "Bring the lost records back" in offer.accessibleName()

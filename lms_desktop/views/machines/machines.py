@@ -303,9 +303,11 @@ class MachinesPage(Page):
     def _records(self, machine: MachineSeen) -> str:
         if machine.differs:
             return _("Differ")
-        if not machine.applied:  # it has not told this one how far it is
+        if self._page is None or not machine.applied:  # it has not told this one how far it is
             return ""
-        newest = max((item.applied for item in self._page.machines), default=0) if self._page else 0
+        if self._page.status.forgotten is not None:  # who lost records may have written more since
+            return ""
+        newest = max(item.applied for item in self._page.machines)
         behind = newest - machine.applied
         return _("Complete") if behind <= 0 else _("{behind} behind").format(behind=behind)
 
