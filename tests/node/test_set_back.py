@@ -9,7 +9,6 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.node.machine import identity, runs
-from lms_desktop.node.recovery import renewal
 from lms_desktop.node.storage import storage
 from lms_desktop.protocol.local import Identify, ListMachines
 from lms_desktop.school.people import PersonRow
@@ -133,6 +132,28 @@ def test_a_machine_set_back_at_each_boot_is_named_to_it(three: Lab) -> None:
     three.agree()
 
 
+def test_two_voters_elect_a_leader_though_one_knows_another_start_of_the_other(three: Lab) -> None:
+    """One voter alone heard a start that the other's disk forgot, and the third confirmed the next."""
+    third, forgot, doubter = three.machines
+    number, before = number_of(forgot), life(forgot)
+    doubter.stop()
+    forgot.stop()
+    boot = identity.next_boot(forgot.data)
+    book = runs.RunBook()
+    book.judge(number, runs.Run(bytes.fromhex(before), boot, nonce=bytes(16)))
+    runs.save(doubter.data, book.encode())
+    forgot.start()
+    until(lambda: json.loads((forgot.data / identity.FILE).read_text())["confirmed"] == boot)
+    third.kill()
+    doubter.start()
+    until(lambda: doubter.role == "voter" and forgot.role == "voter")
+    until(lambda: "leader" in (forgot.role, doubter.role))
+    three.add_person(forgot, "heardagain")
+    assert life(forgot) == before
+    third.start()
+    three.agree()
+
+
 def test_a_copy_that_runs_beside_its_original_becomes_a_machine_of_its_own(three: Lab) -> None:
     machine = follower(three)
     until(lambda: machine.role == "voter")
@@ -187,28 +208,6 @@ def test_starts_that_are_cut_short_are_no_disk_set_back(three: Lab) -> None:
     machine.start()
     until(lambda: machine.role == "voter")
     assert life(machine) == before
-    three.agree()
-
-
-def test_two_voters_elect_a_leader_though_one_knows_another_start_of_the_other(three: Lab) -> None:
-    """One voter alone heard a start that the other's disk forgot, and the leader confirmed the next."""
-    leader, forgot = three.leader(), follower(three)
-    (doubter,) = (each for each in three.machines if each not in (leader, forgot))
-    number, before = number_of(forgot), life(forgot)
-    doubter.stop()
-    boot = identity.next_boot(forgot.data) - 1
-    until(lambda: json.loads((forgot.data / identity.FILE).read_text())["confirmed"] == boot)
-    book = runs.RunBook()
-    book.judge(number, runs.Run(bytes.fromhex(before), boot, nonce=bytes(16)))
-    runs.save(doubter.data, book.encode())
-    doubter.start()
-    three.add_person(forgot, "doubted")
-    three.agree()
-    leader.kill()
-    until(lambda: "leader" in (forgot.role, doubter.role), 2 * renewal.STRANDED_S)
-    three.add_person(forgot, "heardagain")
-    assert life(forgot) == before
-    leader.start()
     three.agree()
 
 
