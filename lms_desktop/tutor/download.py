@@ -5,7 +5,6 @@ transfer breaks, and the next one goes on from there (RFC 9110, section 14: rang
 """
 
 import errno
-import hashlib
 import http.client
 import time
 import urllib.error
@@ -19,7 +18,7 @@ from lms_desktop import files
 from lms_desktop.translation import _
 from lms_desktop.tutor import models
 from lms_desktop.tutor.models import ModelError, ModelFacts, Progress
-from lms_desktop.tutor.published import PinnedFile, Published
+from lms_desktop.tutor.published import PinnedFile, Published, sha256_of
 
 TIMEOUT_S: Final = 30.0
 TRIES: Final = 5  # of one file without a byte between them
@@ -111,8 +110,7 @@ class _Transfer:
                         ).format(url=self.url, words=_words(error))
                     ) from error
                 self.pause(_PAUSE_S * 2 ** (failures - 1))
-        with self.place.open("rb") as kept:
-            found = hashlib.file_digest(kept, "sha256").hexdigest()
+        found = sha256_of(self.place)
         if found != self.file.sha256 or _size(self.place) != self.file.size:
             files.remove(self.place)
             raise ModelError(
