@@ -127,7 +127,7 @@ async def confirmed(folder: Path, again: asyncio.Event) -> tuple[Renewal, Any]:
     """One of three voters, whose run the leader, 2, knows, and 3 does not; and its host."""
     asks = asking(folder, {ME: None, 2: BOOT, 3: 12}, again.set)
     asks._counted_at = math.inf
-    await asks._ask()
+    await asyncio.wait_for(asks._ask(), 10)
     return asks, asks._host
 
 
