@@ -71,7 +71,7 @@ def _start(folder: Path, storage: Storage) -> Identity:
     """Who this machine is in this run, in a new incarnation where its log was set back alone."""
     set_back = False
     if not _is_of_former(folder, storage):
-        set_back = ledger_set_back(storage.db, identities.next_boot(folder))
+        set_back = ledger_set_back(storage.db, identities.last_boot(folder), identities.next_boot(folder))
         storage.commit()  # before the key counts it: a power cut between the two is no disk set back
     identity = identities.start(folder)
     return _renew(folder, storage, identity) if set_back else identity

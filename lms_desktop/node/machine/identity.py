@@ -66,7 +66,7 @@ def start(folder: Path, traits: tuple[bytes, ...] | None = None) -> Identity:
     if path.exists():
         known = _read(path)
         if not known.traits or not here or set(known.traits) & set(here):
-            return _write(path, replace(known, boot=known.boot + 1))
+            return _write(path, replace(known, boot=next_boot(folder)))
         aside = _put_aside(path, "other-hardware")
         before = next((each for each, key in former(folder) if set(key.traits) & set(here)), None)
         if before is not None:
@@ -91,10 +91,19 @@ def start(folder: Path, traits: tuple[bytes, ...] | None = None) -> Identity:
     )
 
 
+def last_boot(folder: Path) -> int:
+    """The number that `start` counted last on this disk; 0 before the first. Raises IdentityUnreadable."""
+    path = folder / FILE
+    return _read(path).boot if path.exists() else 0
+
+
 def next_boot(folder: Path) -> int:
     """The number that `start` will count. Raises IdentityUnreadable."""
     path = folder / FILE
-    return _read(path).boot + 1 if path.exists() else 1
+    if not path.exists():
+        return 1
+    known = _read(path)
+    return max(known.boot, known.confirmed) + 1
 
 
 def renew_incarnation(folder: Path, identity: Identity, *, above_boot: int = 0) -> Identity:
@@ -106,8 +115,7 @@ def renew_incarnation(folder: Path, identity: Identity, *, above_boot: int = 0) 
 
 def catch_up(folder: Path, identity: Identity, boot: int) -> None:
     """Let the next start come after that one, which others know of and this disk has forgotten."""
-    boot = max(identity.boot, boot)
-    _write(folder / FILE, replace(identity, boot=boot, confirmed=boot))
+    _write(folder / FILE, replace(identity, confirmed=max(identity.boot, boot)))
 
 
 def confirm(folder: Path, identity: Identity) -> None:

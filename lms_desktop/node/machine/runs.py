@@ -154,13 +154,13 @@ def save(folder: Path, content: bytes) -> None:
     replace_file(folder / FILE, content, 0o600)
 
 
-def ledger_set_back(db: sqlite3.Connection, boot: int) -> bool:
-    """Whether the ledger in this database was not there at the last start, though this machine's key was:
-    only one of the two was put back from a copy. Notes this start, in the open transaction, which is to be
-    durable before the key counts the start."""
+def ledger_set_back(db: sqlite3.Connection, last: int, boot: int) -> bool:
+    """Whether the ledger in this database was not there at the `last` start, though this machine's key was:
+    only one of the two was put back from a copy. Notes this start, `boot`, in the open transaction, which is
+    to be durable before the key counts the start."""
     db.execute(
         "CREATE TABLE IF NOT EXISTS node_start (id INTEGER PRIMARY KEY CHECK (id = 1), boot INTEGER) STRICT"
     )
     row = db.execute("SELECT boot FROM node_start").fetchone()
     db.execute("INSERT OR REPLACE INTO node_start VALUES (1, ?)", (boot,))
-    return row is not None and row[0] < boot - 1
+    return row is not None and row[0] < last

@@ -91,10 +91,10 @@ def test_a_machine_that_is_set_back_at_each_boot_is_named_until_it_starts_from_w
 
 def test_a_ledger_that_was_put_back_without_the_key_is_noticed() -> None:
     with closing(sqlite3.connect(":memory:")) as db, closing(sqlite3.connect(":memory:")) as copy:
-        assert not runs.ledger_set_back(db, 1)
+        assert not runs.ledger_set_back(db, 0, 1)
         db.commit()
         db.backup(copy)
-        assert not runs.ledger_set_back(db, 2)
-        assert not runs.ledger_set_back(db, 3)
-        assert runs.ledger_set_back(copy, 4)
-        assert not runs.ledger_set_back(copy, 5)
+        assert not runs.ledger_set_back(db, 1, 2)
+        assert not runs.ledger_set_back(db, 2, 6), "the starts between were forgotten with the key"
+        assert runs.ledger_set_back(copy, 6, 7)
+        assert not runs.ledger_set_back(copy, 7, 8)
