@@ -117,7 +117,8 @@ class MachineStatus(Record, tag=6):
     """How far a machine is, with what result, where it listens, and whom it refused. It holds every
     submission that the ledger names up to `whole_upto`; `unsafe` counts what people wrote there that is not
     safe elsewhere. `announced` is the last HeadAnnouncement whose entries it has: what it says of itself is
-    shown to nobody beyond that. `holder` has what the school lost."""
+    shown to nobody beyond that. `holder` has what the school lost. `forked`: the receiver has decided other
+    entries than the sender, which only the one that is further can see."""
 
     applied: Count
     head: Hash
@@ -133,6 +134,7 @@ class MachineStatus(Record, tag=6):
     attempts: Annotated[tuple[Attempt, ...], Meta(max_length=MAX_TOLD_ATTEMPTS)]
     announced: SignedAnnouncement | None = None
     holder: RecordsHolder | None = None
+    forked: bool = False
 
 
 class Forwarded(Record, tag=16):

@@ -11,6 +11,7 @@ import pytest
 from lms_desktop.client.machines.restarting import restart_command
 from lms_desktop.doctor.command import examine
 from lms_desktop.node.recovery.aside import let_join_again
+from lms_desktop.node.recovery.witnesses import FED_S
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import (
     Awaited,
@@ -79,17 +80,23 @@ def stop(machines: Sequence[Process]) -> None:
         machine.stop()
 
 
-def set_back(school: Lab, machines: Sequence[Process]) -> set[str]:
-    """These forget two people, whose logins are returned, while all machines are off."""
+def a_day(school: Lab, machines: Sequence[Process], added: int) -> set[str]:
+    """From switching these on to switching them off so many people are added; returns their logins."""
+    start(machines)
+    school.leader()
+    logins = {random_bytes(4).hex() for _ in range(added)}
+    for login in logins:
+        school.add_person(machines[-1], login)
+    school.agree()
+    stop(machines)
+    return logins
+
+
+def set_back(school: Lab, machines: Sequence[Process], days: int = 1) -> set[str]:
+    """These forget two people a day, whose logins are returned, while all machines are off."""
     stop(school.machines)
     images = {each: shutil.copytree(each.data, each.data.with_name("yesterday")) for each in machines}
-    start(school.machines)
-    school.leader()
-    latest = {random_bytes(4).hex() for _ in range(2)}
-    for login in latest:
-        school.add_person(school.machines[-1], login)
-    school.agree()
-    stop(school.machines)
+    latest = {login for _ in range(days) for login in a_day(school, school.machines, 2)}
     for machine, image in images.items():
         shutil.rmtree(machine.data)
         image.rename(machine.data)
@@ -151,11 +158,11 @@ def test_a_keeper_that_lost_its_records_is_not_waited_for(school: Lab) -> None:
     school.add_person(workstation, "afterwards")
 
 
-@pytest.mark.parametrize("many", ["most", "all"])
-def test_most_keepers_set_back_are_whole_again_where_one_remembers(school: Lab, many: str) -> None:
+@pytest.mark.parametrize(("many", "days"), [("most", 1), ("most", 3), ("all", 2)])
+def test_most_keepers_set_back_are_whole_again_where_one_remembers(school: Lab, many: str, days: int) -> None:
     """That is a keeper, or where all were set back the workstation."""
     *voters, workstation = school.machines
-    latest = set_back(school, keepers(school, many))
+    latest = set_back(school, keepers(school, many), days)
     if many == "all":
         workstation.start()
         until(lambda: workstation.status)  # it answers
@@ -239,6 +246,27 @@ def test_keepers_set_back_alone_are_told_who_has_more(school: Lab, many: str) ->
     restart_from(school, late, [number for each, number in numbers.items() if each is not late])
     until(lambda: all_have(school, latest))
     until(lambda: not any(holder(machine)[0] for machine in school.machines))
+
+
+@pytest.mark.parametrize(("many", "days", "since"), [("most", 3, 1), ("most", 1, 9), ("all", 3, 1)])
+def test_keepers_that_went_on_are_not_named_when_all_start_together(
+    school: Lab, many: str, days: int, since: int
+) -> None:
+    """They have written less than they lost, and wait to be fed; or more, and elect one of themselves."""
+    numbers = {machine: number_of(machine) for machine in school.machines}
+    back = keepers(school, many)
+    latest = set_back(school, back, days)
+    a_day(school, back, since)
+    start(school.machines)
+
+    def named_by_all() -> Process | None:
+        names = {holder(machine)[0] for machine in school.machines}
+        assert not names & {machine.name for machine in back}
+        return next((machine for machine in school.machines if names == {machine.name}), None)
+
+    remembers = until(named_by_all, FED_S / 2)
+    restart_from(school, remembers, [number for each, number in numbers.items() if each is not remembers])
+    until(lambda: all_have(school, latest))
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,8 @@ Raft promises nothing then, and the invariants of `checks` do not hold. What is 
 3. Where nobody forges, what a witness remembers, that is a machine which is on when the voters start, is not
    lost; and the school goes on.
 4. Where most voters were wiped, nobody leads.
-5. Where the school goes on without what a machine knew to be decided, every machine names one that has more.
+5. Where most voters went on without what a machine knew to be decided, every machine names one that has more
+   than they: whoever leads, and in whichever order they are switched on.
 6. Where nothing was lost, nobody is named.
 
 So what is lost is still on the machine that came too late, and people are led to it. What they see is tested
@@ -39,6 +40,8 @@ UNFED_MS = 0, 4_000
 """Until the feed has found its ways in the morning: an election may be quicker."""
 LATE_MS = 4_000, 20_000
 """After the voters' start; segments are made every two seconds or so."""
+APART_MS = 0, 6_000
+"""From one machine to the next, where all are switched on anew."""
 SETTLE_MS = 10_000
 GOES_ON_MS = 30_000
 TOLD_MS = 10_000
@@ -50,6 +53,7 @@ KINDS = (
     "mornings with a witness",
     "mornings without a witness",
     "mornings with a forger",
+    "mornings on which all start anew",
     "mornings with most voters wiped",
     "other histories refused",
     "voters that waited to be fed",
@@ -158,7 +162,10 @@ class Catastrophe(World):
         self._fed_from = self.now + random.randint(*UNFED_MS)
         self._start(lost)
         self._pass(random.randint(*LATE_MS))
-        self._start([node for node in remember if node not in witnesses])
+        if witnesses or self.seed % 2 == 0:
+            self._start([node for node in remember if node not in witnesses])
+        else:
+            self._start_all_anew()
         self._pass(SETTLE_MS)
         if wiped:
             self.counts["mornings with most voters wiped"] += 1
@@ -168,15 +175,34 @@ class Catastrophe(World):
             self._goes_on_with(remembered)
         else:
             self.counts["mornings without a witness"] += 1
-        leaders = [node for node in self._nodes if is_leader(node)]
-        applied = [
-            (node.place, node.disk.log[node.applied - 1].position) for node in self._nodes if node.applied
-        ]
-        known = [*decided.items(), *applied]
-        more = {each for each, last in known if not all(holds(leader, last) for leader in leaders)}
+        more = set() if wiped else self._have_more(decided)
         self.counts["machines that have more"] += len(more)
-        if leaders:
+        if more or any(map(is_leader, self._nodes)):
             self._is_told(more)
+
+    def _start_all_anew(self) -> None:
+        """Who remembers is first met a day later, and may be elected."""
+        self.counts["mornings on which all start anew"] += 1
+        for node in self._nodes:
+            if node.up:
+                node.crash()
+        for node in self._random.sample(self._nodes, len(self._nodes)):
+            self._pass(self._random.randint(*APART_MS))
+            self._start([node])
+
+    def _have_more(self, decided: Mapping[int, Position]) -> set[int]:
+        """Who knew something to be decided that is not in the history of most voters."""
+        applied = {
+            node.place: node.disk.log[node.applied - 1].position for node in self._nodes if node.applied
+        }
+
+        def has_most(node: Node) -> bool:
+            agree = [each.place not in applied or holds(node, applied[each.place]) for each in self._voters]
+            return sum(agree) >= majority(len(agree))
+
+        school = list(filter(has_most, self._voters))
+        known = [*decided.items(), *applied.items()]
+        return {place for place, last in known if not any(holds(voter, last) for voter in school)}
 
     def _is_told(self, more: set[int]) -> None:
         """Promises 5 and 6."""

@@ -101,11 +101,6 @@ class Lookout:
         said = HeadAnnouncement(self.voters[0], EPOCH, 1, 0, self.applied, self.ledger.head, 0, ())
         return said.sign(bytes(32), _KEY)
 
-    @property
-    def contradicted(self) -> bool:
-        feeders = self._feeders()
-        return self._node.unled and bool(feeders) and not any(map(self._agrees, feeders))
-
     def _feeders(self) -> list[Node]:
         """The voters that announce."""
         others = [other for other in self._world.reachable(self._node) if not other.diverged]

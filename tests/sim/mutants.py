@@ -15,6 +15,7 @@ from types import FunctionType
 from typing import Any
 
 from lms_desktop.node.consensus.judge import leaves_room, may_lead
+from lms_desktop.node.feed.gossip import Gossip
 from lms_desktop.node.ledger.audit import first_altered
 from lms_desktop.node.links.costs import Cost, Costs
 from lms_desktop.node.machine.runs import Run, RunBook
@@ -165,24 +166,23 @@ FORGOTTEN: dict[str, Switch] = {
     "segments of another history replace nothing": _switch(
         Replica.take_segments, "if ours != theirs:", "if False:", seed=4, world=Catastrophe
     ),
-    "a leader looks for who has more": _switch(
-        Forgotten._claims,
-        "if host.is_leader:",
-        "if host.is_leader:\n        return",
-        seed=0,
-        world=Catastrophe,
+    "voters look for who has more": _switch(
+        Forgotten._claims, "yield from self._claims_of_others(forked)", "pass", seed=0, world=Catastrophe
     ),
     "whom voters name is named by all": _switch(
-        Forgotten.tick, "self.hear(named)", "pass", seed=0, world=Catastrophe
+        Forgotten.tick, "self.hear(named)", "pass", seed=4, world=Catastrophe
     ),
     "a second machine that remembers does not take itself for the school": _switch(
-        Forgotten._is_back, " or Alarm.DIVERGENCE in self._host.alarms", "", seed=21, world=Catastrophe
+        Forgotten._is_back, " and self._gossip.proven >= last.index", "", seed=0, world=Catastrophe
     ),
-    "a leader that steps down again and again still names another history": _switch(
-        Forgotten.tick, "if self._host.raft.leader is None:", "if False:", seed=456, world=Catastrophe
+    "only a voter of most voters' history names others": _switch(
+        Forgotten._claims, " and self._are_most(along)", "", seed=7, world=Catastrophe
+    ),
+    "who is further tells the other that they have forked": _switch(
+        Gossip.tick, "forked=True", "forked=False", seed=277, world=Catastrophe
     ),
     "who merely has records has not more": _switch(
-        Forgotten._claims, "(is_fork or self._is_left_alone())", "True", seed=1, world=Catastrophe
+        Forgotten._claims, "self._are_most(forked)", "True", seed=0, world=Catastrophe
     ),
     "a forged append cuts nothing that is decided": _switch(
         fit_append, " or conflict <= commit", "", seed=32, world=Catastrophe

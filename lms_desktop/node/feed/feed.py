@@ -103,8 +103,6 @@ class FeedServer:
         self._planned: asyncio.TimerHandle | None = None
         self.upstream: int | None = None
         """Who feeds this machine: it is not fed back."""
-        self.contradicted = False
-        """Whether voters announce other entries than this machine has."""
         host.on_applied(lambda entries, outcomes: self._moved())
         host.on_role_change(self._moved)
         host.links.serve(Feed, self._give)
@@ -129,7 +127,6 @@ class FeedServer:
     def relay(self, announcement: HeadAnnouncement) -> None:
         """A voter's announcement, verified, whose entries are here."""
         self._latest_at = self._loop.time()
-        self.contradicted = False
         if not self._kept or announcement.index >= self._kept[-1].index:
             self._keep(announcement)
             self._wake()
@@ -471,11 +468,9 @@ class FeedClient:
             raise FalseFeedError("entries that no voter announced")
         else:
             proven = said is not None and self._is_proven(said)
-            if said is not None and proven:
-                self._server.contradicted = self._contradicts(said)
-                if self._server.contradicted:
+            if said is not None and self._contradicts(said):
+                if proven:
                     raise _LeftError("stale")
-            elif said is not None and self._contradicts(said):
                 self._doubt(said)
         if said is None or not proven or not self._is_news(said):
             return False

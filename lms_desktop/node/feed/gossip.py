@@ -4,13 +4,15 @@ they listen, whom they refused.
 Voters and keepers tell all voters; the other machines tell the voters that do not lead, who tell all, and a
 leader that has decided something else than they have. The leader tells a quarter of the others each second,
 so that it hears few and its cost hardly grows with the class. Each node compares its own head and verdict
-digest with those of the others, at the lower of both applied indexes; who differs is shown to IT, and
-`fitness` says what it means where voters do.
+digest with those of the others that are not ahead of it, and tells them where the heads differ. Who differs
+is shown to IT, and `fitness` says what it means where voters do.
 """
 
 import contextlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+
+from msgspec.structs import replace
 
 from lms_desktop import __version__
 from lms_desktop.node.consensus.host import Host
@@ -85,7 +87,7 @@ class Gossip:
         self._news: dict[int, News] = {}
         self._claims: dict[int, StateClaim] = {}
         self._differing: dict[int, StateClaim] = {}
-        self.forked: set[int] = set()
+        self._forked: set[int] = set()
         """Those of the machines that differ which have decided other entries than this one."""
         self._agreeing: dict[int, int] = {}
         host.links.on(MachineStatus, self._receive)
@@ -100,13 +102,27 @@ class Gossip:
         return self._differing
 
     @property
+    def forked(self) -> set[int]:
+        """Machines that are heard and have decided other entries than this one, as either has seen."""
+        told = (machine for machine, news in self._news.items() if news.status.forked)
+        return set(filter(self.has_fresh, self._forked.union(told)))
+
+    @property
+    def proven(self) -> int:
+        """Up to where most voters, as they are heard now, have this machine's state."""
+        reached = {**self._agreeing, self._me: self._ledger.applied}
+        others = self._differing.keys() | self.forked
+        same = [0 if machine in others else reached.get(machine, 0) for machine in self._host.voters]
+        return agreed(same) if same else 0
+
+    @property
     def suspects(self) -> Mapping[int, int]:
         """Machines to show to IT, and at which entry they differ. One that itself differs from a majority
         accuses nobody else; one with another history is not broken for that (`recovery.forgotten`)."""
         if not self._host.alarms.allow(Duty.ACCUSE):
             return {self._me: self._ledger.applied}
         differing = self._differing.items()
-        return {machine: claim.index for machine, claim in differing if machine not in self.forked}
+        return {machine: claim.index for machine, claim in differing if machine not in self._forked}
 
     def on_moved(self, listener: Callable[[News], None]) -> None:
         """Call when a machine says that it listens elsewhere than is known here."""
@@ -141,7 +157,8 @@ class Gossip:
         return _merged((self._links.admission.attempts, *told))
 
     def tick(self) -> None:
-        """Tell the others, and compare."""
+        """Compare, and tell the others."""
+        self._compare()
         mine, ledger = self._describe(), self._ledger
         status = MachineStatus(
             ledger.applied,
@@ -159,8 +176,8 @@ class Gossip:
         )
         for machine in self._circle():
             if machine != self._me:
-                self._links.send(machine, status)
-        self._compare()
+                is_forked = machine in self._forked and self.has_fresh(machine)
+                self._links.send(machine, replace(status, forked=True) if is_forked else status)
 
     def _circle(self) -> Iterable[int]:
         """Whom to tell now."""
@@ -179,7 +196,7 @@ class Gossip:
             return [*(machine for machine in close if machine in peers), *rest[self._turn :: TURNS]]
         if self._me in keepers:
             return voters
-        return [voter for voter in voters if voter != host.leader or voter in self.forked] or voters
+        return [voter for voter in voters if voter != host.leader or voter in self._forked] or voters
 
     def _gathered(self) -> Sequence[Attempt]:
         """The attempts to tell of: a voter also tells those that machines without a vote told it."""
@@ -216,31 +233,26 @@ class Gossip:
             if index not in known:
                 known[index] = self._state_at(index)
             ours = known[index]
-            self.forked.discard(machine)
+            self._forked.discard(machine)
             if ours is None or ours == claim:
                 self._differing.pop(machine, None)
             else:
                 self._differing[machine] = claim
                 if ours.head != claim.head:
-                    self.forked.add(machine)
+                    self._forked.add(machine)
             if ours == claim:
                 self._agreeing[machine] = index
         voters = self._host.voters
-        against = [machine for machine in voters if machine in self._differing.keys() - self.forked]
+        self._agreeing = {each: self._agreeing.get(each, 0) for each in filter(self.has_fresh, voters)}
+        against = [machine for machine in voters if machine in self._differing.keys() - self._forked]
         first = self._differing[against[0]].index if against else 0
-        self._host.fitness.compared(voters, against, first, self._proven(voters))
+        self._host.fitness.compared(voters, against, first, self.proven)
 
     def _state_at(self, index: int) -> StateClaim | None:
         with contextlib.suppress(SegmentDamaged):  # it is healed meanwhile
             if (entry := self._host.entry(index)) is not None:
                 return StateClaim(index, entry.head, self._ledger.digest_at(index) or b"")
         return None
-
-    def _proven(self, voters: Sequence[int]) -> int:
-        """Up to where a majority of the voters has this machine's state."""
-        reached = {**self._agreeing, self._me: self._ledger.applied}
-        same = [0 if machine in self._differing else reached.get(machine, 0) for machine in voters]
-        return agreed(same) if same else 0
 
 
 class Sightings:

@@ -1,12 +1,13 @@
 """Records that the school has forgotten, and the machine that still has them.
 
 Where most voters are put back to earlier copies of their disks at once, they are a majority that remembers
-nothing of what came since, and the school goes on from there: Raft cannot know. The others can tell:
+nothing of what came since, and the school goes on from there: Raft cannot know. The others can tell. The
+school is the history of most voters, whoever leads: the one that remembers may be elected, and then refused.
 
-- who leads has all that was ever decided. A machine that has decided more, or something else, and keeps
-  saying so, shows what the majority forgot, to the leader or to one that follows it; and who has decided
-  something else than its leader, or than voters announce, knows it of itself;
-- so does a machine that hears no leader, and most voters only from earlier disks or in later lives.
+- A voter of that history names a machine that has decided something else; a leader, which has all that was
+  ever decided, also one that has decided more and keeps saying so.
+- A machine knows it of itself where most voters have decided something else, or where nobody leads and it
+  hears most voters only from earlier disks or in later lives.
 
 Nobody's own word counts for it: whoever has more shows an announcement that a keeper signed, and the school
 has another entry there, or none. Voters name it in their gossip, and in their answers to `renewal`: who
@@ -17,7 +18,7 @@ them after all. Nothing is rebuilt meanwhile: it would be those records that go.
 
 import contextlib
 import logging
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 from typing import Final
 
 from lms_desktop import files
@@ -72,8 +73,6 @@ class Forgotten:
     def tick(self) -> None:
         """Look whether anybody has more, or whether the school has it again."""
         before, self._suspected = self._suspected, {}
-        if self._host.raft.leader is None:  # a leader that most voters refuse leads only a second at a time
-            self._suspected = {machine: before[machine] for machine in before.keys() & self._gossip.forked}
         for claim, reached, needed in self._claims():
             looks, index = before.get(claim.machine, (0, claim.last.index))
             if index <= reached:  # that much was only on its way
@@ -85,7 +84,7 @@ class Forgotten:
         for voter in filter(self._gossip.has_fresh, self._host.voters):
             if (named := self._gossip.news[voter].status.holder) not in (None, self.holder):
                 self.hear(named)
-        if self.holder is not None and self._is_back(self.holder, followed=True):
+        if self.holder is not None and self._is_back(self.holder):
             self._note(None)
         self._tell()
 
@@ -99,23 +98,28 @@ class Forgotten:
     def _claims(self) -> Iterator[tuple[RecordsHolder, int, int]]:
         """What machines show to be decided; with each how much of that the school has, as far as known, and
         for how many ticks it must be shown."""
-        host, gossip = self._host, self._gossip
+        host, forked, mine = self._host, self._gossip.forked, self._feed.latest
         if host.full:  # its consensus stands still: it may take itself for the leader long after
             return
-        if host.is_leader:
-            for machine in gossip.news:
-                reached = 0 if machine in gossip.forked else host.raft.log.last.index
-                claim = self._shown(machine, reached)
-                if claim is not None and not host.applied < claim.last.index <= host.raft.log.last.index:
-                    yield claim, reached, LOOKS
-            return
-        mine, is_fork = self._feed.latest, self._is_forked()
-        if mine is not None and (is_fork or self._is_left_alone()):
-            yield RecordsHolder(host.machine, mine.raw), 0, LOOKS if is_fork else LOOKS_ALONE
-        elif host.raft.leader is not None:  # who was away for long tells only the voters of its time
-            for machine in gossip.forked:
-                if (claim := self._shown(machine, 0)) is not None and claim.last.index <= host.applied:
-                    yield claim, 0, LOOKS
+        along = {host.machine, *filter(self._gossip.has_fresh, host.voters)} - forked
+        if host.machine in host.voters and self._are_most(along) and (host.is_leader or forked):
+            yield from self._claims_of_others(forked)
+        elif mine is not None and self._are_most(forked):
+            yield RecordsHolder(host.machine, mine.raw), 0, LOOKS
+        elif mine is not None and host.leader is None and self._are_most(self._gone()):
+            yield RecordsHolder(host.machine, mine.raw), 0, LOOKS_ALONE
+
+    def _claims_of_others(self, forked: Set[int]) -> Iterator[tuple[RecordsHolder, int, int]]:
+        """For a voter of the school's history. Followers look too: who was away for long tells only the
+        voters of its time. What is beyond them may be on its way while anybody leads."""
+        host, last = self._host, self._host.raft.log.last.index
+        for machine in self._gossip.news if host.is_leader else forked:
+            reached = 0 if machine in forked else last
+            if (claim := self._shown(machine, reached)) is None:
+                continue
+            is_beyond = claim.last.index > last and (host.is_leader or host.raft.leader is None)
+            if claim.last.index <= host.applied or is_beyond:
+                yield claim, reached, LOOKS
 
     def _shown(self, machine: int, beyond: int) -> RecordsHolder | None:
         """What a keeper signed of a machine that says, these seconds, to have applied more than that."""
@@ -132,38 +136,26 @@ class Forgotten:
             return entry is not None and entry.head == said.head
         return False
 
-    def _is_forked(self) -> bool:
-        """Whether the leader, or what voters announce, has other entries than are decided here. Not where the
-        leader has only applied less: after an update each applies all anew."""
-        leader = self._host.leader or 0
-        return self._feed.contradicted or (leader in self._gossip.forked and self._gossip.has_fresh(leader))
+    def _are_most(self, machines: Set[int]) -> bool:
+        """Whether most voters are among them."""
+        voters = self._host.voters
+        return sum(voter in machines for voter in voters) >= majority(len(voters))
 
-    def _is_left_alone(self) -> bool:
-        """Whether nobody leads because most voters are not any more what they were."""
-        runs, voters = self._host.links.runs, self._host.raft.configuration.voters
-        back = runs.set_back()
-        gone = [
-            each
-            for each in voters
-            if each.machine in back
-            or ((run := runs.of(each.machine)) is not None and run.incarnation != each.incarnation)
-        ]
-        return self._host.leader is None and bool(voters) and len(gone) >= majority(len(voters))
+    def _gone(self) -> Set[int]:
+        """The machines that are heard only from earlier disks, and the voters that are in later lives."""
+        runs = self._host.links.runs
+        return runs.set_back() | {
+            each.machine
+            for each in self._host.raft.configuration.voters
+            if (run := runs.of(each.machine)) is not None and run.incarnation != each.incarnation
+        }
 
-    def _is_back(self, holder: RecordsHolder, *, followed: bool = False) -> bool:
-        """Whether the school goes on from those records, or without that machine. `followed`: only where more
-        was decided after them, since who leads may be known from an old announcement."""
+    def _is_back(self, holder: RecordsHolder) -> bool:
+        """Whether most voters have those records, in the lives in which they vote, or the holder is out."""
         record, last = self._ledger.machine(holder.machine), holder.last
         if record is not None and not record.active:
             return True
-        if self._host.leader is None:
-            return False
-        if holder.machine == self._host.machine:  # that one has them anyhow: have others come after them?
-            latest = self._feed.latest
-            return latest is not None and latest.index > last.index
-        if self._is_forked() or Alarm.DIVERGENCE in self._host.alarms:  # this one remembers them too
-            return False
-        return self._has(last) and (not followed or self._host.applied > last.index)
+        return self._has(last) and self._gossip.proven >= last.index and not self._are_most(self._gone())
 
     # --- remembering ---
 

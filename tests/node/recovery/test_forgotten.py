@@ -64,10 +64,12 @@ class Node:
         self.host.entry = lambda index: SimpleNamespace(head=head(index))
         self.host.raft = SimpleNamespace(configuration=SimpleNamespace(voters=voters), log=SimpleNamespace())
         self.host.raft.leader = leader
-        self.gossip: Any = SimpleNamespace(news={}, forked=set())
+        self.gossip: Any = SimpleNamespace(news={}, forked=set(), proven=0)
         self.gossip.has_fresh = self.gossip.news.__contains__
-        self.feed: Any = SimpleNamespace(contradicted=False)
+        self.feed: Any = SimpleNamespace()
         self.move(applied)
+        if leader is not None:
+            self.hears(OTHER, applied)
         me = SimpleNamespace(folder=folder, school=SimpleNamespace(epoch=school.ledger.epoch))
         parts: Any = me, self.host, self.gossip, self.feed
         self.looks = Forgotten(*parts)
@@ -93,7 +95,6 @@ class Node:
 
 def test_a_leader_finds_a_machine_that_shows_more(tmp_path: Path, school: Class) -> None:
     node = Node(tmp_path, school, 12, ME)
-    node.hears(OTHER, 12)
     node.hears(PUPILS, 19)
     assert node.after_a_while(looks=LOOKS - 1) is None, "it may be on its way"
     assert node.after_a_while(looks=1) == LostRecords("PC-8", 19, False)
@@ -127,6 +128,7 @@ def test_it_stays_known_while_the_tables_are_made_anew(tmp_path: Path, school: C
 
 def test_nobody_is_believed_without_a_keepers_word(tmp_path: Path, school: Class) -> None:
     node = Node(tmp_path, school, 12, ME)
+    node.gossip.proven = 12
     pupils = school.machines[PUPILS]
     for word in (
         b"so many",
@@ -183,27 +185,42 @@ def test_a_leader_that_applies_all_anew_forgot_nothing(tmp_path: Path, school: C
     node = Node(tmp_path, school, 19, OTHER)
     node.hears(OTHER, 3)
     assert node.after_a_while() is None
+
+
+@pytest.mark.parametrize("leader", [None, ME, OTHER])
+def test_who_has_another_history_than_most_voters_names_itself(
+    tmp_path: Path, school: Class, leader: int | None
+) -> None:
+    """Also where it was elected, and they are further."""
+    node = Node(tmp_path, school, 19, leader)
+    node.hears(OTHER, 25, school.announce(25, salt=1))
     node.gossip.forked.add(OTHER)
-    assert node.after_a_while(looks=LOOKS).here, "it has decided something else"
+    assert node.after_a_while() is None, "one against one: the third will tell which is the school"
+    node.hears(THIRD, 25, school.announce(25, salt=1))
+    node.gossip.forked.add(THIRD)
+    assert node.after_a_while(looks=LOOKS).here
 
 
-def test_who_is_only_told_of_other_records_knows_it(tmp_path: Path, school: Class) -> None:
-    """A leader that was set back is not heard by who remembers it: what it has decided comes by the feed."""
+@pytest.mark.parametrize(("leader", "theirs"), [(None, 12), (None, 25), (THIRD, 12)])
+def test_most_voters_name_the_one_with_another_history(
+    tmp_path: Path, school: Class, leader: int | None, theirs: int
+) -> None:
+    """Also where nobody leads, or that one."""
+    node = Node(tmp_path, school, 19, leader)
+    node.hears(OTHER, 19)
+    node.hears(THIRD, theirs, school.announce(theirs, salt=1))
+    node.gossip.forked.add(THIRD)
+    assert node.after_a_while(looks=LOOKS) == LostRecords("PC-6", theirs, False)
+
+
+def test_who_has_no_vote_names_no_voter(tmp_path: Path, school: Class) -> None:
+    """The leader does not hear it, so cannot tell it that their histories differ."""
     node = Node(tmp_path, school, 19, OTHER)
-    node.feed.contradicted = True
-    assert node.after_a_while(looks=LOOKS).index == 19
-
-
-@pytest.mark.parametrize("how", ["by the leader's log", "by the leader's gossip"])
-def test_a_second_machine_that_remembers_names_the_first(tmp_path: Path, school: Class, how: str) -> None:
-    """That it has those records does not mean that the school has."""
-    node = Node(tmp_path, school, 19, OTHER)
-    if how == "by the leader's log":
-        node.host.alarms.set(Alarm.DIVERGENCE, index=13)
-    else:
-        node.gossip.forked.add(OTHER)
-    node.hears(OTHER, 15, holder=RecordsHolder(THIRD, school.announce(19)))
-    assert node.after_a_while(looks=1) == LostRecords("PC-6", 19, False)
+    node.host.machine = PUPILS
+    node.hears(ME, 19)
+    node.hears(THIRD, 12, school.announce(12, salt=1))
+    node.gossip.forked.add(THIRD)
+    assert node.after_a_while() is None
 
 
 def test_a_machine_whose_own_log_is_in_doubt_names_nobody_for_that(tmp_path: Path, school: Class) -> None:
@@ -214,13 +231,13 @@ def test_a_machine_whose_own_log_is_in_doubt_names_nobody_for_that(tmp_path: Pat
     assert node.after_a_while() is None
 
 
-def test_it_takes_a_later_entry_to_show_that_the_school_has_them_again(tmp_path: Path, school: Class) -> None:
-    """Machines that remember feed each other with yesterday's announcement, which names a leader."""
-    node = Node(tmp_path, school, 19, None)
+def test_it_takes_most_voters_to_show_that_the_school_has_them_again(tmp_path: Path, school: Class) -> None:
+    """That a second machine remembers them does not, whoever it takes for the leader."""
+    node = Node(tmp_path, school, 20, OTHER)
+    node.gossip.proven = 18
     node.looks.hear(RecordsHolder(THIRD, school.announce(19)))
-    node.host.leader = OTHER
     assert node.after_a_while() == LostRecords("PC-6", 19, False)
-    node.move(20)
+    node.gossip.proven = 19
     assert node.after_a_while(looks=1) is None
 
 
@@ -233,6 +250,8 @@ def test_who_is_left_alone_by_voters_that_forgot_knows_it(tmp_path: Path, school
     node.runs.judge(OTHER, Run(bytes([1]) * 16, 8, LIFE))  # one gave its vote up since
     assert node.after_a_while(looks=LOOKS) is None, "they may catch up by themselves"
     assert node.after_a_while(looks=LOOKS_ALONE).here
+    node.gossip.proven = 19
+    assert node.after_a_while().here, "they were fed, but can elect nobody"
 
 
 def test_it_is_known_until_the_school_goes_on_from_there(tmp_path: Path, school: Class) -> None:
@@ -241,6 +260,7 @@ def test_it_is_known_until_the_school_goes_on_from_there(tmp_path: Path, school:
     node.looks.hear(RecordsHolder(THIRD, school.announce(19, salt=1)))
     node.looks.hear(RecordsHolder(OTHER, school.announce(15, salt=1)))
     again = Node(tmp_path, school, 25, ME)
+    again.gossip.proven = 25
     assert again.after_a_while() == LostRecords("PC-6", 19, False), "other records are there now"
     again.host.entry = lambda index: SimpleNamespace(head=head(index, salt=1))
     school.ledger.epoch = 2
