@@ -88,7 +88,7 @@ class Gossip:
         self._claims: dict[int, StateClaim] = {}
         self._differing: dict[int, StateClaim] = {}
         self._forked: set[int] = set()
-        """Those of the machines that differ which have decided other entries than this one."""
+        """Those of the machines that differ which have decided other entries than this one, as seen here."""
         self._agreeing: dict[int, int] = {}
         host.links.on(MachineStatus, self._receive)
 
@@ -176,7 +176,7 @@ class Gossip:
         )
         for machine in self._circle():
             if machine != self._me:
-                is_forked = machine in self._forked and self.has_fresh(machine)
+                is_forked = machine in self._forked and self.has_fresh(machine)  # no echo of what it told
                 self._links.send(machine, replace(status, forked=True) if is_forked else status)
 
     def _circle(self) -> Iterable[int]:

@@ -41,7 +41,7 @@ class Identity:
     traits: tuple[bytes, ...]
     """Hashes of what identifies the hardware (network cards), as at the making of the key."""
     confirmed: int = 0
-    """The boot counter of its last start that most voters knew (`runs`)."""
+    """The boot counter of its last start that most voters knew (`runs`); above `boot` after `catch_up`."""
 
     @property
     def hardware(self) -> bytes:

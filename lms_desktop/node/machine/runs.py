@@ -139,10 +139,10 @@ class RunBook:
         """The machines whose latest start was from an earlier disk, and that have not come back since."""
         return frozenset(machine for machine, known in self._known.items() if known.last)
 
-    def forgetful(self, times: int = FORGETS) -> Mapping[int, int]:
-        """The machines that started from an earlier disk at least so many times in a row, up to their latest
-        start, and how often they did."""
-        return {number: known.set_back for number, known in self._known.items() if known.set_back >= times}
+    def forgetful(self) -> Mapping[int, int]:
+        """The machines that started from an earlier disk at least `FORGETS` times in a row, up to their
+        latest start, and how often they did."""
+        return {number: known.set_back for number, known in self._known.items() if known.set_back >= FORGETS}
 
     def _note(self, machine: int, known: _Highest) -> None:
         self._known[machine] = known

@@ -102,9 +102,9 @@ class Forgotten:
         if host.full:  # its consensus stands still: it may take itself for the leader long after
             return
         along = {host.machine, *filter(self._gossip.has_fresh, host.voters)} - forked
-        if host.machine in host.voters and self._are_most(along) and (host.is_leader or forked):
+        if host.machine in host.voters and self._are_most(along):
             yield from self._claims_of_others(forked)
-        elif mine is not None and self._are_most(forked):
+        if mine is not None and self._are_most(forked):
             yield RecordsHolder(host.machine, mine.raw), 0, LOOKS
         elif mine is not None and host.leader is None and self._are_most(self._gone()):
             yield RecordsHolder(host.machine, mine.raw), 0, LOOKS_ALONE
@@ -155,6 +155,8 @@ class Forgotten:
         record, last = self._ledger.machine(holder.machine), holder.last
         if record is not None and not record.active:
             return True
+        if holder.machine in (forked := self._gossip.forked) and self._are_most(forked):
+            return True  # it is one of them: this machine cannot compare what it lacks
         return self._has(last) and self._gossip.proven >= last.index and not self._are_most(self._gone())
 
     # --- remembering ---

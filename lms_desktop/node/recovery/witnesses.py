@@ -16,7 +16,7 @@ that one refuses, would stay in its log, and nobody who lacks them could be elec
 import asyncio
 import contextlib
 import logging
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from random import Random
 from typing import Final
@@ -68,8 +68,11 @@ class Witnesses:
         self._begin_again = begin_again
         self._saved = feed.latest
         self._lacks = 0
+        self._forgot: set[int] = set()
+        """Machines that were heard from an earlier disk since anybody led, though they have caught up."""
         self._tasks: list[asyncio.Task[None]] = []
         host.links.serve(GetRemembered, self._answer)
+        host.on_role_change(self._look_who_leads)
         host.fitness.asks = host.votes and len(host.voters) > 1
 
     def start(self) -> None:
@@ -84,11 +87,16 @@ class Witnesses:
 
     # --- who remembers ---
 
+    def _look_who_leads(self) -> None:
+        if self._host.leader is not None:
+            self._forgot.clear()
+
     def _answer(self, sender: Sender, _: GetRemembered) -> Remembered:
         links, latest, voters = self._host.links, self._feed.latest, self._host.voters
         run = links.latest_run(sender)
-        forgot = links.runs.forgetful(1).keys() & set(voters)
-        most_forgot = len(forgot) >= majority(len(voters))
+        if self._host.leader is None:
+            self._forgot |= links.runs.set_back()
+        most_forgot = len(self._forgot.intersection(voters)) >= majority(len(voters))
         return Remembered(run.boot, run.nonce, latest.raw if latest is not None else None, most_forgot)
 
     async def _keep(self) -> None:
@@ -125,7 +133,7 @@ class Witnesses:
                 others = self._others()
                 answers = zip(others, await asyncio.gather(*map(self._ask, others)), strict=True)
                 told = {machine: answer for machine, answer in answers if answer is not None}
-                if self._was_set_back(list(told.values())):
+                if self._was_set_back(told):
                     return
                 if self._is_all(told) and self._host.fitness.clock.compared:
                     break
@@ -153,12 +161,12 @@ class Witnesses:
         enough = told.keys() - voters or told.keys() >= voters - {self._host.machine}
         return bool(enough) and all(each.nonce == self._me.identity.nonce for each in told.values())
 
-    def _was_set_back(self, told: Sequence[Remembered]) -> bool:
-        """Whether this machine's disk was, with those of most voters: it then begins again."""
+    def _was_set_back(self, told: Mapping[int, Remembered]) -> bool:
+        """Whether this machine's disk was, with those of most voters: it then begins again as a voter."""
         identity, last = self._me.identity, self._host.raft.log.last.index
         missing = [
             (said, each)
-            for each in told
+            for each in told.values()
             if (said := self._host.ledger.announced(each.announced)) is not None and said.index > last
         ]
         if not missing:
@@ -170,9 +178,17 @@ class Witnesses:
             self._host.step(Decided(said.term, said.index))
         boots = [each.boot for _, each in missing if each.most_forgot and each.nonce != identity.nonce]
         later = [boot for boot in boots if boot <= identity.boot + MAX_JUMP]
-        if 2 * len(later) <= len(missing):
+        if 2 * len(later) <= len(missing) or not self._do_voters_agree(told):
             return False
         _log.error("this machine's disk was set back, with those of most voters")
         identities.catch_up(self._me.folder, identity, max(later))
         self._begin_again()  # an earlier run is given nothing
         return True
+
+    def _do_voters_agree(self, told: Mapping[int, Remembered]) -> bool:
+        """Whether a voter says that most forgot, or most know no later start of this machine, and could elect
+        it as it is. Else a pupil's machine could save the vote of one that was set back alone."""
+        voters = self._host.voters
+        theirs = [told[voter] for voter in voters if voter in told]
+        unaware = 1 + sum(each.nonce == self._me.identity.nonce for each in theirs)
+        return any(each.most_forgot for each in theirs) or unaware >= majority(len(voters))

@@ -213,6 +213,19 @@ def test_most_voters_name_the_one_with_another_history(
     assert node.after_a_while(looks=LOOKS) == LostRecords("PC-6", theirs, False)
 
 
+def test_a_name_is_taken_back_when_most_voters_turn_out_to_be_of_its_history(
+    tmp_path: Path, school: Class
+) -> None:
+    """The third was applying all anew, and had not come to where the histories part."""
+    node = Node(tmp_path, school, 19, None)
+    node.hears(OTHER, 25, school.announce(25, salt=1))
+    node.hears(THIRD, 3)
+    node.gossip.forked.add(OTHER)
+    assert node.after_a_while().machine == "PC-4"
+    node.gossip.forked.add(THIRD)
+    assert node.after_a_while(looks=LOOKS).here
+
+
 def test_who_has_no_vote_names_no_voter(tmp_path: Path, school: Class) -> None:
     """The leader does not hear it, so cannot tell it that their histories differ."""
     node = Node(tmp_path, school, 19, OTHER)
@@ -248,6 +261,9 @@ def test_who_is_left_alone_by_voters_that_forgot_knows_it(tmp_path: Path, school
         node.runs.judge(machine, Run(LIFE, 7, LIFE))
         node.runs.was_set_back(machine, b"another")
     node.runs.judge(OTHER, Run(bytes([1]) * 16, 8, LIFE))  # one gave its vote up since
+    node.hears(OTHER, 12)
+    node.hears(PUPILS, 12)
+    node.gossip.forked.add(PUPILS)  # so it says, to silence this one
     assert node.after_a_while(looks=LOOKS) is None, "they may catch up by themselves"
     assert node.after_a_while(looks=LOOKS_ALONE).here
     node.gossip.proven = 19
