@@ -9,7 +9,7 @@ Raft promises nothing then, and the invariants of `checks` do not hold. What is 
    lost; and the school goes on.
 4. Where most voters were wiped, nobody leads.
 5. Where most voters went on without what a machine knew to be decided, every machine names one that has more
-   than they: whoever leads, and in whichever order they are switched on.
+   than they: whoever leads, and in whichever order they are switched on. No other is named before.
 6. Where nothing was lost, nobody is named.
 
 So what is lost is still on the machine that came too late, and people are led to it. What they see is tested
@@ -110,6 +110,7 @@ class Catastrophe(World):
         self._voters = [node for node in self._nodes if node.disk.log]
         self._fed_from = 0
         self._lookouts: dict[int, Lookout] = {}
+        self._ever_named: set[int] = set()
         self._folder = TemporaryDirectory()
 
     def run(self) -> Report:
@@ -213,6 +214,7 @@ class Catastrophe(World):
 
         if more:
             require(self._until(all_know, TOLD_MS), "no loss is silent", (more, self._named(), self._nodes))
+            require(self._ever_named <= more, "no other is named on the way", (more, self._ever_named))
         else:
             require(not self._named(), "nobody is named where nothing was lost", (self._named(), self._nodes))
 
@@ -248,6 +250,7 @@ class Catastrophe(World):
         for node in self._nodes:
             if not node.busy:
                 lookouts[node.machine].tick()
+        self._ever_named.update(self._named().values())
         if not isinstance(self.checks, Aftermath):
             require(not self._named(), "nobody is named where nothing was lost", self._named())
 
