@@ -183,6 +183,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 def pytest_collection_finish() -> None:
     """Let the app wait as long as a busy machine takes, and the collector pass over what stays anyhow."""
     gc.freeze()
+    gc.set_threshold(20_000)
     from tests.patience import be_patient  # by now the tests have loaded what they need of the app
 
     be_patient()

@@ -214,7 +214,8 @@ class Node:
         answers = type(event.message) in (AppendReply, VoteReply)
         if self.up and not answers and not may_lead(self.raft, self, machine):
             return
-        if self.up and not leaves_room(self.raft, event.message, self.utc + self._class_ahead()):
+        is_later = self.up and event.message.term > self.raft.term
+        if is_later and not leaves_room(self.raft, event.message, self.utc + self._class_ahead()):
             return
         if self.up and self.book.judge(machine, sender) is not RunVerdict.SUPERSEDED:
             self.latest[machine] = max(sender.nonce, self.latest.get(machine, b""))

@@ -28,4 +28,4 @@ def test_a_seed_replays_exactly_in_another_process() -> None:
     assert here.trace != World(6).run().trace
     program = "from tests.sim.world import World; print(World(5).run().trace)"
     there = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
-    assert there.stdout.strip() == here.trace
+    assert int(there.stdout) == here.trace

@@ -5,11 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from hashlib import blake2b
 from heapq import heappop, heappush
 from itertools import count
 from random import Random
-from struct import Struct
 from typing import Any
 
 from lms_desktop.node.machine.runs import Run
@@ -44,7 +42,6 @@ STEADFAST = 0.5
 """In how many seeds a healthy leader is put to the test at the end."""
 TWIN = 100
 """A twin's place is its machine's number and this."""
-_traced = Struct(">6Q").pack
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +55,7 @@ class Report:
     steps: int
     virtual_ms: int
     counts: Counter[str]
-    trace: str
+    trace: int
 
 
 class World:
@@ -75,7 +72,7 @@ class World:
         self._events: list[tuple[int, int, Callable[..., object], tuple[Any, ...]]] = []
         self._order = count()
         self._names = count(1)
-        self._hash = blake2b(digest_size=16)
+        self._trace = 0
         self._random = random
         election = random.choice((500, 1000))
         self.settings = replace(
@@ -173,7 +170,8 @@ class World:
     def trace(self, node: Node, update: Update) -> None:
         """Remember this step for the comparison of two runs."""
         last = node.raft.log.last.index
-        self._hash.update(_traced(self.now, node.place, update.term, update.commit, last, len(update.send)))
+        step = self._trace, self.now, node.place, update.term, update.commit, last, len(update.send)
+        self._trace = hash(step)  # of numbers: the same in every process
 
     # --- a run -----------------------------------------------------------------------------------------
 
@@ -211,7 +209,7 @@ class World:
             self.steps,
             self.now,
             self.counts,
-            self._hash.hexdigest(),
+            self._trace,
         )
 
     def _bear_bad_links(self) -> None:

@@ -7,7 +7,7 @@ import pytest
 
 from lms_desktop.trust.asks import QuotedPassage
 from lms_desktop.tutor.draft import Draft
-from lms_desktop.tutor.encoder import Encoder, load_encoder
+from lms_desktop.tutor.encoder import Encoder
 
 ALGAE = "Reef-building corals live with algae which give them most of their food and their colour."
 BLEACH = (
@@ -17,11 +17,6 @@ SOURCES = [QuotedPassage(1, 1, ALGAE, 900), QuotedPassage(1, 2, BLEACH, 800)]
 QUESTION = "Why do the corals bleach?"
 FOOD = "Corals get most of their food from algae."
 WARM = "Corals expel the algae when the water is too warm."
-
-
-@pytest.fixture(scope="module")
-def encoder() -> Encoder:
-    return load_encoder(prefer_addon=False)
 
 
 def written(

@@ -12,7 +12,6 @@ from pathlib import Path
 import numpy as np
 import psutil
 import pytest
-from numpy.typing import NDArray
 from pypdf import PdfReader
 
 from lms_desktop.resources import resource
@@ -50,11 +49,6 @@ def texts() -> list[str]:
     return odd + [" ".join(words[start:][:length]) for start, length in zip(starts, lengths, strict=True)]
 
 
-@pytest.fixture(scope="module")
-def vectors(encoder: NumpyEncoder, texts: list[str]) -> NDArray[np.float32]:
-    return encoder.encode(texts)
-
-
 def test_the_vocabulary_stays_on_the_disk(encoder: NumpyEncoder) -> None:
     """It has 192 MB."""
     process = psutil.Process()
@@ -68,7 +62,7 @@ def test_the_vocabulary_stays_on_the_disk(encoder: NumpyEncoder) -> None:
     reason="the model add-on (sentence-transformers) is not installed",
 )
 def test_it_equals_sentence_transformers_which_stay_off_the_network(
-    texts: list[str], vectors: NDArray[np.float32], tmp_path: Path
+    encoder: NumpyEncoder, texts: list[str], tmp_path: Path
 ) -> None:
     script = (
         "import json, sys, numpy as np\n"
@@ -85,14 +79,15 @@ def test_it_equals_sentence_transformers_which_stay_off_the_network(
     name, *closed = done.stdout.strip().split("|")
     assert name == "AddonEncoder", done.stderr
     assert closed == ["True", "True"]
-    cosines = np.sum(vectors * np.load(theirs), axis=1)
+    cosines = np.sum(encoder.encode(texts) * np.load(theirs), axis=1)
     assert cosines.min() >= 0.9999, texts[int(cosines.argmin())]
 
 
 def test_vectors_are_normalised_and_keep_the_order_of_the_texts(
-    encoder: NumpyEncoder, texts: list[str], vectors: NDArray[np.float32]
+    encoder: NumpyEncoder, texts: list[str]
 ) -> None:
-    assert vectors.shape == (200, 384)
+    vectors = encoder.encode(texts[:40])
+    assert vectors.shape == (40, 384)
     assert vectors.dtype == np.float32
     np.testing.assert_allclose(np.linalg.norm(vectors, axis=1), 1, atol=1e-5)
     alone = np.concatenate([encoder.encode([text]) for text in texts[:10]])

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.tutor.encoder import Encoder, load_encoder
+from lms_desktop.tutor.encoder import Encoder
 from lms_desktop.tutor.evidence import Evidence, contradict
 
 STATEMENTS = Path(__file__).with_name("statements.jsonl")
@@ -15,11 +15,6 @@ DOUBTED = 2  # of 30 true ones; it doubted 5
 
 HEAP = "A heap is a tree in which no child is smaller than its parent. The smallest value stands at the root."
 REEF = "The reef grows where the water is warm. Cook saw it in 1770, and it was 2,300 kilometres long."
-
-
-@pytest.fixture(scope="module")
-def encoder() -> Encoder:
-    return load_encoder(prefer_addon=False)
 
 
 def test_false_sentences_are_doubted_and_true_ones_are_not(encoder: Encoder) -> None:

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from lms_desktop.protocol.tutor import Accepted, AskUpdate, Failed, Finished, PermittedAsk, Token
 from lms_desktop.trust.asks import QuotedPassage
 from lms_desktop.tutor import loading, models
-from lms_desktop.tutor.encoder import Encoder, load_encoder
+from lms_desktop.tutor.encoder import Encoder
 from lms_desktop.tutor.generation import SYSTEM, Generator, Prompter, QuestionTooLong
 from lms_desktop.tutor.models import ModelError
 from lms_desktop.tutor.retrieval import extractive_answer
@@ -91,11 +91,6 @@ def tokenizer(chat_template: str | None = None) -> Tokenizer:
 def text_of(words: Tokenizer, tokens: Sequence[int]) -> str:
     """The tokens' text with the model's marks."""
     return str(words._reader.decode(tokens, skip_special_tokens=False))
-
-
-@pytest.fixture(scope="module")
-def encoder() -> Encoder:
-    return load_encoder(prefer_addon=False)
 
 
 @pytest.fixture(scope="module")

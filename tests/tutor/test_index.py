@@ -18,7 +18,7 @@ from lms_desktop import processes
 from lms_desktop.protocol.tutor import Document, DocumentFile
 from lms_desktop.tutor import index as under_test
 from lms_desktop.tutor.documents import TextCache
-from lms_desktop.tutor.encoder import Encoder, load_encoder
+from lms_desktop.tutor.encoder import Encoder
 from lms_desktop.tutor.index import BuildProgress, CourseIndex, Index, IndexDamaged, IndexFailed
 from lms_desktop.tutor.passages import normal, readable
 from tests.tutor import pdfs, scans
@@ -43,14 +43,9 @@ class Counting:
         return self._encoder.encode_questions(questions)
 
 
-@pytest.fixture(scope="module")
-def numpy_encoder() -> Encoder:
-    return load_encoder(prefer_addon=False)
-
-
 @pytest.fixture
-def encoder(numpy_encoder: Encoder) -> Counting:
-    return Counting(numpy_encoder)
+def encoder(encoder: Encoder) -> Counting:
+    return Counting(encoder)
 
 
 @pytest.fixture

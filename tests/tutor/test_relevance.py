@@ -7,7 +7,7 @@ import pytest
 
 from lms_desktop.protocol.tutor import Judged, RelevanceReason
 from lms_desktop.trust.asks import Verdict
-from lms_desktop.tutor.encoder import Encoder, load_encoder
+from lms_desktop.tutor.encoder import Encoder
 from lms_desktop.tutor.index import CourseIndex
 from lms_desktop.tutor.question import lines
 from lms_desktop.tutor.relevance import (
@@ -23,11 +23,6 @@ from lms_desktop.tutor.retrieval import retrieve
 from tests.tutor.courses import ask, indexed
 
 SEARCH = ("Why must the list be sorted for binary search?", "Because half of it is thrown away each time.")
-
-
-@pytest.fixture(scope="module")
-def encoder() -> Encoder:
-    return load_encoder(prefer_addon=False)
 
 
 @pytest.fixture(scope="module")

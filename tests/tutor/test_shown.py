@@ -2,7 +2,7 @@
 
 import pytest
 
-from lms_desktop.tutor.encoder import Encoder, load_encoder
+from lms_desktop.tutor.encoder import Encoder
 from lms_desktop.tutor.passages import passages
 from lms_desktop.tutor.shown import untouched
 from lms_desktop.tutor.tasks import tasks
@@ -12,11 +12,6 @@ SHEET = """Task 1: Why do corals turn white?
 Task 2: How does a river make a waterfall?
 
 Task 3: Which gas do plants take from the air?"""
-
-
-@pytest.fixture(scope="module")
-def encoder() -> Encoder:
-    return load_encoder(prefer_addon=False)
 
 
 @pytest.mark.parametrize(

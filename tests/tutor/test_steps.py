@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from lms_desktop.protocol.tutor import Document, Judged, RelevanceReason
 from lms_desktop.trust.asks import QuotedPassage, Verdict
 from lms_desktop.tutor.documents import TextCache
-from lms_desktop.tutor.encoder import Encoder, load_encoder
+from lms_desktop.tutor.encoder import Encoder
 from lms_desktop.tutor.index import CourseIndex, Index
 from lms_desktop.tutor.relevance import Judgement
 from lms_desktop.tutor.steps import TaskHelp, in_its_place
@@ -38,11 +38,6 @@ TEXTS = {
     ),
     SOLUTIONS: ("material", "Solutions", "Lena gets 2% simple interest: 0.02 × 450 = 9 euros in one year."),
 }
-
-
-@pytest.fixture(scope="module")
-def encoder() -> Encoder:
-    return load_encoder(prefer_addon=False)
 
 
 @pytest.fixture(scope="module")

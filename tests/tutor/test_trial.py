@@ -31,12 +31,11 @@ QUESTIONS = (
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
-    """A course of a PDF, a scan and an assignment, with another course beside it."""
+    """A course of a PDF and an assignment, with another course beside it."""
     place, beside = tmp_path / "reefs", tmp_path / "heaps"
     (place / "week 1").mkdir(parents=True)
     beside.mkdir()
     pdfs.with_text(place / "week 1" / "bleaching.pdf", [["Coral reefs"], [BLEACHING]])
-    scans.scan(place / "scan.pdf", [ImageOps.mirror(scans.page(BLEACHING))])
     (place / "assignment.txt").write_text(TASK, "utf-8")
     (place / "game.sb3").write_bytes(b"PK")
     (beside / "heaps.txt").write_text(HEAP, "utf-8")
@@ -52,6 +51,7 @@ def asked(tmp_path: Path, text: str = QUESTIONS, encoding: str = "utf-16") -> Pa
 def test_a_folder_answers_as_a_course_would(
     folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
+    scans.scan(folder / "scan.pdf", [ImageOps.mirror(scans.page(BLEACHING))])
     outcome = tmp_path / "out.json"
     words = ["try", str(folder), str(asked(tmp_path)), "--json", str(outcome)]
     assert main(words, data=tmp_path / "data") == 0
@@ -119,9 +119,9 @@ def test_what_cannot_be_tried_is_told_in_a_sentence(
 def test_a_folder_of_more_than_a_course_is_refused(
     folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(trial, "FILES", 3)
+    monkeypatch.setattr(trial, "FILES", 2)
     assert main(["try", str(folder), str(asked(tmp_path))], data=tmp_path / "data") == 1
-    assert "more than 3 files" in capsys.readouterr().err
+    assert "more than 2 files" in capsys.readouterr().err
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="Ctrl+C is a signal elsewhere")

@@ -27,7 +27,7 @@ from lms_desktop.protocol.tutor import (
 )
 from lms_desktop.trust.asks import QuotedPassage, Verdict
 from lms_desktop.tutor import worker
-from lms_desktop.tutor.encoder import Encoder, load_encoder
+from lms_desktop.tutor.encoder import Encoder
 from lms_desktop.tutor.relevance import Classifier, Judgement
 from lms_desktop.tutor.worker import Asker, Indexer, Writer
 from tests.tutor import scans
@@ -36,11 +36,6 @@ from tests.tutor.test_generation import ADDON, gpt2, hub_tokenizer, made
 
 REEF = "The reef grows where the water is warm and clear. It bleaches when the water is too warm for long."
 HEAP = "A heap is a tree in which no child is smaller than its parent. Its smallest value stands at the root."
-
-
-@pytest.fixture(scope="module")
-def encoder() -> Encoder:
-    return load_encoder(prefer_addon=False)
 
 
 def told(course: int, *texts: str, more: bool = False, edition: int = 1) -> Open:
