@@ -109,11 +109,12 @@ async def administrator_screens(
         ("machines-has-more", replace(page, status=has_more, machines=put_back)),
     ):
         shell.show_standing(shown.status)
+        shell._show_status(0)
         machines.show_machines(shown)
         await quiet(lambda: settled(window))
         machines.show_machines(shown)
         camera.shoot(name, window)
-    shell.show_standing(status)
+    shell.refresh_status()
     along = tuple((row.machine, row.name) for row in (other, *more))
     behind = Outlook(1, 1234, ((other.name, 1240),), 1238, 2, along, bytes(64))
     ahead = Outlook(1, 1234, (), 1234, 0, along, bytes(64), has_more=True, forgotten=37, since=5)
