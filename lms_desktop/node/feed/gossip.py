@@ -4,7 +4,7 @@ they listen, whom they refused.
 Voters and keepers tell all voters; the other machines tell the voters that do not lead, who tell all, and a
 leader that has decided something else than they have. The leader tells a quarter of the others each second,
 so that it hears few and its cost hardly grows with the class. Each node compares its own head and verdict
-digest with those of the others that are not ahead of it, and tells them where the heads differ. Who differs
+digest with those of the others that are not ahead of it, and tells them if the heads differ. Who differs
 is shown to IT, and `fitness` says what it means where voters do.
 """
 

@@ -151,12 +151,13 @@ class Forgotten:
         }
 
     def _is_back(self, holder: RecordsHolder) -> bool:
-        """Whether most voters have those records, in the lives in which they vote, or the holder is out."""
+        """Whether most voters have those records, in the lives in which they vote; or the holder was
+        removed."""
         record, last = self._ledger.machine(holder.machine), holder.last
         if record is not None and not record.active:
             return True
         if holder.machine in (forked := self._gossip.forked) and self._are_most(forked):
-            return True  # it is one of them: this machine cannot compare what it lacks
+            return True  # it is of their history, which this machine cannot look into
         return self._has(last) and self._gossip.proven >= last.index and not self._are_most(self._gone())
 
     # --- remembering ---
