@@ -181,6 +181,9 @@ FORGOTTEN: dict[str, Switch] = {
     "who is further tells the other that they have forked": _switch(
         Gossip.tick, "forked=True", "forked=False", seed=277, world=Catastrophe
     ),
+    "who has another history than most voters names itself": _switch(
+        Forgotten._claims, "self._are_most(forked)", "False", seed=456, world=Catastrophe
+    ),
     "who merely has records has not more": _switch(
         Forgotten._claims, "self._are_most(forked)", "True", seed=0, world=Catastrophe
     ),
