@@ -44,6 +44,11 @@ class Identity:
     """The boot counter of its last start that most voters knew (`runs`); above `boot` after `catch_up`."""
 
     @property
+    def next_boot(self) -> int:
+        """The boot counter of the next start: above those that this disk has forgotten too."""
+        return max(self.boot, self.confirmed) + 1
+
+    @property
     def hardware(self) -> bytes:
         """32 bytes that stand for this hardware, told to the school at joining. A virtual machine has made-up
         addresses only, which then stand for it; where there are none, its key does."""
@@ -66,7 +71,7 @@ def start(folder: Path, traits: tuple[bytes, ...] | None = None) -> Identity:
     if path.exists():
         known = _read(path)
         if not known.traits or not here or set(known.traits) & set(here):
-            return _write(path, replace(known, boot=next_boot(folder)))
+            return _write(path, replace(known, boot=known.next_boot))
         aside = _put_aside(path, "other-hardware")
         before = next((each for each, key in former(folder) if set(key.traits) & set(here)), None)
         if before is not None:
@@ -100,10 +105,7 @@ def last_boot(folder: Path) -> int:
 def next_boot(folder: Path) -> int:
     """The number that `start` will count. Raises IdentityUnreadable."""
     path = folder / FILE
-    if not path.exists():
-        return 1
-    known = _read(path)
-    return max(known.boot, known.confirmed) + 1
+    return _read(path).next_boot if path.exists() else 1
 
 
 def renew_incarnation(folder: Path, identity: Identity, *, above_boot: int = 0) -> Identity:
