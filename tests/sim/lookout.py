@@ -14,7 +14,6 @@ from typing import Any
 from lms_desktop.node.feed.gossip import Gossip, Self
 from lms_desktop.node.machine.alarms import Alarms
 from lms_desktop.node.recovery.forgotten import Forgotten
-from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry
 from lms_desktop.protocol.peers import MachineStatus
 from lms_desktop.trust.primitives import SigningKey
@@ -55,8 +54,6 @@ class Lookout:
 
     def tick(self) -> None:
         """Tell the others, and look."""
-        if self._node.diverged:
-            self.alarms.set(Alarm.DIVERGENCE, index=self.applied)
         self._gossip.tick()
         self.forgotten.tick()
 
