@@ -4,8 +4,6 @@ import re
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
-from lms_desktop.trust.asks import QuotedPassage
-from lms_desktop.tutor.encoder import Encoder
 from lms_desktop.tutor.evidence import Evidence
 from lms_desktop.tutor.passages import BLOCK, Span, split_sentences
 from lms_desktop.tutor.question import language
@@ -36,22 +34,16 @@ class Draft:
     """
 
     def __init__(
-        self,
-        question: str,
-        sources: Sequence[QuotedPassage],
-        encoder: Encoder,
-        decode: Callable[[Sequence[int]], str],
-        stops: Sequence[str],
+        self, question: str, evidence: Evidence, decode: Callable[[Sequence[int]], str], stops: Sequence[str]
     ) -> None:
         """`stops` are strings at which the answer ends."""
-        quotes = [source.quote for source in sources]
-        self.sources = sources
+        self.sources = evidence.sources
         self.text = ""
         self.doubtful: list[Span] = []
         self.complete = False
         self._question = question
-        self._passages = " ".join(quotes)
-        self._evidence = Evidence(quotes, encoder)
+        self._passages = " ".join(source.quote for source in self.sources)
+        self._evidence = evidence
         self._lists = set(_INDEXED.findall(f"{question} {self._passages}"))
         self._decode = decode
         self._stops = stops

@@ -15,7 +15,7 @@ import queue
 import socket
 import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from itertools import accumulate
@@ -28,9 +28,8 @@ import msgspec
 from lms_desktop import files
 from lms_desktop.protocol.tutor import AskUpdate, PermittedAsk, Token
 from lms_desktop.translation import _
-from lms_desktop.trust.asks import QuotedPassage
 from lms_desktop.tutor.draft import ANSWER_CHARS, Draft
-from lms_desktop.tutor.encoder import Encoder
+from lms_desktop.tutor.evidence import Evidence
 from lms_desktop.tutor.generation import ANSWER_TOKENS, EARLIER_CHARS, conversation, ended, question_of
 from lms_desktop.tutor.models import ENDPOINT, ModelError, activate, models_folder
 from lms_desktop.tutor.scheduler import CANCELLED, COMPLETE, DEADLINE, LENGTH, QUEUED
@@ -136,7 +135,6 @@ class Endpoint:
     """What `generation.Generator` is for a model of this machine. Everything is called from one thread."""
 
     service: Service
-    encoder: Encoder
     _answers: dict[bytes, _Answer] = field(default_factory=dict)
     _news: "queue.SimpleQueue[tuple[bytes, str, str]]" = field(default_factory=queue.SimpleQueue)
 
@@ -160,20 +158,18 @@ class Endpoint:
         """Whether a step would do nothing."""
         return not self._answers
 
-    def submit(self, ask: PermittedAsk, sources: Sequence[QuotedPassage], deadline: float) -> None:
+    def submit(self, ask: PermittedAsk, evidence: Evidence, deadline: float) -> None:
         """Take a question with the passages that answer it, as `Generator.submit` does."""
         if ask.id in self._answers:
             return
         pieces: list[str] = []
-        draft = Draft(
-            ask.text, sources, self.encoder, lambda places: "".join(pieces[place] for place in places), ()
-        )
+        draft = Draft(ask.text, evidence, lambda places: "".join(pieces[place] for place in places), ())
         self._answers[ask.id] = answer = _Answer(draft, pieces, deadline)
         if len(self._answers) > QUEUED:
             self._news.put((ask.id, "", LENGTH))  # its passages are the answer
             return
         talk = [(asked[:EARLIER_CHARS], said[:EARLIER_CHARS]) for asked, said in ask.history]
-        quotes = [source.quote for source in sources]
+        quotes = [source.quote for source in evidence.sources]
         pages = [
             quote
             for quote, end in zip(quotes, accumulate(map(len, quotes)), strict=True)
@@ -253,9 +249,9 @@ def _choices(response: http.client.HTTPResponse) -> Iterator[_Choice]:
                 yield choice
 
 
-def open_endpoint(file: Path, encoder: Encoder) -> Endpoint:
+def open_endpoint(file: Path) -> Endpoint:
     """The tutor's way to the service that an administrator chose. Raises ModelError."""
-    return Endpoint(read_service(file), encoder)
+    return Endpoint(read_service(file))
 
 
 def read_service(file: Path) -> Service:

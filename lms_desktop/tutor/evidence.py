@@ -6,15 +6,16 @@ in another way may pass.
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from typing import Final
 
 import numpy as np
 
 from lms_desktop.resources import resource
-from lms_desktop.tutor.encoder import Encoder
-from lms_desktop.tutor.passages import split_sentences
+from lms_desktop.trust.asks import QuotedPassage
+from lms_desktop.tutor.encoder import Encoder, Floats
+from lms_desktop.tutor.passages import BLOCK, split_sentences
 from lms_desktop.tutor.question import language
 
 NEAR: Final = 0.65
@@ -35,14 +36,20 @@ _NO_DENIAL: Final = re.compile(r"\b(?:no|not) (?:more|less|fewer|later|only)\b")
 class Evidence:
     """Passages that an answer is held against."""
 
-    def __init__(self, quotes: Sequence[str], encoder: Encoder) -> None:
+    def __init__(
+        self, sources: Sequence[QuotedPassage], encoder: Encoder, known: Mapping[str, Floats]
+    ) -> None:
+        """`known` are sentences with their vectors, shape (384,): only the rest of the quotes is encoded."""
+        self.sources = sources
         self._encoder = encoder
         self._sentences = [
-            (number, quote, quote[begin:end])
-            for number, quote in enumerate(quotes, 1)
-            for begin, end in split_sentences(quote)
+            (number, source.quote, sentence)
+            for number, source in enumerate(sources, 1)
+            for sentence in _sentences(source.quote, known)
         ]
-        self._vectors = encoder.encode([sentence for _, _, sentence in self._sentences])
+        new = [sentence for _, _, sentence in self._sentences if sentence not in known]
+        vectors = {**known, **dict(zip(new, encoder.encode(new), strict=True))}
+        self._vectors = np.array([vectors[sentence] for _, _, sentence in self._sentences])
 
     def source(self, sentence: str) -> int | None:
         """Return the number, from 1, of the passage that says this; None where none does."""
@@ -56,6 +63,16 @@ class Evidence:
         if likeness.max() < NEAR or is_strange or contradict(sentence, nearest):
             return None
         return number
+
+
+def _sentences(quote: str, known: Iterable[str]) -> Iterator[str]:
+    """Those of the known sentences that stand in a quote, and the sentences of its rest."""
+    for sentence in sorted(known, key=len, reverse=True):  # a heading may be part of a sentence too
+        if sentence in quote:
+            quote = quote.replace(sentence, BLOCK)
+            yield sentence
+    for rest in filter(None, map(str.strip, quote.split(BLOCK))):
+        yield from (rest[begin:end] for begin, end in split_sentences(rest))
 
 
 def _has_strange_name(sentence: str, quote: str) -> bool:

@@ -6,10 +6,9 @@ from typing import Final
 
 from lms_desktop.protocol.tutor import AskUpdate, Busy, Failed, Finished, PermittedAsk, Token
 from lms_desktop.translation import N_
-from lms_desktop.trust.asks import QuotedPassage
 from lms_desktop.tutor import scheduler
 from lms_desktop.tutor.draft import Draft
-from lms_desktop.tutor.encoder import Encoder
+from lms_desktop.tutor.evidence import Evidence
 from lms_desktop.tutor.retrieval import extractive_answer
 from lms_desktop.tutor.scheduler import Ended, NextToken, Scheduler
 from lms_desktop.tutor.tokenizer import BadTemplate, Tokenizer
@@ -137,7 +136,8 @@ def plain_form(question: str, talk: Pairs, pages: Sequence[str]) -> str:
 
 
 def _pages(pages: Sequence[str]) -> list[str]:
-    return [HEADING, *pages] if pages else []
+    """In one order, whichever is best: prompts that begin alike are read once."""
+    return [HEADING, *sorted(pages)] if pages else []
 
 
 # --- answers ---
@@ -171,14 +171,11 @@ class Generator:
     Each ask that was submitted ends in exactly one of Finished, Failed and Busy.
     """
 
-    def __init__(
-        self, name: str, context: int, tokenizer: Tokenizer, queue: Scheduler, encoder: Encoder
-    ) -> None:
+    def __init__(self, name: str, context: int, tokenizer: Tokenizer, queue: Scheduler) -> None:
         self.name = name
         self._tokenizer = tokenizer
         self._prompter = Prompter(tokenizer, context)
         self._scheduler = queue
-        self._encoder = encoder
         self._drafts: dict[bytes, Draft] = {}
         self._refused: list[AskUpdate] = []
 
@@ -197,7 +194,7 @@ class Generator:
         """Whether a step would do nothing."""
         return self._scheduler.idle and not self._refused
 
-    def submit(self, ask: PermittedAsk, sources: Sequence[QuotedPassage], deadline: float) -> None:
+    def submit(self, ask: PermittedAsk, evidence: Evidence, deadline: float) -> None:
         """Take a question with the passages that answer it, the best first; `deadline` as `time.monotonic`.
 
         A question that is in hand already is not taken twice.
@@ -206,13 +203,13 @@ class Generator:
             return
         try:
             prompt = self._prompter.prompt(
-                question_of(ask), ask.history, [source.quote for source in sources]
+                question_of(ask), ask.history, [source.quote for source in evidence.sources]
             )
         except QuestionTooLong as error:
             failed = Failed("too_long", f"{error} Ask it more shortly.", False)
             self._refused.append(AskUpdate(ask.id, failed))
             return
-        draft = Draft(ask.text, sources, self._encoder, self._tokenizer.decode, self._prompter.stops)
+        draft = Draft(ask.text, evidence, self._tokenizer.decode, self._prompter.stops)
         self._drafts[ask.id] = draft
         self._scheduler.submit(ask.id, ask.student, prompt, self._prompter.answer_tokens, deadline)
 

@@ -9,7 +9,7 @@ import psutil
 
 from lms_desktop.translation import N_, _
 from lms_desktop.tutor import models, openvino_engine, torch_engine
-from lms_desktop.tutor.encoder import Encoder, has_gpu
+from lms_desktop.tutor.encoder import has_gpu
 from lms_desktop.tutor.generation import Generator
 from lms_desktop.tutor.models import ModelError
 from lms_desktop.tutor.scheduler import OutOfMemory, Scheduler
@@ -52,7 +52,7 @@ def on_processor() -> bool:
     return has_processor_engine() and not (has_gpu_engine() and has_gpu())
 
 
-def load(folder: Path, encoder: Encoder, memory: int = 0) -> Generator:
+def load(folder: Path, memory: int = 0) -> Generator:
     """Check the model in `folder` and load it; `memory`: bytes that it may take (0: what is free).
 
     Raises ModelError: refused, damaged, too large for the memory, or its add-on is not installed.
@@ -63,7 +63,7 @@ def load(folder: Path, encoder: Encoder, memory: int = 0) -> Generator:
     free = psutil.virtual_memory().available
     models.check_memory(facts, min(memory, free) if memory else free)
     try:
-        return _load(folder, facts, encoder, memory)
+        return _load(folder, facts, memory)
     except (
         OSError,
         ValueError,
@@ -81,13 +81,13 @@ def load(folder: Path, encoder: Encoder, memory: int = 0) -> Generator:
         ) from error
 
 
-def _load(folder: Path, facts: models.ModelFacts, encoder: Encoder, memory: int) -> Generator:
+def _load(folder: Path, facts: models.ModelFacts, memory: int) -> Generator:
     tokenizer, config = Tokenizer(folder), json.loads((folder / "config.json").read_text("utf-8"))
     engine = openvino_engine if facts.quantized else torch_engine
     context = min(facts.context, MOST_CONTEXT, config.get("sliding_window") or MOST_CONTEXT)
     rows, slots = engine.open_rows(folder, facts, tokenizer, context, memory)
     queue = Scheduler(rows, _stop_tokens(folder, config, tokenizer), slots)
-    return Generator(facts.name, context, tokenizer, queue, encoder)
+    return Generator(facts.name, context, tokenizer, queue)
 
 
 def _stop_tokens(folder: Path, config: dict[str, Any], tokenizer: Tokenizer) -> frozenset[int]:

@@ -223,7 +223,7 @@ def adopt(folder: Path, name: str, tutor_dir: Path) -> ModelFacts:
 
 
 def can_be_quantized(folder: Path, facts: ModelFacts) -> bool:
-    """Whether a model is of a kind that processors compute with weights of 4 bits."""
+    """Whether a model is of a kind that processors compute in whole numbers."""
     config = _json(folder / "config.json")
     rotary = config.get("rope_scaling") or config.get("rope_parameters") or {}
     plain = isinstance(rotary, dict) and rotary.get("rope_type", "default") == "default"
@@ -405,14 +405,14 @@ def _needed(config: dict[str, Any], weights: int, *, quantized: bool) -> int:
     """Bytes of memory: weights as they are computed with, the least cache of keys and values, the libraries.
 
     torch computes on a processor in float32, or in bfloat16 where a test at loading finds that faster.
-    OpenVINO keeps quantised weights as they are, in an order of its own, and keys and values in 8 bits.
+    OpenVINO keeps quantised weights as they are, in an order of its own, and keys and values in float16.
     """
     layers = _whole(config, "num_hidden_layers", "n_layer", "num_layers") or 0
     heads = _whole(config, "num_attention_heads", "n_head", "num_heads") or 1
     width = _whole(config, "hidden_size", "n_embd") or 0
     head = _whole(config, "head_dim") or width // heads
     cached = 2 * layers * (_whole(config, "num_key_value_heads") or heads) * head * CACHED_TOKENS
-    return weights * 3 // 2 + cached + OVERHEAD // 2 if quantized else weights + 4 * cached + OVERHEAD
+    return weights + 2 * cached + OVERHEAD // 2 if quantized else weights + 4 * cached + OVERHEAD
 
 
 def _whole(config: dict[str, Any], *names: str) -> int | None:
@@ -491,10 +491,8 @@ def _header(path: Path) -> tuple[dict[str, int], int]:
 
 
 def _weights_in(name: str, tensor: Any) -> int:
-    """How many weights a tensor stands for: quantised, two to a byte, and their scales are none."""
-    if name.endswith(".scale"):
-        return 0
-    return int(math.prod(tensor.get_shape())) * (2 if tensor.get_dtype() == "U8" else 1)
+    """How many weights a tensor holds: the scales of quantised ones are none."""
+    return 0 if name.endswith(".scale") else int(math.prod(tensor.get_shape()))
 
 
 # --- copies ---
@@ -533,7 +531,7 @@ def _copy_quantized(source: Path, folder: Path, name: str) -> None:
         quantize(source, folder)
     except BadWeights as error:
         raise ModelError(
-            _("{name} holds weights that are no numbers: it is damaged. Copy it again.").format(name=name)
+            _("{name} is damaged: weights are missing, or are no numbers. Copy it again.").format(name=name)
         ) from error
     for file in _files(source):
         if not (file.endswith(".safetensors") or file in (INDEX, MANIFEST, "config.json")):

@@ -10,34 +10,36 @@ et al., 2021; Shazeer, 2020). OpenVINO, the tutor's add-on, is imported only whe
 import hashlib
 import json
 import math
+import mmap
 import sys
 import weakref
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import accumulate
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import numpy as np
-from numpy.typing import ArrayLike, NDArray
+from numpy.typing import NDArray
 
 from lms_desktop.translation import _
 from lms_desktop.tutor.models import CACHED_SHARE, ModelError, ModelFacts, memory_left
-from lms_desktop.tutor.quantize import GROUP, tensors
-from lms_desktop.tutor.scheduler import OutOfMemory, slots_in
+from lms_desktop.tutor.quantize import EMBEDDING, HEAD, mapped, tensors
+from lms_desktop.tutor.scheduler import SLOTS, OutOfMemory, Piece
 from lms_desktop.tutor.tokenizer import Tokenizer
 
 if TYPE_CHECKING:
-    from openvino import Node
+    from openvino import Node, Output
 
 BLOCK: Final = 32  # tokens in a block of the cache, as OpenVINO has it on processors
+USUAL_ROW: Final = 768  # tokens: three passages, a question, and room for the longest answer
+DEVIATIONS: Final = 4.5  # standard ones, which the 8 bits of a normed state span to each side
 
 
 def open_rows(
     folder: Path, facts: ModelFacts, tokenizer: Tokenizer, context: int, memory: int
 ) -> "tuple[PagedBatch, int]":
-    """Load the model in `folder`: its rows, and how many of them with `context` tokens may run in `memory`
-    bytes (0: what is free). Raises ModelError, and what OpenVINO raises."""
+    """Load the model in `folder`: its rows, of `context` tokens at most, and how many may run at once while
+    `memory` bytes hold them (0: what is free). Raises ModelError, and what OpenVINO raises."""
     config = json.loads((folder / "config.json").read_text("utf-8"))
     if len(tokenizer) > config["vocab_size"]:
         raise ModelError(
@@ -46,11 +48,9 @@ def open_rows(
             )
         )
     rows = PagedBatch(folder, config)
-    room = int(memory_left(memory) * CACHED_SHARE)
-    slots = slots_in(room, rows.bytes_per_token * context)
-    rows.reserve(slots, context)
-    rows.forward([(rows.row(8), tokenizer.encode("Question: why?")[:8])])  # the first pass takes longer
-    return rows, slots
+    room = int(memory_left(memory) * CACHED_SHARE) // rows.bytes_per_token
+    rows.reserve(max(context, min(room, SLOTS * USUAL_ROW)))
+    return rows, SLOTS
 
 
 @dataclass(slots=True, eq=False, weakref_slot=True)
@@ -111,28 +111,33 @@ class _Blocks:
 class PagedBatch:
     """A model's rows. Not for several threads; while it computes others go on."""
 
-    def __init__(self, folder: Path, config: Mapping[str, Any], *, exact: bool = False) -> None:
-        """`exact`: compute and keep all in float32, not in what the processor does fastest. `reserve` comes
-        before the first row."""
+    def __init__(self, folder: Path, config: Mapping[str, Any]) -> None:
+        """`folder` is of a quantised model. The cache has one block until `reserve`."""
         sys.modules.setdefault("openvino_telemetry", None)  # type: ignore[arg-type]  # it would tell its maker
         from openvino import Core
 
-        precise = {"INFERENCE_PRECISION_HINT": "f32", "KV_CACHE_PRECISION": "f32"} if exact else {}
-        self._weights = dict(tensors(folder))  # the model computes with them where they lie
+        files = mapped(folder)
+        self._weights = tensors(files)
+        # Keys in 8 bits, the default, are slower; and little is left that bfloat16 could speed up.
+        precise = {"INFERENCE_PRECISION_HINT": "f32", "KV_CACHE_PRECISION": "f16"}
         self._compiled = Core().compile_model(_Graph(self._weights, config).model(), "CPU", precise)
         self._request = self._compiled.create_infer_request()
-        self._blocks = _Blocks(0)
+        self.reserve(BLOCK)
+        self.forward([Piece(self.row(1), [0])])  # the first pass copies the matrices in an order of its own
+        if sys.platform != "win32":  # there the system takes back by itself what is not read any more
+            for file in files:
+                file.madvise(mmap.MADV_DONTNEED)
 
     @property
     def bytes_per_token(self) -> int:
         """What the cache takes for each token."""
         return sum(math.prod(shape) * int(kind.size) for _name, shape, kind in self._caches()) // BLOCK
 
-    def reserve(self, rows: int, room: int) -> None:
-        """Make a cache for so many rows of `room` tokens; its memory is taken as it is used."""
+    def reserve(self, tokens: int) -> None:
+        """Make a new cache for so many tokens; its memory is taken as it is used."""
         from openvino import Tensor
 
-        blocks = rows * -(-room // BLOCK)
+        blocks = -(-tokens // BLOCK)
         for name, shape, kind in self._caches():
             self._request.set_tensor(name, Tensor(kind, [blocks, *shape]))
         self._blocks = _Blocks(blocks)
@@ -152,39 +157,51 @@ class PagedBatch:
         weakref.finalize(row, self._blocks.leave, row.blocks).atexit = False
         return row
 
-    def forward(self, pieces: Sequence[tuple[Row, Sequence[int]]]) -> list[int]:
-        """Append tokens to rows; return for each piece the likeliest token after its last (greedy)."""
-        pieces = [(row, self._unread(row, piece)) for row, piece in pieces]
-        ends = list(accumulate(len(piece) for _row, piece in pieces))
-        positions = [range(row.length, row.length + len(piece)) for row, piece in pieces]
-        used = [row.blocks[: -(-new.stop // BLOCK)] for (row, _), new in zip(pieces, positions, strict=True)]
-        given: dict[str, ArrayLike] = {
-            "tokens": np.concatenate([np.asarray(piece, np.int64) for _row, piece in pieces]),
-            "positions": np.concatenate([np.asarray(each, np.int64) for each in positions]),
-            "last": np.asarray(ends, np.int64) - 1,
-            "past": np.asarray([row.length for row, _piece in pieces], np.int32),
-            "begins": np.asarray([0, *ends], np.int32),
-            "blocks": np.concatenate([np.asarray(each, np.int32) for each in used]),
-            "block_begins": np.asarray([0, *accumulate(map(len, used))], np.int32),
-            "longest": np.asarray(max(new.stop for new in positions), np.int32),
-        }
-        self._request.infer(given)
-        found: list[int] = self._request.get_output_tensor().data.reshape(-1).tolist()
-        for row, piece in pieces:
-            self._note(row, piece)
-        return found
-
-    def _unread(self, row: Row, piece: Sequence[int]) -> Sequence[int]:
-        """What the cache does not know of a piece yet, its last token at least: the row shares the rest."""
-        while not row.last and len(piece) > BLOCK:
-            name, place = _name(row.name, piece[:BLOCK]), row.length // BLOCK
+    def skip_known(self, row: Row, tokens: Sequence[int]) -> Sequence[int]:
+        """As `scheduler.Engine.skip_known`: the row shares the full blocks that hold what it begins with."""
+        while len(row.last) + len(tokens) > BLOCK:
+            lacking = BLOCK - len(row.last)
+            name, place = _name(row.name, [*row.last, *tokens[:lacking]]), row.length // BLOCK
             block = self._blocks.share(name, row.blocks[place])
             if block is None:
                 break
-            row.blocks[place], row.name = block, name
-            row.length += BLOCK
-            piece = piece[BLOCK:]
-        return piece
+            row.blocks[place], row.name, row.last = block, name, ()
+            row.length += lacking
+            tokens = tokens[lacking:]
+        return tokens
+
+    def forward(self, pieces: Sequence[Piece]) -> list[list[int]]:
+        """As `scheduler.Engine.forward`."""
+        tokens: list[int] = []
+        positions: list[int] = []
+        scored: list[int] = []
+        blocks: list[int] = []
+        begins, block_begins = [0], [0]
+        for row, known, guess in pieces:
+            length = row.length + len(known) + len(guess)
+            tokens += [*known, *guess]
+            positions += range(row.length, length)
+            scored += range(begins[-1] + len(known) - 1, len(tokens))
+            blocks += row.blocks[: -(-length // BLOCK)]
+            begins.append(len(tokens))
+            block_begins.append(len(blocks))
+        places = {
+            "positions": positions,
+            "scored": scored,
+            "past": [piece.row.length for piece in pieces],
+            "begins": begins,
+            "blocks": blocks,
+            "block_begins": block_begins,
+            "longest": max(positions) + 1,
+        }
+        whole, scale = (self._weights[f"{EMBEDDING}.{kind}"][tokens] for kind in ("weight", "scale"))
+        given = {name: np.asarray(numbers, np.int32) for name, numbers in places.items()}
+        self._request.infer({"embeddings": whole * scale[:, None], **given})
+        likeliest = iter(self._request.get_output_tensor().data.reshape(-1).tolist())
+        answers = [piece.answer(likeliest) for piece in pieces]
+        for piece, answer in zip(pieces, answers, strict=True):
+            self._note(piece.row, [*piece.tokens, *answer[:-1]])
+        return answers
 
     def _note(self, row: Row, piece: Sequence[int]) -> None:
         """The cache holds this piece of a row now."""
@@ -203,58 +220,59 @@ def _name(before: bytes, tokens: Sequence[int]) -> bytes:
 
 @dataclass(slots=True)
 class _Graph:
-    """The model as OpenVINO's operations, from its weights by their names on the hub."""
+    """The model as OpenVINO's operations, from its quantised weights by their names on the hub.
+
+    A product of matrices is a convolution over a picture that is one token high: only those does OpenVINO
+    compute in whole numbers, and fast, on every processor. So states have the shape (1, width, 1, tokens).
+    """
 
     weights: Mapping[str, NDArray[Any]]
     config: Mapping[str, Any]
     _inputs: "dict[str, Node]" = field(default_factory=dict)
 
     def model(self) -> Any:
-        """Tokens in, the likeliest next token of each row out."""
+        """The tokens' embeddings in, out the likeliest token after each that is `scored`."""
         from openvino import Model
         from openvino import opset13 as op
 
-        for name, kind in {"tokens": np.int64, "positions": np.int64, "last": np.int64}.items():
-            self._input(name, [-1], kind)
-        for name in ("past", "begins", "blocks", "block_begins"):
+        width = self.config["hidden_size"]
+        state = _as_picture(self._input("embeddings", [-1, width], np.float32), width)
+        for name in ("positions", "scored", "past", "begins", "blocks", "block_begins"):
             self._input(name, [-1], np.int32)
         self._input("longest", [], np.int32)
-        first = op.constant(0, np.int64)
-        vocabulary = self._matrix("model.embed_tokens")
-        state = op.gather(vocabulary, self._inputs["tokens"], first)
         turns = self._turns()
         for number in range(self.config["num_hidden_layers"]):
-            state = self._layer(f"model.layers.{number}", state, turns, number)
-        state = self._norm(op.gather(state, self._inputs["last"], first), "model.norm")
-        own = "lm_head.weight" in self.weights
-        scores = op.matmul(state, self._matrix("lm_head") if own else vocabulary, False, True)
-        likeliest = op.topk(scores, op.constant(1, np.int64), -1, "max", "none").output(1)
+            state = self._layer(number, state, turns)
+        likeliest = op.topk(self._product(self._normed(state), HEAD), 1, 1, "max", "none").output(1)
         return Model([op.result(likeliest)], list(self._inputs.values()), "tutor")
 
-    def _layer(self, name: str, state: "Node", turns: "tuple[Node, Node]", number: int) -> "Node":
+    def _layer(self, number: int, state: "Node", turns: "tuple[Node, Node]") -> "Node":
         from openvino import opset13 as op
 
-        read = self._norm(state, f"{name}.input_layernorm")
-        state = op.add(
-            state,
-            self._linear(
-                self._attention(f"{name}.self_attn", read, turns, number), f"{name}.self_attn.o_proj"
-            ),
-        )
-        read = self._norm(state, f"{name}.post_attention_layernorm")
-        gate = op.swish(self._linear(read, f"{name}.mlp.gate_proj"))
-        wide = op.multiply(gate, self._linear(read, f"{name}.mlp.up_proj"))
+        name, (heads, _shared, width) = f"model.layers.{number}", self._heads()
+        attended = self._attention(f"{name}.self_attn", self._normed(state), turns, number)
+        if number == self.config["num_hidden_layers"] - 1:  # from here on only those tokens matter
+            whole = self.config["hidden_size"]
+            attended = op.gather(attended, self._inputs["scored"], 0)
+            state = _as_picture(op.gather(_as_rows(state, whole), self._inputs["scored"], 0), whole)
+        state = op.add(state, self._linear(_as_picture(attended, heads * width), f"{name}.self_attn.o_proj"))
+        read = self._normed(state)
+        gate = op.swish(self._product(read, f"{name}.mlp.gate_proj"))
+        wide = op.multiply(gate, self._product(read, f"{name}.mlp.up_proj"))
         return op.add(state, self._linear(wide, f"{name}.mlp.down_proj"))
 
     def _attention(self, name: str, read: "Node", turns: "tuple[Node, Node]", number: int) -> "Node":
+        """Shape (tokens, heads * width)."""
         from openvino import Type
         from openvino import opset13 as op
         from openvino.op import _PagedAttentionExtension
 
         heads, shared, width = self._heads()
-        query = self._turned(self._linear(read, f"{name}.q_proj"), f"{name}.q_norm", heads, turns)
-        keys = self._turned(self._linear(read, f"{name}.k_proj"), f"{name}.k_norm", shared, turns)
-        values = self._linear(read, f"{name}.v_proj")
+        joined = _as_rows(self._product(read, f"{name}.qkv_proj"), heads + 2 * shared, width)
+        to_turn, values = op.variadic_split(joined, 1, _shape(heads + shared, shared)).outputs()
+        turned = op.reshape(self._turned(to_turn, name, turns), _shape(-1, (heads + shared) * width), False)
+        query, keys = op.variadic_split(turned, 1, _shape(heads * width, shared * width)).outputs()
+        values = op.reshape(values, _shape(-1, shared * width), False).output(0)
         caches = [self._input(f"{kind}_cache.{number}", [-1] * 4, Type.dynamic) for kind in ("key", "value")]
         rows = [self._inputs[each] for each in ("past", "begins", "blocks", "block_begins")]
         none, no_scores = op.constant(np.zeros(0, np.int32)), op.constant(np.zeros(0, np.float32))
@@ -266,7 +284,7 @@ class _Graph:
         more += [op.constant(np.zeros(0, np.uint8)), none]
         scale = op.constant(width**-0.5, np.float32)
         attention = _PagedAttentionExtension(
-            [each.output(0) for each in (query, keys, values, *caches, *rows, scale, *more)]
+            [query, keys, values, *(each.output(0) for each in (*caches, *rows, scale, *more))]
         )
         facts = attention.get_rt_info()
         for kind in "kv":
@@ -280,7 +298,7 @@ class _Graph:
         return heads, self.config.get("num_key_value_heads") or heads, width
 
     def _turns(self) -> "tuple[Node, Node]":
-        """By how much each half of a head is turned at each position: cosine and sine."""
+        """By how much each half of a head is turned at each position: cosine, and sine with its sign."""
         from openvino import opset13 as op
 
         width = self._heads()[2]
@@ -288,51 +306,52 @@ class _Graph:
         steps = (theta ** (-np.arange(0, width, 2) / width)).astype(np.float32).reshape(1, 1, -1)
         places = op.reshape(op.convert(self._inputs["positions"], np.float32), _shape(-1, 1, 1), False)
         angles = op.multiply(places, op.constant(steps))
-        angles = op.concat([angles, angles], -1)
-        return op.cos(angles), op.sin(angles)
+        sine = op.sin(angles)
+        return op.cos(op.concat([angles, angles], -1)), op.concat([op.negative(sine), sine], -1)
 
-    def _turned(self, state: "Node", norm: str, heads: int, turns: "tuple[Node, Node]") -> "Node":
-        """Queries or keys, turned by their place in the text."""
+    def _turned(self, state: "Output", name: str, turns: "tuple[Node, Node]") -> "Node":
+        """The heads of queries and keys, turned by their place in the text; shape (tokens, heads, width)."""
         from openvino import opset13 as op
 
-        width = self._heads()[2]
-        state = op.reshape(state, _shape(-1, heads, width), False)
-        if f"{norm}.weight" in self.weights:
-            state = self._norm(state, norm)
-        left, right = op.split(state, op.constant(2, np.int64), 2).outputs()
-        crossed = op.concat([op.negative(right), left], -1)
-        turned = op.add(op.multiply(state, turns[0]), op.multiply(crossed, turns[1]))
-        return op.reshape(turned, _shape(-1, heads * width), False)
+        heads, shared, width = self._heads()
+        if f"{name}.q_norm.weight" in self.weights:
+            factors = np.repeat(
+                [self.weights[f"{name}.{each}_norm.weight"] for each in "qk"], [heads, shared], 0
+            )
+            unit = op.normalize_l2(state, _shape(2), self.config["rms_norm_eps"] * width, "add")
+            state = op.multiply(unit, op.constant(factors * width**0.5))
+        crossed = op.roll(state, _shape(width // 2), _shape(2))
+        return op.add(op.multiply(state, turns[0]), op.multiply(crossed, turns[1]))
 
-    def _norm(self, state: "Node", name: str) -> "Node":
+    def _normed(self, state: "Node") -> "Node":
+        """The state's RMS norm in 8 bits. Rotated, its numbers lie in a bell curve of known width."""
         from openvino import opset13 as op
 
-        mean = op.reduce_mean(op.multiply(state, state), _shape(-1), True)
-        size = op.sqrt(op.add(mean, op.constant(self.config["rms_norm_eps"], np.float32)))
-        return op.multiply(
-            op.divide(state, size), op.constant(self.weights[f"{name}.weight"].astype(np.float32))
-        )
+        width = self.config["hidden_size"]
+        unit = op.normalize_l2(state, _shape(1), self.config["rms_norm_eps"] * width, "add")
+        return _rounded(unit, DEVIATIONS / width**0.5, DEVIATIONS)
 
     def _linear(self, state: "Node", name: str) -> "Node":
+        """A matrix times numbers of unknown size: each token's are rounded by their largest."""
         from openvino import opset13 as op
 
-        found = op.matmul(state, self._matrix(name), False, True)
-        bias = self.weights.get(f"{name}.bias")
-        return found if bias is None else op.add(found, op.constant(bias.astype(np.float32)))
+        largest = op.maximum(op.reduce_max(op.abs(state), _shape(1), True), _number(1e-20))
+        return self._product(_rounded(op.divide(state, largest), 1, 1), name, largest)
 
-    def _matrix(self, name: str) -> "Node":
-        """The weights as float32, which OpenVINO leaves in 4 or 8 bits where they are."""
+    def _product(self, rounded: "Node", name: str, factors: "Node | None" = None) -> "Node":
+        """A matrix times what `_rounded` gave, times each token's factor, and its bias."""
         from openvino import Shape, Tensor, Type
         from openvino import opset13 as op
 
-        weights, scale = self.weights[f"{name}.weight"], self.weights.get(f"{name}.scale")
-        if scale is None:
-            return op.constant(weights.astype(np.float32))
-        rows, groups = scale.shape
-        kind = Type.i4 if weights.dtype == np.uint8 else Type.i8
-        whole = op.constant(Tensor(weights, Shape([rows, groups, GROUP]), kind), shared_memory=True)
-        found = op.multiply(op.convert(whole, np.float16), op.constant(scale[..., None]))
-        return op.convert(op.reshape(found, _shape(rows, groups * GROUP), False), np.float32)
+        weights = self.weights[f"{name}.weight"]
+        whole = op.constant(Tensor(weights, Shape([*weights.shape, 1, 1]), Type.i8), shared_memory=True)
+        scale = op.constant(self.weights[f"{name}.scale"].reshape(-1, 1, 1, 1))
+        matrix = op.multiply(op.convert(whole, np.float32), scale)
+        found = op.convolution(rounded, matrix, [1, 1], [0, 0], [0, 0], [1, 1])
+        if factors is not None:
+            found = op.multiply(found, factors)
+        bias = self.weights.get(f"{name}.bias")
+        return found if bias is None else op.add(found, op.constant(bias.reshape(1, -1, 1, 1)))
 
     def _input(self, name: str, shape: Sequence[int], kind: Any) -> "Node":
         from openvino import opset13 as op
@@ -347,3 +366,31 @@ def _shape(*lengths: int) -> "Node":
     from openvino import opset13 as op
 
     return op.constant(np.asarray(lengths, np.int64))
+
+
+def _number(value: float) -> "Node":
+    from openvino import opset13 as op
+
+    return op.constant(value, np.float32)
+
+
+def _rounded(state: "Node", largest: float, becomes: float) -> "Node":
+    """In 256 steps from about `-largest` to `largest`, which stands for `becomes`; more is cut off."""
+    from openvino import opset13 as op
+
+    bounds = [_number(each * end) for each in (largest, becomes) for end in (-128 / 127, 1)]
+    return op.fake_quantize(state, *bounds, 256)
+
+
+def _as_picture(rows: "Node", width: int) -> "Node":
+    """(tokens, width) as (1, width, 1, tokens)."""
+    from openvino import opset13 as op
+
+    return op.transpose(op.reshape(rows, _shape(1, 1, -1, width), False), _shape(0, 3, 1, 2))
+
+
+def _as_rows(picture: "Node", *widths: int) -> "Node":
+    """(1, width, 1, tokens) as (tokens, *widths)."""
+    from openvino import opset13 as op
+
+    return op.reshape(op.transpose(picture, _shape(0, 3, 2, 1)), _shape(-1, *widths), False)

@@ -1,13 +1,17 @@
-"""Language models in a seventh of their size, for processors: most weights in 4 bits.
+"""Language models for processors, which multiply whole numbers of 8 bits twice as fast as floats, or more.
 
-Each row is cut in groups of 32 weights, which share a scale: the weight that is largest without its sign
-becomes -8, and all others a whole number from there to 7 (llama.cpp's `Q4_0`). The vocabulary, which is read
-and compared, has 8 bits. A quantised model is a folder as before; its config.json says so, and `NAME.weight`
-has `NAME.scale` beside it.
+Each row of a matrix becomes whole numbers and one scale. What the matrices are multiplied with is rounded
+too, and there a few huge numbers would leave no bits for the others. So the state that the layers share is
+rotated, which spreads those over all: the matrices that write to it are rotated, and those that read it, and
+the model computes what it did before (Ashkboos et al., QuaRot, 2024).
+
+A quantised model is a folder as before; its config.json says so, `NAME.weight` has `NAME.scale` beside it,
+the weights of a norm are part of the matrices that follow it, and `qkv_proj` holds three matrices.
 """
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from mmap import ACCESS_READ, mmap
 from pathlib import Path
 from typing import Any, Final
 
@@ -17,76 +21,112 @@ from safetensors.numpy import save_file
 
 Floats = NDArray[np.float32]
 
-GROUP: Final = 32
-METHOD: Final = {"quant_method": "lms-desktop", "bits": 4, "group": GROUP}
+METHOD: Final = {"quant_method": "lms-desktop", "bits": 8, "rotation": "hartley"}
 """Stands in config.json as `quantization_config`."""
+LARGEST: Final = 63
+"""Of the weights. Processors without VNNI add two products in 16 bits, and cut off in silence what more would
+give (`findings/openvino_int8_saturates.sh`)."""
 WEIGHTS: Final = "model.safetensors"
-VOCABULARY: Final = ("model.embed_tokens.weight", "lm_head.weight")
-_TYPES: Final = {"F32": "<f4", "F16": "<f2", "BF16": "<u2", "U8": "u1", "I8": "i1"}
+EMBEDDING: Final = "model.embed_tokens"
+HEAD: Final = "lm_head"
+_TYPES: Final = {"F32": "<f4", "F16": "<f2", "BF16": "<u2", "I8": "i1"}
+_ROWS: Final = 1_024  # that are rotated at once: it takes four times their memory
 
 
 class BadWeights(Exception):
-    """Weights that are no numbers."""
+    """Weights that are no numbers, are missing, or do not fit together."""
 
 
-def tensors(folder: Path) -> Iterator[tuple[str, NDArray[Any]]]:
-    """Each tensor of a folder's safetensors files, mapped from the disk; bfloat16 comes as float32.
+def mapped(folder: Path) -> list[mmap]:
+    """A folder's safetensors files, mapped from the disk. Raises OSError."""
+    found = []
+    for path in sorted(folder.glob("*.safetensors")):
+        with path.open("rb") as file:
+            found.append(mmap(file.fileno(), 0, access=ACCESS_READ))
+    return found
+
+
+def tensors(files: Iterable[mmap]) -> dict[str, NDArray[Any]]:
+    """The tensors of these files, where they lie; bfloat16 comes as uint16.
 
     The files were judged by `models.check`. https://github.com/huggingface/safetensors#format
     """
-    for path in sorted(folder.glob("*.safetensors")):
-        raw = np.memmap(path, np.uint8, "r")
+    found = {}
+    for raw in (np.frombuffer(file, np.uint8) for file in files):
         begin = 8 + int(raw[:8].view("<u8")[0])
         header = json.loads(bytes(raw[8:begin]))
+        header.pop("__metadata__", None)
         for name, facts in header.items():
-            if name == "__metadata__":
-                continue
             first, last = facts["data_offsets"]
-            found = raw[begin + first : begin + last].view(_TYPES[facts["dtype"]])
-            if facts["dtype"] == "BF16":
-                found = (found.astype("<u4") << 16).view("<f4")
-            yield name, found.reshape(facts["shape"])
+            tensor = raw[begin + first : begin + last].view(_TYPES[facts["dtype"]])
+            found[name] = tensor.reshape(facts["shape"])
+    return found
 
 
 def quantize(folder: Path, target: Path) -> None:
-    """Write a model's weights anew into `target`, and its configuration. What has no whole groups stays as it
-    is. Raises OSError, BadWeights."""
-    found: dict[str, NDArray[Any]] = {}
-    for name, tensor in tensors(folder):
-        weights = tensor.astype(np.float32)
-        if not np.isfinite(weights).all():
-            raise BadWeights(name)
-        if weights.ndim != 2 or weights.shape[1] % GROUP:
-            found[name] = weights
-            continue
-        scale = name.removesuffix(".weight") + ".scale"
-        found[name], found[scale] = in_8_bits(weights) if name in VOCABULARY else in_4_bits(weights)
-    save_file(found, target / WEIGHTS, {"format": "np"})
+    """Write a model's weights anew into `target`, and its configuration. Raises OSError, BadWeights."""
     config = json.loads((folder / "config.json").read_text("utf-8"))
+    found: dict[str, NDArray[Any]] = {}
+    try:
+        for name, weights in _rotated_model(tensors(mapped(folder)), config["num_hidden_layers"]):
+            if not np.isfinite(weights).all():
+                raise BadWeights(name)
+            if weights.ndim == 2:
+                found[name], found[name.removesuffix("weight") + "scale"] = in_whole_numbers(weights)
+            else:
+                found[name] = weights
+    except (KeyError, ValueError, TypeError, IndexError) as error:
+        raise BadWeights(error) from error
+    save_file(found, target / WEIGHTS, {"format": "np"})
     (target / "config.json").write_text(
         json.dumps({**config, "quantization_config": METHOD}, indent=2), "utf-8"
     )
 
 
-def in_4_bits(weights: Floats) -> tuple[NDArray[np.uint8], NDArray[np.float16]]:
-    """Two whole numbers from -8 to 7 in each byte, the first in the lower half, shape (rows, columns / 2);
-    and the scales, shape (rows, columns / 32)."""
-    groups = weights.reshape(len(weights), -1, GROUP)
-    largest = np.take_along_axis(groups, np.abs(groups).argmax(-1, keepdims=True), -1)
-    scale = (largest / -8).astype(np.float16)
-    whole = np.clip(np.rint(_divided(groups, scale)), -8, 7).astype(np.int8).reshape(len(weights), -1)
-    halves = whole.view(np.uint8) & np.uint8(15)
-    return halves[:, 0::2] | halves[:, 1::2] << np.uint8(4), scale[..., 0]
+def _rotated_model(stored: dict[str, NDArray[Any]], layers: int) -> Iterator[tuple[str, Floats]]:
+    """The weights of a model that computes the same from a rotated state; empties `stored`."""
+
+    def take(name: str, kind: str = "weight") -> Floats:
+        return _floats(stored.pop(f"{name}.{kind}"))
+
+    stored.setdefault(f"{HEAD}.weight", stored[f"{EMBEDDING}.weight"])
+    yield f"{EMBEDDING}.weight", rotate(take(EMBEDDING))
+    yield f"{HEAD}.weight", rotate(take(HEAD) * take("model.norm"))
+    for layer in (f"model.layers.{number}" for number in range(layers)):
+        parts = [f"{layer}.self_attn.{each}_proj" for each in "qkv"]
+        joined = np.concatenate([take(name) for name in parts])
+        yield f"{layer}.self_attn.qkv_proj.weight", rotate(joined * take(f"{layer}.input_layernorm"))
+        if f"{parts[0]}.bias" in stored:
+            yield f"{layer}.self_attn.qkv_proj.bias", np.concatenate([take(name, "bias") for name in parts])
+        factors = take(f"{layer}.post_attention_layernorm")
+        for name in (f"{layer}.mlp.gate_proj", f"{layer}.mlp.up_proj"):
+            yield f"{name}.weight", rotate(take(name) * factors)
+        for name in (f"{layer}.self_attn.o_proj", f"{layer}.mlp.down_proj"):
+            yield f"{name}.weight", rotate(take(name).T).T
+            if f"{name}.bias" in stored:
+                yield f"{name}.bias", rotate(take(name, "bias")[None])[0]
+    yield from ((name, _floats(tensor)) for name, tensor in stored.items() if tensor.ndim == 1)
 
 
-def in_8_bits(weights: Floats) -> tuple[NDArray[np.int8], NDArray[np.float16]]:
-    """Whole numbers from -127 to 127, and their scales, shape (rows, columns / 32)."""
-    groups = weights.reshape(len(weights), -1, GROUP)
-    scale = (np.abs(groups).max(-1, keepdims=True) / 127).astype(np.float16)
-    whole = np.clip(np.rint(_divided(groups, scale)), -127, 127).astype(np.int8)
-    return whole.reshape(weights.shape), scale[..., 0]
+def _floats(tensor: NDArray[Any]) -> Floats:
+    if tensor.dtype == np.uint16:
+        return (tensor.astype("<u4") << 16).view("<f4")
+    return tensor.astype(np.float32)
 
 
-def _divided(groups: Floats, scale: NDArray[np.float16]) -> Floats:
-    divisor = scale.astype(np.float32)
-    return np.divide(groups, divisor, out=np.zeros_like(groups), where=divisor != 0)
+def rotate(rows: Floats) -> Floats:
+    """Each row with signs changed as by chance, then its discrete Hartley transform (Bracewell, 1983), which
+    keeps lengths and angles and takes rows of any length. Shape (rows, columns)."""
+    signs = np.random.default_rng(0).choice(np.float32([-1, 1]), rows.shape[1])
+    found = np.empty(rows.shape, np.float32)
+    for first in range(0, len(rows), _ROWS):
+        waves = np.fft.fft(rows[first : first + _ROWS] * signs, norm="ortho")
+        found[first : first + _ROWS] = waves.real - waves.imag
+    return found
+
+
+def in_whole_numbers(weights: Floats) -> tuple[NDArray[np.int8], Floats]:
+    """Whole numbers from `-LARGEST` to `LARGEST`, shape (rows, columns); each row's scale, shape (rows,)."""
+    scale = np.abs(weights).max(1, keepdims=True) / LARGEST
+    scale[scale == 0] = 1
+    return np.rint(weights / scale).astype(np.int8, order="C"), scale[:, 0]

@@ -82,6 +82,18 @@ def quoted(hits: Sequence[Hit], limit: int = QUOTES) -> tuple[QuotedPassage, ...
     return tuple(found)
 
 
+def sentences_of(course: CourseIndex, sources: Sequence[QuotedPassage]) -> dict[str, Floats]:
+    """Return the sentences of the pages that are quoted, each with its vector of unit length."""
+    pages = {(source.document, source.file, source.page) for source in sources}
+    found = {}
+    for row, passage in enumerate(course.passages):
+        if (passage.document, passage.file, passage.page) in pages:
+            vectors = course.sentence_vectors[np.searchsorted(course.sentence_rows, row) :]
+            for (begin, end), vector in zip(passage.sentences, vectors, strict=False):
+                found[normal(passage.text[begin:end])] = vector / np.linalg.norm(vector)
+    return found
+
+
 def extractive_answer(sources: Sequence[QuotedPassage]) -> str:
     """Return the answer without a language model: a paragraph for each source, `[n]` naming the n-th; one
     that is a page to read has no quote."""

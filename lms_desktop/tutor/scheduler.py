@@ -4,13 +4,18 @@ Each step is one forward pass: every running answer gets its next token, and new
 beside them within a budget of tokens, so that a crowd of newcomers never stalls those who read already.
 Students take turns; each has one answer running and two waiting at most. No I/O, no torch, no thread: whoever
 owns it calls `step`.
+
+Answers repeat much of their passages, and a pass takes several tokens of few rows nearly as fast as one. So
+what follows an answer's last tokens in its prompt is given as a guess, and kept as far as the model would
+have written it (speculative decoding by prompt lookup: Leviathan et al., 2023; Saxena, 2023).
 """
 
 import time
 from collections import OrderedDict, deque
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Final, Protocol
+from itertools import islice
+from typing import Any, Final, NamedTuple, Protocol
 
 from lms_desktop.protocol.tutor import Accepted, AskUpdate, Busy
 
@@ -18,9 +23,10 @@ SLOTS: Final = 32
 QUEUED: Final = 128
 QUEUED_EACH: Final = 2
 STEP_TOKENS: Final = 256
-PIECE_TOKENS: Final = 32
-"""A prompt is read in multiples of these, and its rest: an engine may know some of them already."""
-_GUESSED_S: Final = 10.0  # an answer's duration before one has been seen
+GUESS_TOKENS: Final = 5
+GUESS_AFTER: Final = 3  # tokens of an answer that stand so in its prompt
+GUESSING: Final = 8  # answers at most; with more, each token of a pass costs what it does alone
+_ASSUMED_S: Final = 10.0  # an answer's duration before one has been seen
 _WEIGHT: Final = 0.2  # of the latest answer in the mean duration
 
 CANCELLED, DEADLINE, OUT_OF_MEMORY = "cancelled", "deadline", "out_of_memory"
@@ -36,6 +42,21 @@ class OutOfMemory(Exception):
     """The engine could not get memory for a step."""
 
 
+class Piece(NamedTuple):
+    """Tokens for a row of an engine, and a guess of those that follow them."""
+
+    row: Any
+    tokens: Sequence[int]
+    guess: Sequence[int] = ()
+
+    def answer(self, likeliest: Iterator[int]) -> list[int]:
+        """What of the guess is right, and the token after that. Takes from `likeliest` the token after
+        `tokens`, and that after each of the guess."""
+        found = list(islice(likeliest, len(self.guess) + 1))
+        wrong = (place for place, token in enumerate(self.guess) if token != found[place])
+        return found[: next(wrong, len(self.guess)) + 1]
+
+
 class Engine(Protocol):
     """What computes: `openvino_engine.PagedBatch`, `torch_engine.Batch`."""
 
@@ -43,14 +64,19 @@ class Engine(Protocol):
         """Return an empty row for that many tokens. Raises OutOfMemory."""
         ...
 
-    def forward(self, pieces: Sequence[tuple[Any, Sequence[int]]]) -> list[int]:
-        """Append tokens to rows; return the token after each piece. Raises OutOfMemory: nothing changed."""
+    def skip_known(self, row: Any, tokens: Sequence[int]) -> Sequence[int]:
+        """Append what needs no pass, for another row has read it; return the rest, one token at least."""
+        ...
+
+    def forward(self, pieces: Sequence[Piece]) -> list[list[int]]:
+        """Return each piece's `answer`, greedily. Its row, which stands in no other piece, has its tokens
+        then, and the answer but for its last. Raises OutOfMemory: no row has changed."""
         ...
 
 
 @dataclass(frozen=True, slots=True)
 class NextToken:
-    """The next token of an answer."""
+    """The next token of an answer; a step may bring several."""
 
     id: bytes
     token: int
@@ -71,14 +97,21 @@ Event = NextToken | Ended | AskUpdate
 class _Ask:
     id: bytes
     student: int
+    prompt: tuple[int, ...]
     unread: Sequence[int]  # what the model is given next: the prompt's rest, then the last token made
-    room: int
     most: int
     deadline: float
     position: int = -1
     row: Any = None
-    made: int = 0
+    made: list[int] = field(default_factory=list)
     began: float = 0.0
+
+    def guess(self) -> Sequence[int]:
+        """What the prompt has after the answer's last tokens; one more token has room beyond it."""
+        last, most = tuple(self.made[-GUESS_AFTER:]), min(GUESS_TOKENS, self.most - len(self.made) - 1)
+        ends = range(GUESS_AFTER, len(self.prompt))
+        end = next((end for end in ends if self.prompt[end - GUESS_AFTER : end] == last), ends.stop)
+        return self.prompt[end : end + most]
 
 
 @dataclass(slots=True)
@@ -95,7 +128,7 @@ class Scheduler:
     )  # students in order of their turn
     _running: list[_Ask] = field(default_factory=list)  # in order of their start
     _events: list[Event] = field(default_factory=list)
-    _duration: float = _GUESSED_S
+    _duration: float = _ASSUMED_S
     _made: int = 0  # tokens of answers
     _worked: float = 0.0  # seconds that they and their prompts took
     _lent: int = field(init=False)  # slots, at present
@@ -129,7 +162,7 @@ class Scheduler:
         if self.queued >= QUEUED or len(theirs) >= QUEUED_EACH + (not self._runs(student)):
             self._events.append(AskUpdate(ask_id, Busy()))
             return
-        ask = _Ask(ask_id, student, tuple(prompt), len(prompt) + most, most, deadline)
+        ask = _Ask(ask_id, student, tuple(prompt), tuple(prompt), most, deadline)
         self._waiting.setdefault(student, deque()).append(ask)
 
     def cancel(self, ask_id: bytes) -> None:
@@ -176,7 +209,7 @@ class Scheduler:
             asks = self._waiting[student]
             ask = asks[0]
             try:
-                ask.row = self.engine.row(ask.room)
+                ask.row = self.engine.row(len(ask.prompt) + ask.most)
             except OutOfMemory:
                 if self._running:
                     self._lent = len(self._running)
@@ -226,29 +259,31 @@ class Scheduler:
     def _pass(self) -> None:
         """One forward pass over each row's last token, or as much of its prompt as the budget still holds."""
         budget = self.step_tokens
-        given: list[tuple[_Ask, Sequence[int]]] = []
+        guesses = len(self._running) <= GUESSING and all(ask.made for ask in self._running)
+        given: dict[_Ask, Piece] = {}
         for ask in self._running:
-            piece = ask.unread
-            if not ask.made and len(piece) > budget:
-                piece = piece[: budget - budget % PIECE_TOKENS]
-            if piece:
-                given.append((ask, piece))
-                budget -= 0 if ask.made else len(piece)
-        tokens = self.engine.forward([(ask.row, piece) for ask, piece in given])
-        for (ask, piece), token in zip(given, tokens, strict=True):
-            ask.unread = ask.unread[len(piece) :]
+            if ask.made:
+                given[ask] = Piece(ask.row, ask.unread, ask.guess() if guesses else ())
+            elif budget:
+                ask.unread = self.engine.skip_known(ask.row, ask.unread)
+                given[ask] = Piece(ask.row, ask.unread[:budget])
+                budget -= len(given[ask].tokens)
+        answers = self.engine.forward(list(given.values()))
+        for (ask, piece), tokens in zip(given.items(), answers, strict=True):
+            ask.unread = ask.unread[len(piece.tokens) :]
             if not ask.unread:
-                self._take(ask, token)
+                self._take(ask, tokens)
 
-    def _take(self, ask: _Ask, token: int) -> None:
-        if token in self.stop_tokens:
-            self._end(ask, COMPLETE)
-            return
-        ask.made += 1
-        self._made += 1
-        ask.unread = (token,)
-        self._events.append(NextToken(ask.id, token))
-        if ask.made == ask.most:
+    def _take(self, ask: _Ask, tokens: Sequence[int]) -> None:
+        for token in tokens:
+            if token in self.stop_tokens:
+                self._end(ask, COMPLETE)
+                return
+            ask.made.append(token)
+            self._made += 1
+            self._events.append(NextToken(ask.id, token))
+        ask.unread = tokens[-1:]
+        if len(ask.made) == ask.most:
             self._end(ask, LENGTH)
 
     def _end_id(self, ask_id: bytes, reason: str) -> None:

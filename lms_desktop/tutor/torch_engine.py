@@ -18,7 +18,7 @@ from lms_desktop.translation import _
 from lms_desktop.tutor import models
 from lms_desktop.tutor.encoder import stay_offline
 from lms_desktop.tutor.models import ModelError
-from lms_desktop.tutor.scheduler import OutOfMemory, slots_in
+from lms_desktop.tutor.scheduler import OutOfMemory, Piece, slots_in
 from lms_desktop.tutor.tokenizer import Tokenizer
 
 if TYPE_CHECKING:
@@ -72,36 +72,41 @@ class Batch:
         except (RuntimeError, MemoryError) as error:
             raise _translated(error) from error
 
-    def forward(self, pieces: Sequence[tuple[KeyValueCache, Sequence[int]]]) -> list[int]:
-        """Append tokens to rows; return for each piece the likeliest token after its last (greedy).
+    def skip_known(self, row: KeyValueCache, tokens: Sequence[int]) -> Sequence[int]:
+        """All tokens: rows share nothing here."""
+        return tokens
 
-        A row stands in at most one piece. If it raises OutOfMemory no row has changed.
-        """
+    def forward(self, pieces: Sequence[Piece]) -> list[list[int]]:
+        """As `scheduler.Engine.forward`."""
         import torch
 
         spans: list[_Span] = []
         tokens: list[int] = []
         positions: list[int] = []
-        for row, piece in pieces:
-            spans.append(_Span(row, len(tokens), len(tokens) + len(piece)))
-            tokens.extend(piece)
-            positions.extend(range(row.length, row.length + len(piece)))
+        scored: list[int] = []
+        for row, known, guess in pieces:
+            begin = len(tokens)
+            tokens += [*known, *guess]
+            spans.append(_Span(row, begin, len(tokens)))
+            positions += range(row.length, row.length + len(tokens) - begin)
+            scored += range(begin + len(known) - 1, len(tokens))
         device = self._model.device
         try:
             with torch.inference_mode():
                 logits = self._model(
                     input_ids=torch.tensor([tokens], device=device),
                     position_ids=torch.tensor([positions], device=device),
-                    logits_to_keep=torch.tensor([span.end - 1 for span in spans], device=device),
+                    logits_to_keep=torch.tensor(scored, device=device),
                     use_cache=False,
                     spans=spans,
                 ).logits
-                found: list[int] = logits[0].argmax(dim=-1).tolist()
+                likeliest = iter(logits[0].argmax(dim=-1).tolist())
         except (RuntimeError, MemoryError) as error:
             raise _translated(error) from error
-        for span in spans:
-            span.row.length += span.end - span.begin
-        return found
+        answers = [piece.answer(likeliest) for piece in pieces]
+        for piece, answer in zip(pieces, answers, strict=True):
+            piece.row.length += len(piece.tokens) + len(answer) - 1
+        return answers
 
 
 def attend(
@@ -263,7 +268,7 @@ def _try_out(facts: models.ModelFacts, model: "PreTrainedModel", tokenizer: Toke
             )
         )
     rows = Batch(model)
-    rows.forward([(rows.row(8), tokenizer.encode("Question: why?")[:8])])
+    rows.forward([Piece(rows.row(8), tokenizer.encode("Question: why?")[:8])])
     if not all(bool(torch.isfinite(each).all()) for each in model.parameters()):
         raise ModelError(
             _("{name} holds weights that are no numbers: it is damaged. Copy it again.").format(

@@ -172,7 +172,7 @@ class Trial:
         self._course = course
         self._reports: queue.SimpleQueue[Report] = queue.SimpleQueue()
         encoder = load_encoder(prefer_addon=has_gpu())
-        writer = None if model is None else Writer(model, encoder, self._reports.put)
+        writer = None if model is None else Writer(model, self._reports.put)
         self._indexer = Indexer(scratch, encoder, self._reports.put)
         self._asker = Asker(self._indexer, writer, self._reports.put)
         self._threads = [each for each in (self._indexer, self._asker, writer) if each is not None]

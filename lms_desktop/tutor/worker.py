@@ -59,11 +59,12 @@ from lms_desktop.tutor import loading
 from lms_desktop.tutor.documents import TextCache
 from lms_desktop.tutor.encoder import Encoder, EncoderError, has_gpu, load_encoder
 from lms_desktop.tutor.endpoint import Endpoint, open_endpoint
+from lms_desktop.tutor.evidence import Evidence
 from lms_desktop.tutor.generation import Generator
 from lms_desktop.tutor.index import BuildProgress, CourseIndex, Index, IndexDamaged, IndexFailed
 from lms_desktop.tutor.models import ENDPOINT, ModelError, active
 from lms_desktop.tutor.relevance import Background, Classifier, Judgement, judge
-from lms_desktop.tutor.retrieval import extractive_answer, quoted, retrieve
+from lms_desktop.tutor.retrieval import extractive_answer, quoted, retrieve, sentences_of
 from lms_desktop.tutor.shown import explained_line, untouched
 from lms_desktop.tutor.steps import BY_TEXT, STEPS, TaskHelp, in_its_place, quote_of
 from lms_desktop.tutor.tasks import Task
@@ -86,7 +87,7 @@ class Worker:
         self._process = psutil.Process()
         model = None if link.light else active(folder)
         encoder = load_encoder(prefer_addon=not link.light and has_gpu())
-        self._writer = Writer(model, encoder, report) if model is not None else None
+        self._writer = Writer(model, report) if model is not None else None
         self._indexer = Indexer(folder, encoder, report, lambda: self._asker.index_changed())
         self._asker = Asker(self._indexer, self._writer, report)
         if model is None:
@@ -501,7 +502,8 @@ class Asker(threading.Thread):
             return
         self._report(AskUpdate(ask.id, Quoted(sources)))
         if writer is not None and judged.reason not in STEPS:
-            writer.write(ask, sources, waiting.deadline)
+            evidence = Evidence(sources, course.classifier.encoder, sentences_of(course.index, sources))
+            writer.write(ask, evidence, waiting.deadline)
             self._waiting.remove(waiting)
         else:
             self._end(waiting, Finished("extractive", extractive_answer(sources), ()))
@@ -560,7 +562,7 @@ def _hints(classifier: Classifier, ask: PermittedAsk) -> int:
 
 # --- writing ---
 
-_Order = tuple[PermittedAsk, tuple[QuotedPassage, ...], float]
+_Order = tuple[PermittedAsk, Evidence, float]
 """A question, its sources, until when (monotonic seconds)."""
 
 
@@ -571,10 +573,9 @@ class Writer(threading.Thread):
     passages. Create, then `start`; its methods are for other threads.
     """
 
-    def __init__(self, folder: Path, encoder: Encoder, report: Callable[[Report], None]) -> None:
+    def __init__(self, folder: Path, report: Callable[[Report], None]) -> None:
         super().__init__(name="writer", daemon=True)
         self._folder = folder
-        self._encoder = encoder
         self._report = report
         self._orders: queue.SimpleQueue[_Order | bytes] = queue.SimpleQueue()
         self._generator: Generator | Endpoint | None = None
@@ -592,9 +593,9 @@ class Writer(threading.Thread):
         """How many tokens a second the model has written; 0 where that is not known."""
         return self._generator.speed if self._generator is not None else 0
 
-    def write(self, ask: PermittedAsk, sources: tuple[QuotedPassage, ...], deadline: float) -> None:
+    def write(self, ask: PermittedAsk, evidence: Evidence, deadline: float) -> None:
         """Answer this from these sources, until `deadline` (monotonic seconds)."""
-        self._orders.put((ask, sources, deadline))
+        self._orders.put((ask, evidence, deadline))
 
     def cancel(self, ask_id: bytes) -> None:
         """Nobody waits for this answer any more."""
@@ -603,7 +604,7 @@ class Writer(threading.Thread):
     def run(self) -> None:
         try:
             load = open_endpoint if self._folder.name == ENDPOINT else loading.load
-            self._generator = model = load(self._folder, self._encoder)
+            self._generator = model = load(self._folder)
             self._report(Ready("generative", model.name, ""))
         except (ModelError, MemoryError) as error:
             self._report(Ready("extractive", "", str(error)))
@@ -628,8 +629,8 @@ class Writer(threading.Thread):
                 elif self._generator is not None:
                     self._generator.submit(*order)
                 else:
-                    ask, sources, _ = order
-                    done = Finished("extractive", extractive_answer(sources), ())
+                    ask, evidence, _ = order
+                    done = Finished("extractive", extractive_answer(evidence.sources), ())
                     self._report(AskUpdate(ask.id, done))
         except queue.Empty:
             return

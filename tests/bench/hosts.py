@@ -1,6 +1,6 @@
 """A class of thirty asks: one GPU host answers, or two do, each held to one processor core.
 
-Real nodes on loopback and the language model of `generation`, with weights in 4 bits. Within a second each
+Real nodes on loopback and the language model of `generation`. Within a second each
 student asks another question of the tutor's evaluation, on the course *Rivers and Floods*.
 """
 
@@ -15,16 +15,14 @@ from pathlib import Path
 
 from lms_desktop.node.tutoring.streams import ENDS
 from lms_desktop.trust.asks import Ask
-from tests.bench.generation import add_model
+from tests.bench.generation import COURSE, add_model, questions
 from tests.node.stations import until
 from tests.node.tutoring.school import TutoredNode, answer_in, ended, lesson, messages
 from tests.node.tutoring.test_generated import loaded
 from tests.tutor import evaluation
-from tests.tutor.evaluation import Category
 
 SEAT, HOSTS = 6, (2, 4)
 CLASS, QUICK_CLASS = 30, 8
-COURSE = "rivers"
 LOOK_S = 0.1
 """Not more often: with two hosts the benchmark has no core of its own."""
 
@@ -54,12 +52,6 @@ def _pages() -> list[list[str]]:
     ]
 
 
-def _questions() -> list[str]:
-    wanted = COURSE, Category.ON_TOPIC, "en"
-    asked = (*evaluation.held_out(), *evaluation.tuning())
-    return [each.text for each in asked if (each.course, each.category, each.language) == wanted]
-
-
 async def _answered(folder: Path, hosts: Sequence[int], students: int) -> float:
     async with lesson(folder, hosts=hosts, students=students, pages=_pages()) as given:
         add_model(given.node(hosts[0]).folder / "tutor")
@@ -72,7 +64,7 @@ async def _answered(folder: Path, hosts: Sequence[int], students: int) -> float:
             host.tutoring._supervisor.restart()
             await until(partial(_has_another, host, first))
             await loaded(host)
-            first_ask = given.ask(_questions()[-1])  # until it is answered the course is being read
+            first_ask = given.ask(questions()[-1])  # until it is answered the course is being read
             await host.tutoring.relay.ask(first_ask.raw, number)
             await ended(host, first_ask.ask_id)
         os.sched_setaffinity(0, cores)
@@ -80,7 +72,7 @@ async def _answered(folder: Path, hosts: Sequence[int], students: int) -> float:
         await until(lambda: len(seat.tutoring.answerers(0)) == len(hosts))
         asks = [
             given.ask(text, author=student, confirmed=True)
-            for text, student in zip(_questions()[:students], given.students, strict=True)
+            for text, student in zip(questions()[:students], given.students, strict=True)
         ]
         began = time.perf_counter()
         for ask in asks:

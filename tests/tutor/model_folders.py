@@ -87,7 +87,7 @@ def write_reciter(folder: Path, text: str, chat_template: str | None = None) -> 
 
 
 def write_llama_reciter(folder: Path, text: str, chat_template: str | None = None) -> Path:
-    """As `write_reciter`, of the kind that processors compute; its weights lose nothing in 4 bits."""
+    """As `write_reciter`, of the kind that processors compute."""
     from transformers import LlamaConfig, LlamaForCausalLM
 
     pieces = _write_pieces(folder, text, chat_template)

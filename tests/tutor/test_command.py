@@ -10,6 +10,7 @@ from lms_desktop.protocol.tutor import AskUpdate, Finished
 from lms_desktop.tutor import loading, models, sample
 from lms_desktop.tutor.command import main
 from lms_desktop.tutor.encoder import load_encoder
+from lms_desktop.tutor.evidence import Evidence
 from lms_desktop.tutor.models import ModelError
 from tests.tutor.courses import ask
 from tests.tutor.model_folders import write_model
@@ -104,8 +105,9 @@ def test_a_sample_model_is_made_added_loaded_and_answers(tmp_path: Path) -> None
     assert facts.architecture == "GPT2LMHeadModel"
     place = models.active(tmp_path / "tutor")
     assert place is not None
-    generator = loading.load(place, load_encoder(prefer_addon=False))
-    generator.submit(ask("What is a coral?"), (), time.monotonic() + 60)
+    generator = loading.load(place)
+    evidence = Evidence((), load_encoder(prefer_addon=False), {})
+    generator.submit(ask("What is a coral?"), evidence, time.monotonic() + 60)
     updates: list[AskUpdate] = []
     while not generator.idle:
         updates += generator.step()

@@ -8,6 +8,7 @@ import pytest
 from lms_desktop.trust.asks import QuotedPassage
 from lms_desktop.tutor.draft import Draft
 from lms_desktop.tutor.encoder import Encoder
+from lms_desktop.tutor.evidence import Evidence
 
 ALGAE = "Reef-building corals live with algae which give them most of their food and their colour."
 BLEACH = (
@@ -30,9 +31,8 @@ def written(
 ) -> Draft:
     """What is shown of a text that comes a few letters at a time; `cut`: the tokens run out at its end."""
     pieces = re.findall(r"(?s).{1,3}", text)
-    draft = Draft(
-        question, sources, encoder, lambda tokens: "".join(pieces[token] for token in tokens), stops
-    )
+    evidence = Evidence(sources, encoder, {})
+    draft = Draft(question, evidence, lambda tokens: "".join(pieces[token] for token in tokens), stops)
     told = [draft.take(number) for number in range(len(pieces)) if not draft.complete]
     told += [] if cut else [draft.end()]
     assert "".join(told) == draft.text, "nothing is taken back"

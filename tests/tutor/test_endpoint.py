@@ -16,6 +16,7 @@ from lms_desktop.tutor import models
 from lms_desktop.tutor.command import main
 from lms_desktop.tutor.encoder import load_encoder
 from lms_desktop.tutor.endpoint import Endpoint, find_service, open_endpoint
+from lms_desktop.tutor.evidence import Evidence
 from lms_desktop.tutor.models import ModelError
 from lms_desktop.tutor.retrieval import extractive_answer
 from tests.patience import WAIT_S
@@ -74,10 +75,10 @@ def test_it_answers_is_stopped_and_breaks_off(
     assert f"* {model}, served at {address}" in capsys.readouterr().out
     chosen = models.active(tmp_path / "tutor")
     assert chosen is not None
-    endpoint = open_endpoint(chosen, load_encoder(prefer_addon=False))
+    endpoint, evidence = open_endpoint(chosen), Evidence([SOURCE], load_encoder(prefer_addon=False), {})
     later = time.monotonic() + WAIT_S
 
-    endpoint.submit(question(1, "Why does it bleach?"), [SOURCE], later)
+    endpoint.submit(question(1, "Why does it bleach?"), evidence, later)
     told = [each.update for each in steps(endpoint)]
     assert told[:2] == [
         Token("Reefs grow in warm and clear water. [1]"),
@@ -85,14 +86,14 @@ def test_it_answers_is_stopped_and_breaks_off(
     ]
     assert isinstance(told[-1], Finished)
 
-    endpoint.submit(question(2, "Why does it bleach?"), [SOURCE], later)
+    endpoint.submit(question(2, "Why does it bleach?"), evidence, later)
     endpoint.cancel(bytes([2]))
     (failed,) = [each.update for each in steps(endpoint)]
     assert isinstance(failed, Failed)
     assert failed.code == "cancelled"
 
     process.send_signal(signal.SIGSTOP)  # it hangs, and dies in the middle of an answer
-    endpoint.submit(question(3, "Why does it bleach?"), [SOURCE], later)
+    endpoint.submit(question(3, "Why does it bleach?"), evidence, later)
     assert endpoint.step() == []
     process.kill()
     assert [each.update for each in steps(endpoint)] == [

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.trust.asks import QuotedPassage
 from lms_desktop.tutor.encoder import Encoder
 from lms_desktop.tutor.evidence import Evidence, contradict
 
@@ -17,11 +18,15 @@ HEAP = "A heap is a tree in which no child is smaller than its parent. The small
 REEF = "The reef grows where the water is warm. Cook saw it in 1770, and it was 2,300 kilometres long."
 
 
+def evidence_of(encoder: Encoder, *quotes: str) -> Evidence:
+    return Evidence([QuotedPassage(1, 1, quote, 900) for quote in quotes], encoder, {})
+
+
 def test_false_sentences_are_doubted_and_true_ones_are_not(encoder: Encoder) -> None:
     doubted = {"true": 0, "false": 0}
     for line in STATEMENTS.read_text(encoding="utf-8").splitlines():
         row = json.loads(line)
-        evidence = Evidence([row["passage"]], encoder)
+        evidence = evidence_of(encoder, row["passage"])
         for kind in doubted:
             doubted[kind] += sum(evidence.source(sentence) is None for sentence in row[kind])
     assert doubted["false"] >= CAUGHT
@@ -29,14 +34,14 @@ def test_false_sentences_are_doubted_and_true_ones_are_not(encoder: Encoder) -> 
 
 
 def test_the_passage_that_carries_a_sentence_is_named(encoder: Encoder) -> None:
-    evidence = Evidence([HEAP, REEF], encoder)
+    evidence = evidence_of(encoder, HEAP, REEF)
     assert evidence.source("The smallest value of a heap is at its root.") == 1
     assert evidence.source("Reefs grow in warm water.") == 2
     assert evidence.source("My cat sleeps on the sofa all day.") is None
 
 
 def test_numbers_and_names_must_be_those_of_the_passages(encoder: Encoder) -> None:
-    evidence = Evidence([HEAP, REEF], encoder)
+    evidence = evidence_of(encoder, HEAP, REEF)
     assert evidence.source("The reef was 2300 kilometres long, and Cook saw it in 1770.") == 2
     assert evidence.source("The reef was 2300 kilometres long, and Cook saw it in 1970.") is None
     assert evidence.source("The reef was 2300 kilometres long, and Magellan saw it in 1770.") is None
@@ -44,7 +49,7 @@ def test_numbers_and_names_must_be_those_of_the_passages(encoder: Encoder) -> No
 
 
 def test_without_passages_nothing_is_carried(encoder: Encoder) -> None:
-    assert Evidence([], encoder).source("Anything at all goes here.") is None
+    assert evidence_of(encoder).source("Anything at all goes here.") is None
 
 
 @pytest.mark.parametrize(

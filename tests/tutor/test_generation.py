@@ -16,10 +16,11 @@ from lms_desktop.protocol.tutor import Accepted, AskUpdate, Failed, Finished, Pe
 from lms_desktop.trust.asks import QuotedPassage
 from lms_desktop.tutor import loading, models
 from lms_desktop.tutor.encoder import Encoder
+from lms_desktop.tutor.evidence import Evidence
 from lms_desktop.tutor.generation import SYSTEM, Generator, Prompter, QuestionTooLong
 from lms_desktop.tutor.models import ModelError
 from lms_desktop.tutor.retrieval import extractive_answer
-from lms_desktop.tutor.scheduler import Engine, NextToken, OutOfMemory, Scheduler
+from lms_desktop.tutor.scheduler import Engine, NextToken, OutOfMemory, Piece, Scheduler
 from lms_desktop.tutor.tokenizer import Tokenizer
 from lms_desktop.tutor.torch_engine import ATTENTION, Batch, register
 from tests.tutor.model_folders import write_model, write_reciter
@@ -202,6 +203,20 @@ def test_every_kind_of_model_that_is_taken_answers_as_generate_does(architecture
     assert scheduled(batch_of(model), asks, slots=2, step_tokens=50) == alone
 
 
+def guessed(engine: Engine, prompt: list[int], answer: list[int]) -> list[list[int]]:
+    """What an engine makes of a guess whose third token is wrong, and then of one that is right."""
+    row = engine.row(len(prompt) + 9)
+    first = engine.forward([Piece(row, prompt, [*answer[:2], answer[2] ^ 1, answer[3]])])
+    return first + engine.forward([Piece(row, answer[2:3], answer[3:7])])
+
+
+@ADDON
+def test_a_guess_is_kept_as_far_as_it_is_right() -> None:
+    model, prompt = made(llama), list(range(5, 35))
+    answer = generated(model, prompt, 8)
+    assert guessed(batch_of(model), prompt, answer) == [answer[:3], answer[3:]]
+
+
 @ADDON
 def test_a_lack_of_memory_is_told_as_such_and_changes_no_row() -> None:
     import torch
@@ -209,18 +224,18 @@ def test_a_lack_of_memory_is_told_as_such_and_changes_no_row() -> None:
     model = made(gpt2)
     batch = batch_of(model)
     row = batch.row(10)
-    (first,) = batch.forward([(row, [5, 6, 7])])
+    ((first,),) = batch.forward([Piece(row, [5, 6, 7])])
 
     def fail(*_: Any) -> None:
         raise torch.OutOfMemoryError
 
     hook = model.transformer.h[1].register_forward_pre_hook(fail)
     with pytest.raises(OutOfMemory):
-        batch.forward([(row, [first])])
+        batch.forward([Piece(row, [first])])
     hook.remove()
     assert row.length == 3
     whole = batch.row(10)
-    again, afresh = batch.forward([(row, [first]), (whole, [5, 6, 7, first])])
+    again, afresh = batch.forward([Piece(row, [first]), Piece(whole, [5, 6, 7, first])])
     assert again == afresh
     with pytest.raises(OutOfMemory):
         batch.row(1 << 50)
@@ -234,9 +249,9 @@ def question(number: int, text: str) -> PermittedAsk:
     return PermittedAsk(bytes([number]), number, 7, 0, text, (), False, False, (), 60_000)
 
 
-def asked(generator: Generator, *questions: str, sources: Sequence[QuotedPassage]) -> list[AskUpdate]:
+def asked(generator: Generator, *questions: str, evidence: Evidence) -> list[AskUpdate]:
     for number, text in enumerate(questions):
-        generator.submit(question(number, text), sources, time.monotonic() + 60)
+        generator.submit(question(number, text), evidence, time.monotonic() + 60)
     events: list[AskUpdate] = []
     while not generator.idle:
         events += generator.step()
@@ -256,9 +271,14 @@ def said(generator: Generator) -> list[int]:
 @ADDON
 def test_a_saved_model_is_loaded_and_streams_whole_sentences(tmp_path: Path, encoder: Encoder) -> None:
     text = "Reefs grow in warm and clear water [4]. They bleach when it is too warm for long. Many of them li"
-    generator = loading.load(write_reciter(tmp_path / "reciter", text), encoder)
+    generator = loading.load(write_reciter(tmp_path / "reciter", text))
     assert generator.name == "reciter"
-    events = asked(generator, "Why does the reef bleach?", "Where does a reef grow?", sources=[SOURCE])
+    events = asked(
+        generator,
+        "Why does the reef bleach?",
+        "Where does a reef grow?",
+        evidence=Evidence([SOURCE], encoder, {}),
+    )
     for ask_id in (b"\0", b"\1"):
         told = "Reefs grow in warm and clear water. [1]", " They bleach when it is too warm for long. [1]"
         assert [event.update for event in events if event.id == ask_id] == [
@@ -272,14 +292,16 @@ def test_a_saved_model_is_loaded_and_streams_whole_sentences(tmp_path: Path, enc
 def test_a_model_that_says_nothing_of_use_leaves_the_answer_to_the_passages(
     folder: Path, encoder: Encoder
 ) -> None:
-    events = asked(loading.load(folder, encoder), "Why does the reef bleach?", sources=[SOURCE])
+    events = asked(
+        loading.load(folder), "Why does the reef bleach?", evidence=Evidence([SOURCE], encoder, {})
+    )
     assert not [event for event in events if isinstance(event.update, Token)]
     assert events[-1].update == Finished("extractive", extractive_answer([SOURCE]), ())
 
 
 @ADDON
 def test_a_question_too_long_for_the_model_fails_and_says_so(folder: Path, encoder: Encoder) -> None:
-    events = asked(loading.load(folder, encoder), "why " * 2_000, "Why?", sources=[SOURCE])
+    events = asked(loading.load(folder), "why " * 2_000, "Why?", evidence=Evidence([SOURCE], encoder, {}))
     (failed,) = [event.update for event in events if isinstance(event.update, Failed)]
     assert (failed.code, failed.retryable) == ("too_long", False)
     assert [event.id for event in events if isinstance(event.update, Finished)] == [b"\1"]
@@ -287,8 +309,8 @@ def test_a_question_too_long_for_the_model_fails_and_says_so(folder: Path, encod
 
 @ADDON
 def test_a_withdrawn_question_fails_as_cancelled(folder: Path, encoder: Encoder) -> None:
-    generator = loading.load(folder, encoder)
-    generator.submit(question(5, "Why?"), (), time.monotonic() + 60)
+    generator = loading.load(folder)
+    generator.submit(question(5, "Why?"), Evidence((), encoder, {}), time.monotonic() + 60)
     generator.step()
     generator.step()
     generator.cancel(bytes([5]))
@@ -298,9 +320,7 @@ def test_a_withdrawn_question_fails_as_cancelled(folder: Path, encoder: Encoder)
 
 
 @ADDON
-def test_weights_of_the_hubs_gpt2_without_the_outer_name_load_whole(
-    folder: Path, tmp_path: Path, encoder: Encoder
-) -> None:
+def test_weights_of_the_hubs_gpt2_without_the_outer_name_load_whole(folder: Path, tmp_path: Path) -> None:
     """As published: the inner model's names, and no output layer of its own."""
     from safetensors.torch import load_file, save_file
 
@@ -311,14 +331,12 @@ def test_weights_of_the_hubs_gpt2_without_the_outer_name_load_whole(
         name.removeprefix("transformer."): tensor for name, tensor in tensors.items() if "lm_head" not in name
     }
     save_file(inner, tmp_path / "model.safetensors", {"format": "pt"})
-    both = [loading.load(each, encoder) for each in (tmp_path, folder)]
+    both = [loading.load(each) for each in (tmp_path, folder)]
     assert said(both[0]) == said(both[1])
 
 
 @ADDON
-def test_a_model_that_lacks_weights_or_is_damaged_inside_is_refused(
-    folder: Path, tmp_path: Path, encoder: Encoder
-) -> None:
+def test_a_model_that_lacks_weights_or_is_damaged_inside_is_refused(folder: Path, tmp_path: Path) -> None:
     import torch
     from safetensors.torch import load_file, save_file
 
@@ -328,27 +346,25 @@ def test_a_model_that_lacks_weights_or_is_damaged_inside_is_refused(
     lost = {name: tensor for name, tensor in tensors.items() if "h.1.mlp" not in name}
     save_file(lost, tmp_path / "model.safetensors", {"format": "pt"})
     with pytest.raises(ModelError, match="lacks weights"):
-        loading.load(tmp_path, encoder)
+        loading.load(tmp_path)
     tensors["transformer.ln_f.weight"] = torch.full((48,), float("nan"))
     save_file(tensors, tmp_path / "model.safetensors", {"format": "pt"})
     with pytest.raises(ModelError, match="no numbers"):
-        loading.load(tmp_path, encoder)
+        loading.load(tmp_path)
 
 
 @ADDON
-def test_a_model_larger_than_its_memory_is_refused_before_it_is_loaded(
-    folder: Path, encoder: Encoder
-) -> None:
+def test_a_model_larger_than_its_memory_is_refused_before_it_is_loaded(folder: Path) -> None:
     with pytest.raises(ModelError, match="needs about"):
-        loading.load(folder, encoder, memory=models.check(folder).needed_bytes - 1)
+        loading.load(folder, memory=models.check(folder).needed_bytes - 1)
 
 
 def test_without_the_addon_loading_says_what_to_install(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, encoder: Encoder
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
     with pytest.raises(ModelError, match="add-on for GPUs, which is not installed"):
-        loading.load(write_model(tmp_path / "mini"), encoder)
+        loading.load(write_model(tmp_path / "mini"))
 
 
 # --- prompts ---

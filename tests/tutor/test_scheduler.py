@@ -4,7 +4,7 @@ ends once.
 
 import random
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import pytest
 from hypothesis import given
@@ -12,12 +12,15 @@ from hypothesis import strategies as st
 
 from lms_desktop.protocol.tutor import Accepted, AskUpdate, Busy
 from lms_desktop.tutor.scheduler import (
+    GUESS_TOKENS,
+    GUESSING,
     QUEUED,
     STEP_TOKENS,
     Ended,
     Event,
     NextToken,
     OutOfMemory,
+    Piece,
     Scheduler,
 )
 
@@ -42,32 +45,47 @@ class TinyModel:
     stops: bool = False
     passes: list[list[int]] = field(default_factory=list)
     failures: int = 0  # passes that will fail for lack of memory
+    recall: int = 31  # 0: the next token follows from the last alone
+    known: int = 0  # tokens at the beginning of each prompt that need no pass
 
     def row(self, room: int) -> TinyRow:
         if room > self.memory:
             raise OutOfMemory
         return TinyRow(room)
 
-    def forward(self, pieces: Sequence[tuple[TinyRow, Sequence[int]]]) -> list[int]:
-        assert len({id(row) for row, _ in pieces}) == len(pieces)
+    def skip_known(self, row: TinyRow, tokens: Sequence[int]) -> Sequence[int]:
+        known = min(max(0, self.known - row.length), len(tokens) - 1)
+        self._read(row, tokens[:known])
+        return tokens[known:]
+
+    def forward(self, pieces: Sequence[Piece]) -> list[list[int]]:
+        assert len({id(piece.row) for piece in pieces}) == len(pieces)
         if self.failures:
             self.failures -= 1
             raise OutOfMemory
-        self.passes.append([len(piece) for _, piece in pieces])
+        self.passes.append([len(piece.tokens) + len(piece.guess) for piece in pieces])
         found = []
-        for row, piece in pieces:
-            for token in piece:
-                row.state = (row.state * 31 + token + 7) % 1_000_003
-            row.length += len(piece)
-            assert row.length <= row.room
+        for piece in pieces:
+            likeliest = self._read(replace(piece.row), [*piece.tokens, *piece.guess])
+            found.append(piece.answer(iter(likeliest[len(piece.tokens) - 1 :])))
+            self._read(piece.row, [*piece.tokens, *found[-1][:-1]])
+        return found
+
+    def _read(self, row: TinyRow, tokens: Sequence[int]) -> list[int]:
+        """Append tokens; return the likeliest after each."""
+        found = []
+        for token in tokens:
+            row.state = (row.state * self.recall + token + 7) % 1_000_003
             found.append(row.state % self.words + (0 if self.stops else 1))
+        row.length += len(tokens)
+        assert row.length <= row.room
         return found
 
     def alone(self, prompt: Sequence[int], most: int) -> list[int]:
         """The answer to the prompt by itself."""
         row, piece, made = TinyRow(10**9), list(prompt), []
         for _ in range(most):
-            token = TinyModel(self.words, stops=self.stops).forward([(row, piece)])[0]
+            token = self._read(row, piece)[-1]
             if self.stops and token == STOP:
                 break
             made.append(token)
@@ -116,14 +134,15 @@ def is_busy(event: Event) -> bool:
     asks=st.lists(st.tuples(st.integers(1, 900), st.integers(1, 40)), min_size=1, max_size=40),
     slots=st.integers(1, 32),
     stops=st.booleans(),
+    words=st.sampled_from((3, 97)),  # of few words many guesses are right
     seed=st.integers(0, 9),
 )
 def test_each_answer_is_the_one_it_gets_alone(
-    asks: list[tuple[int, int]], slots: int, stops: bool, seed: int
+    asks: list[tuple[int, int]], slots: int, stops: bool, words: int, seed: int
 ) -> None:
-    chance, model = random.Random(seed), TinyModel(stops=stops)
+    chance, model = random.Random(seed), TinyModel(words, stops=stops)
     scheduler = Scheduler(model, (STOP,), slots)
-    prompts = [[chance.randrange(97) for _ in range(length)] for length, _ in asks]
+    prompts = [[chance.randrange(words + 1) for _ in range(length)] for length, _ in asks]
     for number, (prompt, (_, most)) in enumerate(zip(prompts, asks, strict=True)):
         scheduler.submit(name(number), number, prompt, most, float("inf"))
     events = run(scheduler)
@@ -149,6 +168,27 @@ def test_a_step_reads_no_more_of_the_newcomers_than_its_budget_and_never_stalls_
     read = [sum(size for size in sizes if size > 1) for sizes in model.passes]
     assert max(read) == STEP_TOKENS
     assert sum(read) == 8 * 700
+
+
+def test_what_the_engine_knows_of_prompts_costs_none_of_the_budget() -> None:
+    model = TinyModel(known=STEP_TOKENS)
+    scheduler = Scheduler(model)
+    prompt = [2] * (STEP_TOKENS + STEP_TOKENS // 4)
+    for number in range(4):
+        scheduler.submit(name(number), number, prompt, 1, float("inf"))
+    assert made(run(scheduler), name(3)) == model.alone(prompt, 1)
+    assert model.passes == [[STEP_TOKENS // 4] * 4]
+
+
+@pytest.mark.parametrize(("students", "passes"), [(1, 5), (GUESSING, 6), (GUESSING + 1, 16)])
+def test_few_answers_that_repeat_their_prompts_take_several_tokens_a_pass(students: int, passes: int) -> None:
+    model, most = TinyModel(recall=0), 3 + 2 * (GUESS_TOKENS + 1)
+    prompt = [*model.alone([1], 40), 1]
+    scheduler = Scheduler(model)
+    for number in range(students):
+        scheduler.submit(name(number), number, prompt, most, float("inf"))
+    assert made(run(scheduler), name(0)) == prompt[:most]
+    assert len(model.passes) == passes
 
 
 def test_students_take_turns_however_much_one_of_them_asks() -> None:

@@ -28,6 +28,7 @@ from lms_desktop.protocol.tutor import (
 from lms_desktop.trust.asks import QuotedPassage, Verdict
 from lms_desktop.tutor import worker
 from lms_desktop.tutor.encoder import Encoder
+from lms_desktop.tutor.evidence import Evidence
 from lms_desktop.tutor.relevance import Classifier, Judgement
 from lms_desktop.tutor.worker import Asker, Indexer, Writer
 from tests.tutor import scans
@@ -240,18 +241,14 @@ def test_a_prompt_that_takes_long_counts_as_a_step(tmp_path: Path, encoder: Enco
     made(gpt2).save_pretrained(tmp_path)
     hub_tokenizer(SLOW).save_pretrained(tmp_path)
     reports: list[Report] = []
-    writer = Writer(tmp_path, encoder, reports.append)
+    writer = Writer(tmp_path, reports.append)
     writer.start()
     until(lambda: reports)
     ready = reports.pop()
     assert isinstance(ready, Ready)
     assert ready.engine == "generative"
     assert writer.step_began is None
-    writer.write(
-        ask("Why?"),
-        (SOURCE,),
-        time.monotonic() + 60,
-    )
+    writer.write(ask("Why?"), Evidence([SOURCE], encoder, {}), time.monotonic() + 60)
 
     def stuck() -> bool:
         began = writer.step_began
