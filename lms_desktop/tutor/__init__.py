@@ -7,6 +7,7 @@ Where to find what:
     question, relevance                       whether a question belongs to its course
     retrieval                                 answering from passages
     generation, scheduler, tokenizer          answering by a language model, a class at once
+    draft, evidence                           what of its words is shown
     openvino_engine, torch_engine             computing it, on a processor and on a GPU
     endpoint                                  a language model that another computer serves
     models, quantize, loading, published, download, sample    the language models of this machine

@@ -67,7 +67,8 @@ def load(folder: Path, memory: int = 0) -> Generator:
     except (
         OSError,
         ValueError,
-        KeyError,
+        LookupError,
+        ArithmeticError,
         TypeError,
         AttributeError,
         RuntimeError,

@@ -130,6 +130,8 @@ def check(folder: Path) -> ModelFacts:
         )
     parameters = _parameters(folder, [name for name in files if name.endswith(".safetensors")])
     quantized, size = config.get("quantization_config") == METHOD, sum(files.values())
+    if quantized and config.get("tie_word_embeddings"):  # then the vocabulary is there in two forms
+        parameters -= (_whole(config, "vocab_size") or 0) * (_whole(config, "hidden_size") or 0)
     needed = _needed(config, size if quantized else parameters * 4, quantized=quantized)
     facts = ModelFacts(folder.name, architecture, parameters, size, context, quantized, needed)
     if MANIFEST in files:
@@ -176,7 +178,7 @@ def add_model(
         check_memory(facts)
     temporary = Path(tempfile.mkdtemp(prefix=".adding-", dir=models_folder(tutor_dir)))
     try:
-        check_disk(temporary, name, facts.parameters if smaller else facts.file_bytes)
+        check_disk(temporary, name, facts.file_bytes)
         if smaller:
             _copy_quantized(source, temporary, name)
             check_memory(replace(check(temporary), name=name))
@@ -529,6 +531,10 @@ def _copy_quantized(source: Path, folder: Path, name: str) -> None:
     """Copy a model with smaller weights. Raises OSError, ModelError."""
     try:
         quantize(source, folder)
+    except MemoryError as error:
+        raise ModelError(
+            _("{name} is too large for this computer's memory. Choose a smaller model.").format(name=name)
+        ) from error
     except BadWeights as error:
         raise ModelError(
             _("{name} is damaged: weights are missing, or are no numbers. Copy it again.").format(name=name)

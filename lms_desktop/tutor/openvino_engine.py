@@ -194,7 +194,9 @@ class PagedBatch:
             "block_begins": block_begins,
             "longest": max(positions) + 1,
         }
-        whole, scale = (self._weights[f"{EMBEDDING}.{kind}"][tokens] for kind in ("weight", "scale"))
+        whole, scale = (  # "clip": a damaged tokenizer may name a token that there is not
+            self._weights[f"{EMBEDDING}.{kind}"].take(tokens, 0, mode="clip") for kind in ("weight", "scale")
+        )
         given = {name: np.asarray(numbers, np.int32) for name, numbers in places.items()}
         self._request.infer({"embeddings": whole * scale[:, None], **given})
         likeliest = iter(self._request.get_output_tensor().data.reshape(-1).tolist())

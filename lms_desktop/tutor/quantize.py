@@ -68,7 +68,7 @@ def quantize(folder: Path, target: Path) -> None:
     config = json.loads((folder / "config.json").read_text("utf-8"))
     found: dict[str, NDArray[Any]] = {}
     try:
-        for name, weights in _rotated_model(tensors(mapped(folder)), config["num_hidden_layers"]):
+        for name, weights in _rotated_model(tensors(mapped(folder)), config):
             if not np.isfinite(weights).all():
                 raise BadWeights(name)
             if weights.ndim == 2:
@@ -83,29 +83,36 @@ def quantize(folder: Path, target: Path) -> None:
     )
 
 
-def _rotated_model(stored: dict[str, NDArray[Any]], layers: int) -> Iterator[tuple[str, Floats]]:
-    """The weights of a model that computes the same from a rotated state; empties `stored`."""
+def _rotated_model(stored: dict[str, NDArray[Any]], config: dict[str, Any]) -> Iterator[tuple[str, Floats]]:
+    """The weights of a model that computes the same from a rotated state."""
 
     def take(name: str, kind: str = "weight") -> Floats:
         return _floats(stored.pop(f"{name}.{kind}"))
 
+    def normed(matrix: Floats, norm: str) -> Floats:
+        """A matrix that reads the state through this norm."""
+        factors = _floats(stored[f"{norm}.weight"])
+        if not matrix.shape[1:] == factors.shape == (config["hidden_size"],):
+            raise BadWeights(norm)
+        return rotate(matrix * factors)
+
     stored.setdefault(f"{HEAD}.weight", stored[f"{EMBEDDING}.weight"])
     yield f"{EMBEDDING}.weight", rotate(take(EMBEDDING))
-    yield f"{HEAD}.weight", rotate(take(HEAD) * take("model.norm"))
-    for layer in (f"model.layers.{number}" for number in range(layers)):
+    yield f"{HEAD}.weight", normed(take(HEAD), "model.norm")
+    for layer in (f"model.layers.{number}" for number in range(config["num_hidden_layers"])):
         parts = [f"{layer}.self_attn.{each}_proj" for each in "qkv"]
         joined = np.concatenate([take(name) for name in parts])
-        yield f"{layer}.self_attn.qkv_proj.weight", rotate(joined * take(f"{layer}.input_layernorm"))
+        yield f"{layer}.self_attn.qkv_proj.weight", normed(joined, f"{layer}.input_layernorm")
         if f"{parts[0]}.bias" in stored:
             yield f"{layer}.self_attn.qkv_proj.bias", np.concatenate([take(name, "bias") for name in parts])
-        factors = take(f"{layer}.post_attention_layernorm")
         for name in (f"{layer}.mlp.gate_proj", f"{layer}.mlp.up_proj"):
-            yield f"{name}.weight", rotate(take(name) * factors)
+            yield f"{name}.weight", normed(take(name), f"{layer}.post_attention_layernorm")
         for name in (f"{layer}.self_attn.o_proj", f"{layer}.mlp.down_proj"):
             yield f"{name}.weight", rotate(take(name).T).T
             if f"{name}.bias" in stored:
                 yield f"{name}.bias", rotate(take(name, "bias")[None])[0]
-    yield from ((name, _floats(tensor)) for name, tensor in stored.items() if tensor.ndim == 1)
+    heads_norms = ("q_norm.weight", "k_norm.weight")  # they follow their matrices
+    yield from ((name, _floats(stored[name])) for name in stored if name.endswith((*heads_norms, ".bias")))
 
 
 def _floats(tensor: NDArray[Any]) -> Floats:
@@ -117,7 +124,7 @@ def _floats(tensor: NDArray[Any]) -> Floats:
 def rotate(rows: Floats) -> Floats:
     """Each row with signs changed as by chance, then its discrete Hartley transform (Bracewell, 1983), which
     keeps lengths and angles and takes rows of any length. Shape (rows, columns)."""
-    signs = np.random.default_rng(0).choice(np.float32([-1, 1]), rows.shape[1])
+    signs = np.random.default_rng(0).choice(np.array([-1, 1], np.float32), rows.shape[1])
     found = np.empty(rows.shape, np.float32)
     for first in range(0, len(rows), _ROWS):
         waves = np.fft.fft(rows[first : first + _ROWS] * signs, norm="ortho")

@@ -132,6 +132,7 @@ class Scheduler:
     _made: int = 0  # tokens of answers
     _worked: float = 0.0  # seconds that they and their prompts took
     _lent: int = field(init=False)  # slots, at present
+    _full: bool = False  # the engine had no room for one more row, and none has ended since
 
     def __post_init__(self) -> None:
         self._lent = self.slots
@@ -202,7 +203,7 @@ class Scheduler:
     def _admit(self, now: float) -> None:
         if not self._running:
             self._lent = self.slots  # memory that lacked may be there again
-        while len(self._running) < self._lent:
+        while len(self._running) < self._lent and not self._full:
             student = next((each for each in self._waiting if not self._runs(each)), None)
             if student is None:
                 return
@@ -212,7 +213,7 @@ class Scheduler:
                 ask.row = self.engine.row(len(ask.prompt) + ask.most)
             except OutOfMemory:
                 if self._running:
-                    self._lent = len(self._running)
+                    self._full = True
                 else:
                     self._end(ask, OUT_OF_MEMORY)
                 return
@@ -239,7 +240,7 @@ class Scheduler:
                 self._events.append(AskUpdate(ask.id, Accepted(position, self._eta(position))))
 
     def _eta(self, position: int) -> int:
-        return round(1000 * position * self._duration / self._lent)
+        return round(1000 * position * self._duration / (len(self._running) if self._full else self._lent))
 
     # --- work ---
 
@@ -294,7 +295,7 @@ class Scheduler:
     def _end(self, ask: _Ask, reason: str) -> None:
         if ask in self._running:
             self._running.remove(ask)
-            ask.row = None
+            ask.row, self._full = None, False
             if reason in (COMPLETE, LENGTH):
                 self._duration += _WEIGHT * (self.clock() - ask.began - self._duration)
         else:

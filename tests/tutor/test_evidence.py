@@ -1,13 +1,18 @@
 """Which sentences the passages carry: sixty, half of them false, are judged as people judged them, mostly."""
 
 import json
+from collections.abc import Sequence
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from lms_desktop.trust.asks import QuotedPassage
-from lms_desktop.tutor.encoder import Encoder
+from lms_desktop.tutor.encoder import Encoder, Floats
 from lms_desktop.tutor.evidence import Evidence, contradict
+from lms_desktop.tutor.index import CourseIndex
+from lms_desktop.tutor.passages import passages
+from lms_desktop.tutor.retrieval import sentences_of
 
 STATEMENTS = Path(__file__).with_name("statements.jsonl")
 """Each line has a passage, three true sentences about it and three false ones."""
@@ -46,6 +51,38 @@ def test_numbers_and_names_must_be_those_of_the_passages(encoder: Encoder) -> No
     assert evidence.source("The reef was 2300 kilometres long, and Cook saw it in 1970.") is None
     assert evidence.source("The reef was 2300 kilometres long, and Magellan saw it in 1770.") is None
     assert evidence.source("The smallest value stands at the root, as Cook saw.") is None, "he is elsewhere"
+
+
+class Counting:
+    """An encoder that keeps what it was given."""
+
+    def __init__(self, encoder: Encoder) -> None:
+        self._encoder = encoder
+        self.given: list[str] = []
+
+    def encode(self, texts: Sequence[str]) -> Floats:
+        self.given += texts
+        return self._encoder.encode(texts)
+
+    def encode_questions(self, questions: Sequence[str]) -> Floats:
+        return self._encoder.encode_questions(questions)
+
+
+def test_what_the_index_has_encoded_is_not_encoded_again(encoder: Encoder) -> None:
+    other, heap = (passages(1, page, text)[0] for page, text in enumerate((REEF, HEAP), 1))
+    vectors = encoder.encode(
+        [each.text[begin:end] for each in (other, heap) for begin, end in each.sentences]
+    )
+    index = CourseIndex(
+        (other, heap), vectors[:2], vectors * np.float32(0.5), np.array([0, 0, 1, 1], np.int32), lambda *_: {}
+    )
+    more = "Each parent has two children at most."
+    sources, counting = [QuotedPassage(1, 2, f"{HEAP} {more}", 900)], Counting(encoder)
+    evidence = Evidence(sources, counting, sentences_of(index, sources))
+    assert counting.given == [more]
+    assert evidence.source("The smallest value of a heap is at its root.") == 1
+    assert evidence.source("A parent has at most two children.") == 1
+    assert evidence.source("Reefs grow in warm water.") is None
 
 
 def test_without_passages_nothing_is_carried(encoder: Encoder) -> None:

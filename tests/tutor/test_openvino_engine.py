@@ -153,6 +153,13 @@ def test_a_model_that_is_added_for_processors_is_made_smaller_and_answers(tmp_pa
 
 
 @ADDONS
+def test_a_vocabulary_that_is_kept_in_two_forms_counts_once(tmp_path: Path) -> None:
+    model = saved("LlamaForCausalLM", tmp_path / "model")
+    facts = models.add_model(tmp_path / "model", tmp_path / "tutor", for_processor=True)
+    assert facts.parameters == pytest.approx(model.num_parameters(), rel=0.01)
+
+
+@ADDONS
 def test_what_needs_another_form_stays_as_it_is(tmp_path: Path) -> None:
     saved("LlamaForCausalLM", tmp_path / "model")
     place = tmp_path / "model" / "config.json"
@@ -193,13 +200,21 @@ def test_weights_are_off_by_half_a_step_at_most_and_two_products_fit_in_16_bits(
     assert 2**14 < 2 * 255 * int(np.abs(whole).max()) < 2**15
 
 
-@pytest.mark.parametrize("weight", [np.nan, 1], ids=["no numbers", "the layers lack"])
-def test_damaged_weights_are_refused(weight: float, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("weight", "width", "layers"),
+    [(np.nan, 64, 0), (1, 64, 1), (1, 1, 0)],
+    ids=["no numbers", "no layer", "narrow"],
+)
+def test_damaged_weights_are_refused(weight: float, width: int, layers: int, tmp_path: Path) -> None:
     from safetensors.numpy import save_file
 
-    source = write_model(tmp_path / "broken", architectures=["LlamaForCausalLM"], num_hidden_layers=1)
-    weights = np.full((16, 64), weight, np.float32)
-    save_file({"model.embed_tokens.weight": weights, "model.norm.weight": weights[0]}, source / WEIGHTS)
+    source = write_model(
+        tmp_path / "broken", architectures=["LlamaForCausalLM"], hidden_size=64, num_hidden_layers=layers
+    )
+    weights = np.full((16, width), weight, np.float32)
+    save_file(
+        {"model.embed_tokens.weight": weights, "model.norm.weight": np.ones(64, np.float32)}, source / WEIGHTS
+    )
     with pytest.raises(ModelError, match="weights are missing, or are no numbers"):
         models.add_model(source, tmp_path / "tutor", for_processor=True)
     assert models.installed(tmp_path / "tutor") == ()

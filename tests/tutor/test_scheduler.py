@@ -330,6 +330,21 @@ def test_memory_that_stays_away_ends_what_runs_and_the_next_ask_is_tried() -> No
     assert ends(events) == {name(0): "out_of_memory", name(1): "out_of_memory", name(2): "length"}
 
 
+def test_when_a_long_answer_has_ended_many_short_ones_take_its_room() -> None:
+    model = TinyModel()
+    scheduler = Scheduler(model)
+    scheduler.submit(name(0), 0, [1], 3, float("inf"))
+    scheduler.submit(name(1), 1, [1], 9, float("inf"))
+    scheduler.step()
+    model.memory = 0
+    for number in range(2, 6):
+        scheduler.submit(name(number), number, [1], 2, float("inf"))
+    scheduler.step()
+    model.memory = 100
+    run(scheduler)
+    assert [len(sizes) for sizes in model.passes[:4]] == [2, 2, 2, 5]
+
+
 def test_an_answer_too_large_for_the_memory_ends_and_blocks_nobody() -> None:
     scheduler = Scheduler(TinyModel(memory=100))
     scheduler.submit(name(0), 0, [1], 200, float("inf"))
