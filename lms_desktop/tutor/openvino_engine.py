@@ -118,7 +118,7 @@ class PagedBatch:
 
         files = mapped(folder)
         self._weights = tensors(files)
-        # Keys in 8 bits, the default, are slower; and little is left that bfloat16 could speed up.
+        # The same floats on every processor. Keys and values in 8 bits, the default, are slower.
         precise = {"INFERENCE_PRECISION_HINT": "f32", "KV_CACHE_PRECISION": "f16"}
         self._compiled = Core().compile_model(_Graph(self._weights, config).model(), "CPU", precise)
         self._request = self._compiled.create_infer_request()
@@ -224,8 +224,8 @@ def _name(before: bytes, tokens: Sequence[int]) -> bytes:
 class _Graph:
     """The model as OpenVINO's operations, from its quantised weights by their names on the hub.
 
-    A product of matrices is a convolution over a picture that is one token high: only those does OpenVINO
-    compute in whole numbers, and fast, on every processor. So states have the shape (1, width, 1, tokens).
+    A product of matrices is a convolution over a picture that is one token high: without VNNI, OpenVINO's
+    own product is no faster in 8 bits than in float32. So states have the shape (1, width, 1, tokens).
     """
 
     weights: Mapping[str, NDArray[Any]]

@@ -1,4 +1,4 @@
-"""Language models for processors, which multiply whole numbers of 8 bits twice as fast as floats, or more.
+"""Language models for processors, which multiply whole numbers of 8 bits about twice as fast as floats.
 
 Each row of a matrix becomes whole numbers and one scale. What the matrices are multiplied with is rounded
 too, and there a few huge numbers would leave no bits for the others. So the state that the layers share is
@@ -30,7 +30,7 @@ WEIGHTS: Final = "model.safetensors"
 EMBEDDING: Final = "model.embed_tokens"
 HEAD: Final = "lm_head"
 _TYPES: Final = {"F32": "<f4", "F16": "<f2", "BF16": "<u2", "I8": "i1"}
-_ROWS: Final = 1_024  # that are rotated at once: it takes four times their memory
+_ROWS: Final = 1_024  # that are rotated at once, for the transform takes several times their memory
 
 
 class BadWeights(Exception):

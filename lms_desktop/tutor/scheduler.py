@@ -25,7 +25,7 @@ QUEUED_EACH: Final = 2
 STEP_TOKENS: Final = 256
 GUESS_TOKENS: Final = 5
 GUESS_AFTER: Final = 3  # tokens of an answer that stand so in its prompt
-GUESSING: Final = 8  # answers at most; with more, each token of a pass costs what it does alone
+GUESSING: Final = 8  # answers at most; a dozen had no gain
 _ASSUMED_S: Final = 10.0  # an answer's duration before one has been seen
 _WEIGHT: Final = 0.2  # of the latest answer in the mean duration
 

@@ -207,6 +207,7 @@ def guessed(engine: Engine, prompt: list[int], answer: list[int]) -> list[list[i
     """What an engine makes of a guess whose third token is wrong, and then of one that is right."""
     row = engine.row(len(prompt) + 9)
     first = engine.forward([Piece(row, prompt, [*answer[:2], answer[2] ^ 1, answer[3]])])
+    assert row.length == len(prompt) + 2, "what was guessed wrong is forgotten"
     return first + engine.forward([Piece(row, answer[2:3], answer[3:7])])
 
 
