@@ -124,7 +124,9 @@ def test_what_was_fetched_stays_whole_where_it_cannot_be_made_smaller_yet(
     mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     shutil.rmtree(mirror.folder)
-    write_model(mirror.folder, architectures=["LlamaForCausalLM"])
+    write_model(mirror.folder, architectures=["LlamaForCausalLM"], hidden_size=8, num_hidden_layers=0)
+    weights = {"model.embed_tokens.weight": (16, 8), "model.norm.weight": (8,)}
+    write_safetensors(mirror.folder / "model.safetensors", weights)
     model, tutor = published(mirror), tmp_path / "tutor"
     with monkeypatch.context() as patch:
         patch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=0))

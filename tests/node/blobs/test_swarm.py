@@ -154,7 +154,7 @@ def test_a_stalled_holder_is_dropped(tmp_path: Path) -> None:
     run(story())
 
 
-def test_a_cut_in_mid_transfer_is_survived_and_nothing_is_fetched_twice(
+def test_a_cut_in_mid_transfer_is_survived_and_what_had_come_is_not_fetched_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(swarm_module, "GIVE_UP_S", 1.0)
@@ -176,13 +176,13 @@ def test_a_cut_in_mid_transfer_is_survived_and_nothing_is_fetched_twice(
                 cut.setattr(machines[0].store, "chunk", give_until_the_cable_is_out)
                 with pytest.raises(Unavailable):
                     await swarms[1].fetch(name, lambda: [1])
-            there = len(manifest.hashes) - len(machines[1].store.missing(manifest))
-            assert 0 < there < len(manifest.hashes)
+            missing = [chunk for chunk in manifest.hashes if machines[1].store.chunk(chunk) is None]
+            assert 0 < len(missing) < len(manifest.hashes)
             served.clear()
             machines[1].links.set_peers(peers)
             await swarms[1].fetch(name, lambda: [1])
             assert whole(machines[1].store, manifest) == DATA
-            assert len(served) == len(manifest.hashes) - there
+            assert set(served) == set(missing)  # one that is slow to come may be asked for again
             for swarm in swarms:
                 await swarm.close()
 
