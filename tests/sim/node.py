@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from itertools import pairwise
 from random import Random
 from typing import TYPE_CHECKING
 
@@ -242,7 +243,9 @@ class Node:
                 self.wake()
             else:
                 inbox, self._inbox = self._inbox, []
-                self.step(inbox)
+                judged = [place for place, event in enumerate(inbox) if place and self._is_judged(event)]
+                for first, end in pairwise((0, *judged, len(inbox))):  # by the log that each will meet
+                    self.step(inbox[first:end])
 
     def _wake_at(self, deadline: int) -> None:
         """Step then, unless a step before puts it off: the alarm that is set looks again."""
@@ -381,6 +384,10 @@ class Node:
         self.give(Fed(entries, entries[-1].index, entries[-1].head))
 
     # --- what the host checks before the core sees it --------------------------------------------------
+
+    def _is_judged(self, event: Event) -> bool:
+        message = event.message if type(event) is Receive else None
+        return type(message) is AppendEntries and not are_ordinary(message.entries, self.utc)
 
     def _judged(self, events: list[Event]) -> list[Event]:
         judged: list[Event] = []

@@ -277,18 +277,26 @@ class Host:
         server = Server(machine, sender.header.incarnation)
         boot = Boot(sender.header.boot, sender.header.nonce)
         if isinstance(message, AppendEntries) and not are_ordinary(message.entries, utc_ms):
-            now = utc_ms if self.fitness.clock.right else None
-            waits = self.ledger.waits_for is not None
-            elsewhere = self.leadership.applied_elsewhere()
-            message, refusal = judge_append(self.raft, message, self.ledger, now, elsewhere, waits)
-            self._events.append(Receive(server, boot, message))
-            if refusal is not None:
-                self._events.append(Mute(machine, message.term))
-                self.alarms.set(Alarm.LEADER, machine=machine, reason=refusal)
-                _log.warning("entries of machine %d refused: %s", machine, refusal)
+            self._judge(server, boot, message, utc_ms)
         else:
-            self._events.append(Receive(server, boot, message))
-        self._plan()
+            self.step(Receive(server, boot, message))
+
+    def _judge(self, leader: Server, boot: Boot, append: AppendEntries, utc_ms: int) -> None:
+        """Give the core what it may take of an append. What came before is carried out first: the append is
+        judged by the log that it will meet."""
+        if self._events:
+            self.guarded(self._turn)
+            if self._closed or self._unwritten is not None:
+                return
+        now = utc_ms if self.fitness.clock.right else None
+        waits = self.ledger.waits_for is not None
+        elsewhere = self.leadership.applied_elsewhere()
+        append, refusal = judge_append(self.raft, append, self.ledger, now, elsewhere, waits)
+        self.step(Receive(leader, boot, append))
+        if refusal is not None:
+            self.step(Mute(leader.machine, append.term))
+            self.alarms.set(Alarm.LEADER, machine=leader.machine, reason=refusal)
+            _log.warning("entries of machine %d refused: %s", leader.machine, refusal)
 
     # --- a turn ---
 

@@ -129,6 +129,7 @@ def judge_append(
     `now_ms` is UTC, None where this clock may not judge. `elsewhere` is how far a voter other than the leader
     says that it has applied, None where none is heard: then the leader's word for what is decided must do.
     `waits` says that this machine applies nothing until it has what follows: the leader's word must do, too.
+    The append must be the next thing that `raft` is given: one that does not fit its log now is not judged.
     """
     if append.prev_index > raft.log.last.index:
         return append, None

@@ -11,11 +11,20 @@ from lms_desktop.node.consensus import host
 from lms_desktop.node.consensus.applying import Applied, NotAccepted, Result
 from lms_desktop.node.consensus.judge import AHEAD_MS, SETTLED_MS
 from lms_desktop.node.ledger.clock import SetBack
-from lms_desktop.node.links.transport import NO_TERM
+from lms_desktop.node.links.transport import NO_TERM, Sender
 from lms_desktop.node.machine.loop import SYSTEM, Clock
 from lms_desktop.protocol.alarms import Alarm
-from lms_desktop.protocol.consensus import NO_MATCH, Configuration, EntryType, Server, VoteReply
+from lms_desktop.protocol.consensus import (
+    NO_MATCH,
+    AppendEntries,
+    Configuration,
+    Entry,
+    EntryType,
+    Server,
+    VoteReply,
+)
 from lms_desktop.trust.wire import decode
+from tests.bench.opaque import chain
 from tests.node.seats import Seat, leading, run, seats
 from tests.node.stations import Station, until
 
@@ -269,6 +278,31 @@ def test_stamps_of_a_leader_that_is_ahead(tmp_path: Path, ahead_s: int) -> None:
             assert isinstance(result, Applied)
             assert abs(result.stamp - SYSTEM.utc_ms()) < 60_000
             await until(lambda: all(seat.rows() == [b"x", b"right"] for seat in made))
+
+    run(main)
+
+
+def test_an_append_is_judged_though_the_one_before_it_came_in_the_same_moment(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with seats(tmp_path, 3) as made:
+            leader = await leading(made)
+            follower = next(seat for seat in made if seat is not leader)
+            await leader.propose(b"x")
+            await until(lambda: follower.rows() == [b"x"])
+            came: list[tuple[Sender, AppendEntries]] = []
+            follower.station.links.on(AppendEntries, lambda sender, append: came.append((sender, append)))
+            await until(lambda: came)
+            sender, heartbeat = came[-1]
+            term, last = heartbeat.term, follower.host.raft.log.last
+            for stamp in (SYSTEM.utc_ms(), SYSTEM.utc_ms() + 2 * AHEAD_MS):
+                head = chain(last.head, last.index + 1, term, EntryType.COMMAND, stamp, b"y")
+                entry = Entry(last.index + 1, term, EntryType.COMMAND, stamp, b"y", head)
+                append = AppendEntries(term, heartbeat.round, last.index, term, last.head, 0, (), (entry,))
+                follower.host._receive(sender, append)
+                last = entry.position
+            await until(lambda: follower.host.raft.log.last.index >= last.index - 1)
+            assert follower.host.raft.log.last.index == last.index - 1
+            assert any("s ahead" in raised.words for raised in follower.host.alarms)
 
     run(main)
 
