@@ -1,15 +1,17 @@
 """A class of thirty asks: one GPU host answers, or two do, each held to one processor core.
 
-Real nodes on loopback and the language model of `generation`. Within a second each
-student asks another question of the tutor's evaluation, on the course *Rivers and Floods*.
+Real nodes on loopback and the language model of `generation`. Within a second each student asks another
+question of the tutor's evaluation, on the course *Rivers and Floods*. One host and two take turns; the nodes
+run on the cores of the hosts that answer, of one as of two.
 """
 
 import asyncio
 import os
+import statistics
 import tempfile
 import textwrap
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 
@@ -17,28 +19,27 @@ from lms_desktop.node.tutoring.streams import ENDS
 from lms_desktop.trust.asks import Ask
 from tests.bench.generation import COURSE, add_model, questions
 from tests.node.stations import until
-from tests.node.tutoring.school import TutoredNode, answer_in, ended, lesson, messages
+from tests.node.tutoring.school import Lesson, TutoredNode, answer_in, ended, lesson, messages
 from tests.node.tutoring.test_generated import loaded
 from tests.tutor import evaluation
 
 SEAT, HOSTS = 6, (2, 4)
 CLASS, QUICK_CLASS = 30, 8
+TURNS = 4
 LOOK_S = 0.1
-"""Not more often: with two hosts the benchmark has no core of its own."""
+"""Not more often: the benchmark has no core of its own."""
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """`one_s`, `two_s`: from the first question to the last answer; `ratio`: how many times as fast two
-    are."""
-    students = QUICK_CLASS if quick else CLASS
+    """`one_s`, `two_s`: from the first question to the last answer, means of the turns; `ratio`: how many
+    times as fast two are, with the least and the most of a turn."""
+    students, turns = (QUICK_CLASS, 1) if quick else (CLASS, TURNS)
     with tempfile.TemporaryDirectory(prefix="lms-bench-") as name:
-        seconds = []
-        for hosts in (HOSTS[:1], HOSTS):
-            folder = Path(name, str(len(hosts)))
-            folder.mkdir()
-            seconds.append(asyncio.run(_answered(folder, hosts, students)))
-    one, two = seconds
-    return {"one_s": round(one, 2), "two_s": round(two, 2), "ratio": round(one / two, 2)}
+        found = asyncio.run(_turns(Path(name), students, turns))
+    one, two = map(statistics.mean, zip(*found, strict=True))
+    ratios = [alone / together for alone, together in found]
+    figures = {"one_s": one, "two_s": two, "ratio": one / two, "least": min(ratios), "most": max(ratios)}
+    return {name: round(figure, 2) for name, figure in figures.items()}
 
 
 def _has_another(host: TutoredNode, worker: int | None) -> bool:
@@ -52,38 +53,50 @@ def _pages() -> list[list[str]]:
     ]
 
 
-async def _answered(folder: Path, hosts: Sequence[int], students: int) -> float:
-    async with lesson(folder, hosts=hosts, students=students, pages=_pages()) as given:
-        add_model(given.node(hosts[0]).folder / "tutor")
-        cores = os.sched_getaffinity(0)
-        for core, number in zip(cores, hosts, strict=False):
-            host = given.node(number)
-            await loaded(host)  # the second copies the model from the first
-            os.sched_setaffinity(0, {core})  # so has the next worker, which makes as many threads
-            first = host.worker
-            host.tutoring._supervisor.restart()
-            await until(partial(_has_another, host, first))
-            await loaded(host)
-            first_ask = given.ask(questions()[-1])  # until it is answered the course is being read
-            await host.tutoring.relay.ask(first_ask.raw, number)
-            await ended(host, first_ask.ask_id)
-        os.sched_setaffinity(0, cores)
-        seat = given.node(SEAT)
-        await until(lambda: len(seat.tutoring.answerers(0)) == len(hosts))
-        asks = [
-            given.ask(text, author=student, confirmed=True)
-            for text, student in zip(questions()[:students], given.students, strict=True)
+async def _turns(folder: Path, students: int, turns: int) -> list[tuple[float, float]]:
+    """Seconds of one host, now this and now that, and of both."""
+    async with lesson(folder, hosts=HOSTS, students=students, pages=_pages()) as given:
+        add_model(given.node(HOSTS[0]).folder / "tutor")
+        for number in HOSTS:
+            await loaded(given.node(number))  # the second copies the model from the first
+        await until(lambda: len(given.node(SEAT).tutoring.answerers(0)) == len(HOSTS))
+        cores = list(zip(HOSTS, os.sched_getaffinity(0), strict=False))
+        return [
+            (await _answered(given, dict([cores[turn % 2]])), await _answered(given, dict(cores)))
+            for turn in range(turns)
         ]
-        began = time.perf_counter()
-        for ask in asks:
-            await seat.tutoring.relay.ask(ask.raw)
-        async with asyncio.timeout(600):
-            while sum(_has_ended(seat, ask) for ask in asks) < students:  # noqa: ASYNC110  # as apps do
-                await asyncio.sleep(LOOK_S)
-        seconds = time.perf_counter() - began
-        for ask in asks:
-            answer_in(messages(seat, ask.ask_id))
-        return seconds
+
+
+async def _answered(given: Lesson, cores: Mapping[int, int]) -> float:
+    """Let these hosts answer the class, each on its core, with workers that know none of its prompts."""
+    for number, core in cores.items():
+        host = given.node(number)
+        os.sched_setaffinity(0, {core})  # so has the next worker, which makes as many threads
+        first = host.worker
+        host.tutoring._supervisor.restart()
+        await until(partial(_has_another, host, first))
+    for number in cores:
+        host = given.node(number)
+        await loaded(host)
+        first_ask = given.ask(questions()[-1])  # until it is answered the course is being read
+        await host.tutoring.relay.ask(first_ask.raw, number)
+        await ended(host, first_ask.ask_id)
+    os.sched_setaffinity(0, cores.values())
+    seat, only = given.node(SEAT), next(iter(cores)) if len(cores) == 1 else 0
+    asks = [
+        given.ask(text, author=student, confirmed=True)
+        for text, student in zip(questions(), given.students, strict=False)
+    ]
+    began = time.perf_counter()
+    for ask in asks:
+        await seat.tutoring.relay.ask(ask.raw, only)
+    async with asyncio.timeout(600):
+        while sum(_has_ended(seat, ask) for ask in asks) < len(asks):  # noqa: ASYNC110  # as apps do
+            await asyncio.sleep(LOOK_S)
+    seconds = time.perf_counter() - began
+    for ask in asks:
+        answer_in(messages(seat, ask.ask_id))
+    return seconds
 
 
 def _has_ended(seat: TutoredNode, ask: Ask) -> bool:
