@@ -12,6 +12,11 @@ ANSWER_CHARS: Final = 3_900
 SENTENCE_CHARS: Final = 600  # what is longer will never end
 ASTRAY: Final = 3  # sentences running that no source carries: the model has left its sources
 
+HEADING: Final = "From the course:"
+QUESTION: Final = "Question:"
+_STOPS: Final = (f"\n{QUESTION}", f"\n{HEADING}")
+"""The prompt's labels: there a model begins to play the other parts too, or to recite its prompt."""
+
 THOUGHT: Final = re.compile(
     r"(?:<think(?:ing)?>|\[THINK\]).*?(?:</think(?:ing)?>|\[/THINK\]|\Z)|</think>|\[/THINK\]", re.DOTALL
 )
@@ -33,10 +38,7 @@ class Draft:
     no source carries; such a sentence is let out only where one follows that a source does carry.
     """
 
-    def __init__(
-        self, question: str, evidence: Evidence, decode: Callable[[Sequence[int]], str], stops: Sequence[str]
-    ) -> None:
-        """`stops` are strings at which the answer ends."""
+    def __init__(self, question: str, evidence: Evidence, decode: Callable[[Sequence[int]], str]) -> None:
         self.sources = evidence.sources
         self.text = ""
         self.doubtful: list[Span] = []
@@ -46,7 +48,6 @@ class Draft:
         self._evidence = evidence
         self._lists = set(_INDEXED.findall(f"{question} {self._passages}"))
         self._decode = decode
-        self._stops = stops
         self._tokens: list[int] = []
         self._read = 0  # up to where sentences were taken from what the model wrote
         self._said: set[str] = set()
@@ -86,7 +87,7 @@ class Draft:
         """The sentences that have ended since the last time, each with the white space before it."""
         text = THOUGHT.sub("", self._decode(self._tokens)).rstrip()
         text = _CITATION.sub(lambda it: it[0] if it[1] in self._lists else it[1] or "", text)
-        stops = [place for stop in self._stops if (place := text.find(stop)) >= 0]
+        stops = [place for stop in _STOPS if (place := text.find(stop)) >= 0]
         if stops:
             text, ended = text[: min(stops)], True
         places = split_sentences(text.replace("\n", BLOCK))
@@ -95,7 +96,8 @@ class Draft:
             if end > self._read and (ends_line or _STOPPED.search(text, end - 5, end)):
                 begin, self._read = self._read, end
                 yield text[begin:end]
-        if stops or len(text) - self._read > SENTENCE_CHARS:
+        rest = text[self._read :]
+        if stops or len(rest) > SENTENCE_CHARS or (_WORD.search(rest) and _LOOP.search(rest)):
             self.complete = True
 
     def _is_unfit(self, sentence: str) -> bool:

@@ -163,7 +163,7 @@ class Endpoint:
         if ask.id in self._answers:
             return
         pieces: list[str] = []
-        draft = Draft(ask.text, evidence, lambda places: "".join(pieces[place] for place in places), ())
+        draft = Draft(ask.text, evidence, lambda places: "".join(pieces[place] for place in places))
         self._answers[ask.id] = answer = _Answer(draft, pieces, deadline)
         if len(self._answers) > QUEUED:
             self._news.put((ask.id, "", LENGTH))  # its passages are the answer

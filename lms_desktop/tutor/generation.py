@@ -7,7 +7,7 @@ from typing import Final
 from lms_desktop.protocol.tutor import AskUpdate, Busy, Failed, Finished, PermittedAsk, Token
 from lms_desktop.translation import N_
 from lms_desktop.tutor import scheduler
-from lms_desktop.tutor.draft import Draft
+from lms_desktop.tutor.draft import HEADING, QUESTION, Draft
 from lms_desktop.tutor.evidence import Evidence
 from lms_desktop.tutor.retrieval import extractive_answer
 from lms_desktop.tutor.scheduler import Ended, NextToken, Scheduler
@@ -19,11 +19,7 @@ SYSTEM: Final = (
     "You are the tutor of a course at a school. Answer the student's question in a few short sentences, in "
     "the language of the question. Say only what the course says below, and say it simply."
 )
-HEADING: Final = "From the course:"
-QUESTION: Final = "Question:"
 ANSWER: Final = "Answer:"
-STOPS: Final = (f"\n{QUESTION}", f"\n{HEADING}")
-"""Where a model without a chat template begins to play the other parts too."""
 NO_THOUGHT: Final = "<think>\n\n</think>\n\n"
 """What a model that thinks before it answers is told to have thought."""
 
@@ -50,7 +46,6 @@ class Prompter:
     def __init__(self, tokenizer: Tokenizer, context: int) -> None:
         self._tokenizer = tokenizer
         self.chat = bool(tokenizer.template)
-        self.stops: tuple[str, ...] = () if self.chat else STOPS
         self.answer_tokens = min(ANSWER_TOKENS, context // 4)
         self._room = context - self.answer_tokens
         self._thinks = "think>" in tokenizer.template
@@ -209,7 +204,7 @@ class Generator:
             failed = Failed("too_long", f"{error} Ask it more shortly.", False)
             self._refused.append(AskUpdate(ask.id, failed))
             return
-        draft = Draft(ask.text, evidence, self._tokenizer.decode, self._prompter.stops)
+        draft = Draft(ask.text, evidence, self._tokenizer.decode)
         self._drafts[ask.id] = draft
         self._scheduler.submit(ask.id, ask.student, prompt, self._prompter.answer_tokens, deadline)
 

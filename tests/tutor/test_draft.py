@@ -27,12 +27,11 @@ def written(
     question: str = QUESTION,
     sources: Sequence[QuotedPassage] = SOURCES,
     cut: bool = False,
-    stops: Sequence[str] = (),
 ) -> Draft:
     """What is shown of a text that comes a few letters at a time; `cut`: the tokens run out at its end."""
     pieces = re.findall(r"(?s).{1,3}", text)
     evidence = Evidence(sources, encoder, {})
-    draft = Draft(question, evidence, lambda tokens: "".join(pieces[token] for token in tokens), stops)
+    draft = Draft(question, evidence, lambda tokens: "".join(pieces[token] for token in tokens))
     told = [draft.take(number) for number in range(len(pieces)) if not draft.complete]
     told += [] if cut else [draft.end()]
     assert "".join(told) == draft.text, "nothing is taken back"
@@ -70,6 +69,12 @@ def test_an_answer_that_repeats_itself_ends_before(encoder: Encoder) -> None:
     assert draft.text == f"{FOOD} [1]"
 
 
+def test_a_loop_ends_the_answer_before_its_sentence_has_ended(encoder: Encoder) -> None:
+    draft = written(encoder, f"{FOOD} Corals are {'the food of the algae and ' * 4}", cut=True)
+    assert draft.text == f"{FOOD} [1]"
+    assert draft.complete
+
+
 def test_a_sentence_without_an_end_ends_the_answer(encoder: Encoder) -> None:
     draft = written(encoder, f"{FOOD} " + " ".join(f"And coral {number}" for number in range(99)), cut=True)
     assert draft.text == f"{FOOD} [1]"
@@ -98,8 +103,9 @@ def test_what_a_model_thinks_is_not_shown(encoder: Encoder, marks: tuple[str, st
     assert written(encoder, f"{begin}\n{WARM} Is it so?", cut=True).text == ""
 
 
-def test_a_stop_string_ends_the_text_and_is_not_shown(encoder: Encoder) -> None:
-    draft = written(encoder, f"{FOOD}\nQuestion: why? {WARM}", stops=["\nQuestion:"])
+@pytest.mark.parametrize("label", ["Question: why?", "From the course:"])
+def test_an_answer_ends_where_the_model_recites_its_prompt(encoder: Encoder, label: str) -> None:
+    draft = written(encoder, f"{FOOD}\n{label} {WARM}")
     assert draft.text == f"{FOOD} [1]"
     assert draft.complete
 
