@@ -116,6 +116,11 @@ class CourseIndex:
     """Return the rows of the passages with any of these words, or a form of it, with their scores by BM25,
     about 1 for a word that no other has: at most so many, best first. Raises IndexDamaged, IndexFailed."""
 
+    def sentences_at(self, row: int) -> slice:
+        """Where the sentences of a passage are in `sentence_vectors`."""
+        start = int(np.searchsorted(self.sentence_rows, row))
+        return slice(start, start + len(self.passages[row].sentences))
+
 
 @dataclass(slots=True)
 class _Content:

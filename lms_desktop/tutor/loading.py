@@ -12,7 +12,7 @@ from lms_desktop.tutor import models, openvino_engine, torch_engine
 from lms_desktop.tutor.encoder import has_gpu
 from lms_desktop.tutor.generation import Generator
 from lms_desktop.tutor.models import ModelError
-from lms_desktop.tutor.scheduler import OutOfMemory, Scheduler
+from lms_desktop.tutor.scheduler import OutOfMemory, Scheduler, step_tokens
 from lms_desktop.tutor.tokenizer import Tokenizer
 
 MOST_CONTEXT: Final = 2_048  # tokens: passages, conversation and answer need no more, and each costs memory
@@ -87,7 +87,7 @@ def _load(folder: Path, facts: models.ModelFacts, memory: int) -> Generator:
     engine = openvino_engine if facts.quantized else torch_engine
     context = min(facts.context, MOST_CONTEXT, config.get("sliding_window") or MOST_CONTEXT)
     rows, slots = engine.open_rows(folder, facts, tokenizer, context, memory)
-    queue = Scheduler(rows, _stop_tokens(folder, config, tokenizer), slots)
+    queue = Scheduler(rows, _stop_tokens(folder, config, tokenizer), slots, step_tokens(facts.parameters))
     return Generator(facts.name, context, tokenizer, queue)
 
 

@@ -24,7 +24,7 @@ from numpy.typing import NDArray
 from lms_desktop.translation import _
 from lms_desktop.tutor.models import CACHED_SHARE, ModelError, ModelFacts, memory_left
 from lms_desktop.tutor.quantize import EMBEDDING, HEAD, mapped, tensors
-from lms_desktop.tutor.scheduler import SLOTS, OutOfMemory, Piece
+from lms_desktop.tutor.scheduler import SLOTS, OutOfMemory, Pass, Piece
 from lms_desktop.tutor.tokenizer import Tokenizer
 
 if TYPE_CHECKING:
@@ -33,6 +33,11 @@ if TYPE_CHECKING:
 BLOCK: Final = 32  # tokens in a block of the cache, as OpenVINO has it on processors
 USUAL_ROW: Final = 768  # tokens: three passages, a question, and room for the longest answer
 DEVIATIONS: Final = 4.5  # standard ones, which the 8 bits of a normed state span to each side
+_SETTINGS: Final = {
+    "INFERENCE_PRECISION_HINT": "f32",  # the same floats on every processor
+    "KV_CACHE_PRECISION": "f16",  # 8 bits, the default, are slower
+    "CPU_RUNTIME_CACHE_CAPACITY": "300",  # kernels that are kept: each size of a pass has its own, 0.7 MB
+}
 
 
 def open_rows(
@@ -118,9 +123,7 @@ class PagedBatch:
 
         files = mapped(folder)
         self._weights = tensors(files)
-        # The same floats on every processor. Keys and values in 8 bits, the default, are slower.
-        precise = {"INFERENCE_PRECISION_HINT": "f32", "KV_CACHE_PRECISION": "f16"}
-        self._compiled = Core().compile_model(_Graph(self._weights, config).model(), "CPU", precise)
+        self._compiled = Core().compile_model(_Graph(self._weights, config).model(), "CPU", _SETTINGS)
         self._request = self._compiled.create_infer_request()
         self.reserve(BLOCK)
         self.forward([Piece(self.row(1), [0])])  # the first pass copies the matrices in an order of its own
@@ -172,18 +175,11 @@ class PagedBatch:
 
     def forward(self, pieces: Sequence[Piece]) -> list[list[int]]:
         """As `scheduler.Engine.forward`."""
-        tokens: list[int] = []
-        positions: list[int] = []
-        scored: list[int] = []
+        tokens, positions, scored, begins = Pass.of(pieces)
         blocks: list[int] = []
-        begins, block_begins = [0], [0]
-        for row, known, guess in pieces:
-            length = row.length + len(known) + len(guess)
-            tokens += [*known, *guess]
-            positions += range(row.length, length)
-            scored += range(begins[-1] + len(known) - 1, len(tokens))
-            blocks += row.blocks[: -(-length // BLOCK)]
-            begins.append(len(tokens))
+        block_begins = [0]
+        for piece, end in zip(pieces, begins[1:], strict=True):
+            blocks += piece.row.blocks[: positions[end - 1] // BLOCK + 1]
             block_begins.append(len(blocks))
         places = {
             "positions": positions,

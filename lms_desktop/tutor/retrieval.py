@@ -57,8 +57,7 @@ def retrieve(
     open_ = (row for row in np.argsort(-scores, kind="stable") if course.passages[row].document not in closed)
     hits = []
     for row in islice(open_, limit):
-        start = int(np.searchsorted(course.sentence_rows, row))
-        cosines = sentences[start : start + len(course.passages[row].sentences)].tolist()
+        cosines = sentences[course.sentences_at(row)].tolist()
         hits.append(Hit(course.passages[row], float(best[row]), tuple(cosines)))
     return hits
 
@@ -88,8 +87,8 @@ def sentences_of(course: CourseIndex, sources: Sequence[QuotedPassage]) -> dict[
     found = {}
     for row, passage in enumerate(course.passages):
         if (passage.document, passage.file, passage.page) in pages:
-            vectors = course.sentence_vectors[np.searchsorted(course.sentence_rows, row) :]
-            for (begin, end), vector in zip(passage.sentences, vectors, strict=False):
+            vectors = course.sentence_vectors[course.sentences_at(row)]
+            for (begin, end), vector in zip(passage.sentences, vectors, strict=True):
                 found[normal(passage.text[begin:end])] = vector / np.linalg.norm(vector)
     return found
 

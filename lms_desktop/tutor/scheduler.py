@@ -1,7 +1,7 @@
 """Whose answer goes on next: a class's asks share one model, fairly, a step at a time.
 
 Each step is one forward pass: every running answer gets its next token, and newcomers' prompts are read
-beside them within a budget of tokens, so that a crowd of newcomers never stalls those who read already.
+beside them until the pass is full, so that a crowd of newcomers never stalls those who read already.
 Students take turns; each has one answer running and two waiting at most. No I/O, no torch, no thread: whoever
 owns it calls `step`.
 
@@ -22,7 +22,9 @@ from lms_desktop.protocol.tutor import Accepted, AskUpdate, Busy
 SLOTS: Final = 32
 QUEUED: Final = 128
 QUEUED_EACH: Final = 2
-STEP_TOKENS: Final = 256
+STEP_TOKENS: Final = 256  # in a full pass, at least
+MOST_STEP_TOKENS: Final = 1_024
+STEP_PRODUCTS: Final = 10**11  # of a weight and a number: about a second of two cores
 GUESS_TOKENS: Final = 5
 GUESS_AFTER: Final = 3  # tokens of an answer that stand so in its prompt
 GUESSING: Final = 8  # answers at most; a dozen had no gain
@@ -33,9 +35,10 @@ CANCELLED, DEADLINE, OUT_OF_MEMORY = "cancelled", "deadline", "out_of_memory"
 COMPLETE, LENGTH = "complete", "length"
 
 
-def slots_in(memory: int, each: int) -> int:
-    """How many answers may run at once where each takes so many bytes; one is tried in any case."""
-    return max(1, min(SLOTS, memory // each))
+def step_tokens(parameters: int) -> int:
+    """How many tokens fill a pass of a model of that size. The more, the sooner a class has its first words,
+    and the longer each of those who have them waits for the next."""
+    return max(STEP_TOKENS, min(MOST_STEP_TOKENS, STEP_PRODUCTS // parameters))
 
 
 class OutOfMemory(Exception):
@@ -55,6 +58,27 @@ class Piece(NamedTuple):
         found = list(islice(likeliest, len(self.guess) + 1))
         wrong = (place for place, token in enumerate(self.guess) if token != found[place])
         return found[: next(wrong, len(self.guess)) + 1]
+
+
+class Pass(NamedTuple):
+    """Pieces end to end: their tokens and guesses, the position of each in its row, the places of those whose
+    successor is wanted, and where each piece begins, with the end of the last."""
+
+    tokens: list[int]
+    positions: list[int]
+    scored: list[int]
+    begins: list[int]
+
+    @classmethod
+    def of(cls, pieces: Sequence[Piece]) -> "Pass":
+        """Each row has a `length`: the tokens that it holds."""
+        laid = cls([], [], [], [0])
+        for row, tokens, guess in pieces:
+            laid.tokens.extend([*tokens, *guess])
+            laid.positions.extend(range(row.length, row.length + len(tokens) + len(guess)))
+            laid.scored.extend(range(len(laid.tokens) - len(guess) - 1, len(laid.tokens)))
+            laid.begins.append(len(laid.tokens))
+        return laid
 
 
 class Engine(Protocol):
@@ -258,14 +282,15 @@ class Scheduler:
                         self._end(ask, OUT_OF_MEMORY)
 
     def _pass(self) -> None:
-        """One forward pass over each row's last token, or as much of its prompt as the budget still holds."""
-        budget = self.step_tokens
+        """One forward pass over each answer's last token, and as much of the prompts as fills it. Full passes
+        are of one size, for an engine prepares itself anew for each."""
+        budget = self.step_tokens - sum(bool(ask.made) for ask in self._running)
         guesses = len(self._running) <= GUESSING and all(ask.made for ask in self._running)
         given: dict[_Ask, Piece] = {}
         for ask in self._running:
             if ask.made:
                 given[ask] = Piece(ask.row, ask.unread, ask.guess() if guesses else ())
-            elif budget:
+            elif budget > 0:
                 ask.unread = self.engine.skip_known(ask.row, ask.unread)
                 given[ask] = Piece(ask.row, ask.unread[:budget])
                 budget -= len(given[ask].tokens)

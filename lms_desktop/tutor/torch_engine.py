@@ -11,6 +11,7 @@ for GPUs, are imported only where a model is used.
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
@@ -18,7 +19,7 @@ from lms_desktop.translation import _
 from lms_desktop.tutor import models
 from lms_desktop.tutor.encoder import stay_offline
 from lms_desktop.tutor.models import ModelError
-from lms_desktop.tutor.scheduler import OutOfMemory, Piece, slots_in
+from lms_desktop.tutor.scheduler import SLOTS, OutOfMemory, Pass, Piece
 from lms_desktop.tutor.tokenizer import Tokenizer
 
 if TYPE_CHECKING:
@@ -80,16 +81,8 @@ class Batch:
         """As `scheduler.Engine.forward`."""
         import torch
 
-        spans: list[_Span] = []
-        tokens: list[int] = []
-        positions: list[int] = []
-        scored: list[int] = []
-        for row, known, guess in pieces:
-            begin = len(tokens)
-            tokens += [*known, *guess]
-            spans.append(_Span(row, begin, len(tokens)))
-            positions += range(row.length, row.length + len(tokens) - begin)
-            scored += range(begin + len(known) - 1, len(tokens))
+        tokens, positions, scored, begins = Pass.of(pieces)
+        spans = [_Span(piece.row, *ends) for piece, ends in zip(pieces, pairwise(begins), strict=True)]
         device = self._model.device
         try:
             with torch.inference_mode():
@@ -223,7 +216,8 @@ def open_rows(
     model.to(device).eval()
     _try_out(facts, model, tokenizer)
     rows = Batch(model)
-    return rows, slots_in(_cache_memory(model, memory), rows.bytes_per_token * context)
+    room = _cache_memory(model, memory) // (rows.bytes_per_token * context)
+    return rows, max(1, min(SLOTS, room))  # one is tried in any case
 
 
 def _place(facts: models.ModelFacts, config: Any) -> "tuple[str, torch.dtype]":

@@ -22,6 +22,7 @@ from lms_desktop.tutor.scheduler import (
     OutOfMemory,
     Piece,
     Scheduler,
+    step_tokens,
 )
 
 STOP = 0
@@ -165,9 +166,13 @@ def test_a_step_reads_no_more_of_the_newcomers_than_its_budget_and_never_stalls_
         assert not events or isinstance(events[0], AskUpdate | Ended) or made(events, name(0)), (
             "it goes on each step"
         )
-    read = [sum(size for size in sizes if size > 1) for sizes in model.passes]
-    assert max(read) == STEP_TOKENS
-    assert sum(read) == 8 * 700
+    assert {sum(sizes) for sizes in model.passes[: 8 * 700 // STEP_TOKENS]} == {STEP_TOKENS}
+    assert sum(sum(sizes[1:]) for sizes in model.passes) == 8 * (700 + 2), "each prompt is read once"
+
+
+@pytest.mark.parametrize(("parameters", "tokens"), [(10**4, 1_024), (2 * 10**8, 500), (7 * 10**9, 256)])
+def test_the_smaller_a_model_the_more_it_reads_in_a_step(parameters: int, tokens: int) -> None:
+    assert step_tokens(parameters) == tokens
 
 
 def test_what_the_engine_knows_of_prompts_costs_none_of_the_budget() -> None:
