@@ -27,7 +27,7 @@ MOST_STEP_TOKENS: Final = 1_024
 STEP_PRODUCTS: Final = 10**11  # of a weight and a number: about a second of two cores
 GUESS_TOKENS: Final = 5
 GUESS_AFTER: Final = 3  # tokens of an answer that stand so in its prompt
-GUESSING: Final = 8  # answers at most; a dozen had no gain
+GUESSING: Final = 4  # answers at most; of more, the wrong guesses cost what the right ones save
 _ASSUMED_S: Final = 10.0  # an answer's duration before one has been seen
 _WEIGHT: Final = 0.2  # of the latest answer in the mean duration
 
@@ -224,10 +224,18 @@ class Scheduler:
     def _runs(self, student: int) -> bool:
         return any(ask.student == student for ask in self._running)
 
+    def _room(self) -> int:
+        """How many tokens the next pass has left for a newcomer; what the engine knows takes none."""
+        for ask in self._running:
+            if not ask.made:
+                ask.unread = self.engine.skip_known(ask.row, ask.unread)
+        return self.step_tokens - sum(len(ask.unread) for ask in self._running)
+
     def _admit(self, now: float) -> None:
+        """Begin those whom the next pass reads; who waits can still be answered by another host."""
         if not self._running:
             self._lent = self.slots  # memory that lacked may be there again
-        while len(self._running) < self._lent and not self._full:
+        while self._room() > 0 and len(self._running) < self._lent and not self._full:
             student = next((each for each in self._waiting if not self._runs(each)), None)
             if student is None:
                 return
@@ -291,7 +299,6 @@ class Scheduler:
             if ask.made:
                 given[ask] = Piece(ask.row, ask.unread, ask.guess() if guesses else ())
             elif budget > 0:
-                ask.unread = self.engine.skip_known(ask.row, ask.unread)
                 given[ask] = Piece(ask.row, ask.unread[:budget])
                 budget -= len(given[ask].tokens)
         answers = self.engine.forward(list(given.values()))

@@ -1,23 +1,24 @@
 """A class of thirty asks: one GPU host answers, or two do, each held to one processor core.
 
 Real nodes on loopback and the language model of `generation`. Within a second each student asks another
-question of the tutor's evaluation, on the course *Rivers and Floods*. One host and two take turns; the nodes
-run on the cores of the hosts that answer, of one as of two.
+question of the tutor's evaluation, on the course *Rivers and Floods*. One host and two take turns, the
+questions in another order at each; the nodes run on the cores of the hosts that answer.
 """
 
 import asyncio
 import os
+import random
 import statistics
 import tempfile
 import textwrap
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
 from lms_desktop.node.tutoring.streams import ENDS
 from lms_desktop.trust.asks import Ask
-from tests.bench.generation import COURSE, add_model, questions
+from tests.bench.generation import COURSE, SEED, add_model, questions
 from tests.node.stations import until
 from tests.node.tutoring.school import Lesson, TutoredNode, answer_in, ended, lesson, messages
 from tests.node.tutoring.test_generated import loaded
@@ -59,16 +60,22 @@ async def _turns(folder: Path, students: int, turns: int) -> list[tuple[float, f
         add_model(given.node(HOSTS[0]).folder / "tutor")
         for number in HOSTS:
             await loaded(given.node(number))  # the second copies the model from the first
-        await until(lambda: len(given.node(SEAT).tutoring.answerers(0)) == len(HOSTS))
         cores = list(zip(HOSTS, os.sched_getaffinity(0), strict=False))
-        return [
-            (await _answered(given, dict([cores[turn % 2]])), await _answered(given, dict(cores)))
-            for turn in range(turns)
-        ]
+        chance, found = random.Random(SEED), []
+        for turn in range(turns):
+            texts = chance.sample(questions()[:students], students)
+            alone = await _answered(given, dict([cores[turn % 2]]), texts)
+            found.append((alone, await _answered(given, dict(cores), texts)))
+        return found
 
 
-async def _answered(given: Lesson, cores: Mapping[int, int]) -> float:
+async def _answered(given: Lesson, cores: Mapping[int, int], texts: Sequence[str]) -> float:
     """Let these hosts answer the class, each on its core, with workers that know none of its prompts."""
+    seat = given.node(SEAT)
+    await given.nodes.leader()
+    for number in HOSTS:
+        given.tag(number, on=number in cores)
+    await until(lambda: {*seat.tutoring.answerers(0)} == {*cores})
     for number, core in cores.items():
         host = given.node(number)
         os.sched_setaffinity(0, {core})  # so has the next worker, which makes as many threads
@@ -82,14 +89,13 @@ async def _answered(given: Lesson, cores: Mapping[int, int]) -> float:
         await host.tutoring.relay.ask(first_ask.raw, number)
         await ended(host, first_ask.ask_id)
     os.sched_setaffinity(0, cores.values())
-    seat, only = given.node(SEAT), next(iter(cores)) if len(cores) == 1 else 0
     asks = [
         given.ask(text, author=student, confirmed=True)
-        for text, student in zip(questions(), given.students, strict=False)
+        for text, student in zip(texts, given.students, strict=True)
     ]
     began = time.perf_counter()
     for ask in asks:
-        await seat.tutoring.relay.ask(ask.raw, only)
+        await seat.tutoring.relay.ask(ask.raw)
     async with asyncio.timeout(600):
         while sum(_has_ended(seat, ask) for ask in asks) < len(asks):  # noqa: ASYNC110  # as apps do
             await asyncio.sleep(LOOK_S)

@@ -185,7 +185,7 @@ def test_what_the_engine_knows_of_prompts_costs_none_of_the_budget() -> None:
     assert model.passes == [[STEP_TOKENS // 4] * 4]
 
 
-@pytest.mark.parametrize(("students", "passes"), [(1, 5), (GUESSING, 6), (GUESSING + 1, 16)])
+@pytest.mark.parametrize(("students", "passes"), [(1, 5), (GUESSING, 5), (GUESSING + 1, 15)])
 def test_few_answers_that_repeat_their_prompts_take_several_tokens_a_pass(students: int, passes: int) -> None:
     model, most = TinyModel(recall=0), 3 + 2 * (GUESS_TOKENS + 1)
     prompt = [*model.alone([1], 40), 1]
@@ -242,6 +242,14 @@ def test_positions_count_down_and_tell_how_long() -> None:
             places.setdefault(event.id, []).append(event.update.position)
             assert (event.update.eta_ms > 0) == (event.update.position > 0)
     assert places == {name(0): [0], name(1): [1, 0], name(2): [2, 1, 0]}
+
+
+def test_who_is_not_read_in_the_next_pass_waits_and_is_told_so() -> None:
+    scheduler = Scheduler(TinyModel())
+    for number in range(4):
+        scheduler.submit(name(number), number, [2] * (STEP_TOKENS - 1), 9, float("inf"))
+    told = [event.update for event in scheduler.step() if isinstance(event, AskUpdate)]
+    assert [each.position for each in told if isinstance(each, Accepted)] == [0, 0, 1, 2]
 
 
 def test_a_newcomer_is_told_its_place_before_the_next_long_step() -> None:

@@ -14,6 +14,7 @@ from lms_desktop.node.errors import PeerError
 from lms_desktop.node.tutoring.permission import Permission, TutorPermit
 from lms_desktop.node.tutoring.streams import Stream, Streams
 from lms_desktop.protocol.tutor import (
+    SAMPLE_COURSE,
     Accepted,
     Answered,
     AskUpdate,
@@ -44,14 +45,17 @@ QUARANTINED = 256
 
 @dataclass(slots=True)
 class OpenQuestion:
-    """One that has not ended. `sent`: the present worker has it; `begun`: it works on it; `crashes` counts
-    the workers that died meanwhile."""
+    """One that has not ended. `sent`: the present worker has it; `begun`: it works on it; `position`: in the
+    model's queue, 0 outside of it; `leaving`: it is being handed back; `crashes` counts the workers that died
+    meanwhile."""
 
     permit: TutorPermit
     stream: Stream
     deadline: float
     sent: bool = False
     begun: bool = False
+    position: int = 0
+    leaving: bool = False
     crashes: int = 0
     streamed: bool = False
     judged: Judged | None = None
@@ -186,12 +190,16 @@ class Answering:
                 question.sent = False
                 self._answer(question, update)
                 return
+            case Failed(code="cancelled") if question.leaving:
+                self._forget(question)
+                return
             case Failed() | Busy():
                 question.sent = False
                 self._end(question, update)
                 return
             case Accepted(position=position):
                 question.begun = question.begun or position == 0
+                question.position = position
             case Judged():
                 if question.judged == update:  # the next worker found the same
                     return
@@ -208,7 +216,8 @@ class Answering:
         """The worker is gone, and what it had with it."""
         for question in list(self._questions.values()):
             begun = question.sent and question.begun
-            question.sent = question.begun = False
+            question.sent = question.begun = question.leaving = False
+            question.position = 0
             if not begun or not by_its_fault:
                 continue
             question.crashes += 1
@@ -234,12 +243,24 @@ class Answering:
     def give_up(self) -> None:
         """Others answer from now on: this machine knows its questions no more, so that they are handed over
         there."""
-        for question in self._questions.values():
+        for question in list(self._questions.values()):
             if question.sent:
                 self._send(Cancel(question.ask.ask_id))
-        self._questions.clear()
-        self._digests.clear()
-        self.streams.forget()
+            self._forget(question)
+
+    def share_with(self, load: int) -> None:
+        """Another host has `load` questions: hand back the last that wait for the model here, until it would
+        have as many. Each is forgotten once the worker has let go of it, and then handed over anew."""
+        staying = [each for each in self._questions.values() if not each.leaving]
+        waiting = [each for each in staying if each.position and each.ask.course != SAMPLE_COURSE]
+        waiting.sort(key=lambda each: -each.position)
+        for question in waiting[: max(0, len(staying) - load) // 2]:
+            question.leaving = self._send(Cancel(question.ask.ask_id))
+
+    def _forget(self, question: OpenQuestion) -> None:
+        ask_id = question.ask.ask_id
+        del self._questions[ask_id], self._digests[ask_id]
+        self.streams.forget(ask_id)
 
     def tick(self) -> None:
         """Each second: deadlines, askers that are gone, old streams."""

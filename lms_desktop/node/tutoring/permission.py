@@ -7,7 +7,6 @@ are the staff's reason), `tutor_limit`.
 
 import sqlite3
 import time
-from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -53,7 +52,7 @@ class Permission:
         self._db = db
         self._cluster_id = cluster_id
         self._now_ms = now_ms
-        self._asked: dict[tuple[int, int], deque[float]] = {}  # by author and course
+        self._asked: dict[tuple[int, int], dict[bytes, float]] = {}  # by author and course: when, by digest
 
     def check(self, raw: bytes) -> TutorPermit:
         """Who asks what; raises PeerError where it may not be asked, WireError for what is no ask."""
@@ -82,7 +81,7 @@ class Permission:
             reason = setting.reason.rstrip(".") or N_("The instructor has switched the tutor off here")
             raise PeerError("tutor_off", reason)
         if not teaches:
-            self._count((ask.author, ask.course), setting)
+            self._count(ask, setting)
         closed = closed_assignments(self._db, ask.course, now)
         solutions = closed_solutions(self._db, ask.course)
         return TutorPermit(
@@ -97,19 +96,18 @@ class Permission:
         ).fetchone()
         return row is not None
 
-    def _count(self, who: tuple[int, int], setting: TutorStateRow) -> None:
-        now = time.monotonic()
-        asked = self._asked.pop(who, None) or deque()
+    def _count(self, ask: Ask, setting: TutorStateRow) -> None:
+        """Once, also where it was handed back and comes again."""
+        now, who, digest = time.monotonic(), (ask.author, ask.course), ask.digest(self._cluster_id)
+        asked = {each: at for each, at in self._asked.pop(who, {}).items() if now - at <= HOUR_S}
         self._asked[who] = asked  # the last one: who has not asked for longest is forgotten first
         if len(self._asked) > ASKERS:
             del self._asked[next(iter(self._asked))]
-        while asked and now - asked[0] > HOUR_S:
-            asked.popleft()
-        if len(asked) >= setting.per_hour:
-            minutes = int((HOUR_S - (now - asked[0])) // 60) + 1
+        if digest not in asked and len(asked) >= setting.per_hour:
+            minutes = int((HOUR_S - (now - min(asked.values()))) // 60) + 1
             raise PeerError(
                 "tutor_limit",
                 f"{setting.per_hour} questions an hour may be asked here",
                 next_step=f"Ask again in {minutes} min, or ask the instructor.",
             )
-        asked.append(now)
+        asked.setdefault(digest, now)

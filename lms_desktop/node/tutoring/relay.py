@@ -1,8 +1,8 @@
 """Questions of this machine's apps: handed to a machine that answers, their streams read from there.
 
 That may be this machine itself. One long poll for each machine brings the news of all its questions; a new
-question begins it anew. A question whose machine has lost it, is itself lost or answers no more is handed
-over again, byte for byte, wherever questions are answered then; one that goes on for ever is not in order.
+question begins it anew. A question whose machine has lost it or handed it back, is lost or answers no more is
+handed over again, byte for byte, wherever questions are answered then.
 """
 
 import asyncio
@@ -15,7 +15,7 @@ from lms_desktop.node.errors import PeerError
 from lms_desktop.node.links.transport import PeerLinks
 from lms_desktop.node.tutoring.streams import Stream, Streams
 from lms_desktop.protocol.peers import GetQuestionNews, RelayAsk, WithdrawAsk
-from lms_desktop.protocol.tutor import Failed, Restarted
+from lms_desktop.protocol.tutor import Failed, Restarted, Token
 from lms_desktop.translation import N_
 from lms_desktop.trust.asks import Ask
 from lms_desktop.trust.wire import encode
@@ -35,7 +35,7 @@ _MESSAGE_BYTES = 64  # of memory, beside what it says
 @dataclass(slots=True)
 class Errand:
     """A question under way at a machine (0: none has it now), until `deadline` (monotonic seconds). `read`
-    counts its messages there, `size` the bytes of all that came."""
+    counts its messages there, `size` the bytes of all that came; `written`: words of an answer came."""
 
     raw: bytes
     author: int
@@ -44,6 +44,7 @@ class Errand:
     deadline: float
     read: int = 0
     size: int = 0
+    written: bool = False
 
 
 class Relay:
@@ -146,9 +147,10 @@ class Relay:
                     self._end(errand, Failed("interrupted", str(error), True))
                 continue
             if self._is_under_way(errand):
-                errand.machine, errand.read = machine, 0
-                words = N_("The machine that answered has stopped; the answer begins again.")
-                errand.stream.add(Restarted(words))
+                if errand.written:
+                    words = N_("The machine that answered has stopped; the answer begins again.")
+                    errand.stream.add(Restarted(words))
+                errand.machine, errand.read, errand.written = machine, 0, False
                 self._listen(machine)
         await asyncio.sleep(AGAIN_S)  # a machine may forget it at once
 
@@ -188,6 +190,7 @@ class Relay:
             for message in messages:
                 errand.read += 1
                 errand.size += _MESSAGE_BYTES + len(encode(message))
+                errand.written |= isinstance(message, Token)
                 errand.stream.add(message)
             if errand.stream.ended is not None:
                 del self._errands[errand.stream.id]

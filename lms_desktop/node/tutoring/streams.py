@@ -63,18 +63,12 @@ class Streams:
         stream = self._streams.get(ask_id)
         return stream if stream is not None and stream.owner == owner else None
 
-    def forget(self) -> None:
-        """Know none of them any more; who reads one is told at once."""
-        for stream in self._streams.values():
-            stream.wake()
-        self._streams.clear()
+    def forget(self, ask_id: bytes) -> None:
+        """Know this one no more; who reads it is told at once."""
+        self._streams.pop(ask_id).wake()
 
     def __contains__(self, ask_id: bytes) -> bool:
         return ask_id in self._streams
-
-    def under_way(self) -> list[Stream]:
-        """Those that have not ended."""
-        return [stream for stream in self._streams.values() if stream.ended is None]
 
     def sweep(self) -> None:
         """Forget what ended long ago."""

@@ -2,7 +2,8 @@
 
 A tagged machine runs the full worker. Every other machine hands questions to a tagged one that it can reach,
 and runs the light worker only while it has known none for 10 s: when a question comes or documents changed,
-until nobody has asked for 10 minutes. Several tagged ones share: each names the least busy to who asks.
+until nobody has asked for 10 minutes. Several tagged ones share: each names the least busy to who asks,
+and hands back what still waits with it when another has fewer questions.
 """
 
 import asyncio
@@ -19,7 +20,7 @@ from lms_desktop.node.links.local import LocalServer
 from lms_desktop.node.links.school_file import ThisMachine
 from lms_desktop.node.links.transport import PeerLinks, Sender
 from lms_desktop.node.machine.loop import end, to_beat
-from lms_desktop.node.tutoring.answering import Answering
+from lms_desktop.node.tutoring.answering import AT_ONCE, Answering
 from lms_desktop.node.tutoring.library import Library
 from lms_desktop.node.tutoring.model_copies import ModelCopies
 from lms_desktop.node.tutoring.permission import Permission
@@ -264,11 +265,13 @@ class Tutoring:
         return least
 
     async def _compare(self) -> None:
-        """Ask the other tagged machines how busy they are."""
+        """Ask the other tagged machines how busy they are, and leave to them what waits here in vain."""
         for host in self._meet():
             with contextlib.suppress(PeerError):
                 state = await self._links.request(host, GetWorkerState(0), ANSWER_S)
-                self._loads[host] = state.queued + state.active
+                self._loads[host] = AT_ONCE if state.state == "down" else state.queued + state.active
+                if state.engine == "generative":
+                    self.answering.share_with(self._loads[host])
 
     @property
     def _alone(self) -> bool:

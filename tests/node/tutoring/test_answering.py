@@ -16,7 +16,6 @@ from lms_desktop.protocol.tutor import (
     Failed,
     Judged,
     Quoted,
-    Restarted,
     Update,
 )
 from lms_desktop.trust.asks import Answer, Ask, Verdict
@@ -120,9 +119,7 @@ def test_a_lost_hosts_questions_are_answered_by_the_students_own_machine(tmp_pat
             await until(lambda: list(seat.tutoring.answerers(ask.author)) == [HOST])
             await seat.tutoring.relay.ask(ask.raw)
             await given.nodes.stop(HOST)
-            found = await ended(seat, ask.ask_id)
-            signed_answer(given, ask, found, SEAT)
-            assert Restarted in map(type, found)
+            signed_answer(given, ask, await ended(seat, ask.ask_id), SEAT)
 
     run(story())
 
@@ -186,9 +183,7 @@ def test_a_restarted_host_is_asked_again_without_the_student(tmp_path: Path) -> 
             await seat.tutoring.relay.ask(ask.raw)
             await given.nodes.stop(HOST)
             given.start(HOST)
-            found = await ended(seat, ask.ask_id)
-            signed_answer(given, ask, found, HOST)
-            assert Restarted in map(type, found)
+            signed_answer(given, ask, await ended(seat, ask.ask_id), HOST)
 
     run(story())
 

@@ -100,6 +100,23 @@ def test_a_host_without_a_model_gets_that_of_another_host(tmp_path: Path, tiny: 
 
 
 @ADDON
+def test_what_waits_at_one_host_is_answered_by_another_that_is_free(tmp_path: Path, tiny: Path) -> None:
+    async def story() -> None:
+        async with lesson(tmp_path, HOST, SEAT, hosts=[HOST, SEAT]) as given:
+            seat, teacher, answered = given.node(SEAT), given.school.teacher, set[int]()
+            models.add_model(tiny, given.node(HOST).folder / "tutor")
+            await loaded(seat)
+            await loaded(given.node(HOST))
+            while SEAT not in answered:  # hosts compare once a second
+                asks = [given.ask(author=teacher) for _ in range(3)]  # of one person, one runs at a time
+                for ask in asks:
+                    await seat.tutoring.relay.ask(ask.raw, HOST)
+                answered = {answer_in(await ended(seat, ask.ask_id)).machine for ask in asks}
+
+    run(story())
+
+
+@ADDON
 def test_a_model_that_does_not_load_leaves_the_passages_and_is_told(tmp_path: Path, tiny: Path) -> None:
     async def story() -> None:
         async with lesson(tmp_path, HOST, hosts=[HOST]) as given:

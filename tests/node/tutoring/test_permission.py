@@ -151,7 +151,11 @@ def test_staff_limit_the_questions_of_an_hour(tmp_path: Path) -> None:
             with pytest.raises(PeerError) as refused:
                 host.ask(given.ask().raw, SEAT)
             assert refused.value.code == "tutor_limit"
-            host.ask(given.ask(author=given.school.bob).raw, SEAT)
+            for _ in range(2):
+                ask = given.ask(author=given.school.bob)
+                host.ask(ask.raw, SEAT)
+                host.give_up()
+                host.ask(ask.raw, SEAT)  # the same again is not counted
 
     run(story())
 

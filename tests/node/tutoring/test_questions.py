@@ -11,6 +11,7 @@ from lms_desktop.node.tutoring.answering import Answering
 from lms_desktop.node.tutoring.permission import Permission
 from lms_desktop.node.tutoring.streams import ENDS
 from lms_desktop.protocol.tutor import (
+    SAMPLE_COURSE,
     Accepted,
     Answered,
     AskUpdate,
@@ -70,7 +71,7 @@ class Desk:
         author = author or self.school.alice
         ask = Ask(
             author=author.number,
-            course=course or self.school.course,
+            course=self.school.course if course is None else course,
             assignment=0,
             ask_id=random_bytes(16),
             time_ms=now_ms(),
@@ -82,6 +83,10 @@ class Desk:
     def at_worker(self) -> list[bytes]:
         """The questions in the order in which they were handed over."""
         return [order.id for order in self.sent if isinstance(order, PermittedAsk)]
+
+    def cancelled(self) -> list[bytes]:
+        """Those that the worker was told to let go."""
+        return [order.id for order in self.sent if isinstance(order, Cancel)]
 
     def messages(self, ask_id: bytes) -> tuple[Update, ...]:
         stream = self.answering.streams.get(ask_id, SEAT)
@@ -163,6 +168,34 @@ def test_what_was_streaming_begins_again_once_and_is_then_given_up() -> None:
     assert desk.failure(again) == "crashed"
     assert desk.at_worker() == [ask_id] * 2, "it is never tried again, whoever asks it"
     assert isinstance(desk.messages(desk.ask("And its leaves?"))[-1], Accepted)
+
+
+@pytest.mark.parametrize(("load", "handed_back"), [(0, [4, 3]), (2, [4]), (4, []), (9, [])])
+def test_the_last_that_wait_for_the_model_are_left_to_a_host_with_fewer(
+    load: int, handed_back: list[int]
+) -> None:
+    desk = Desk()
+    asked = [desk.ask(author=(desk.school.alice, desk.school.bob)[number % 2]) for number in range(5)]
+    for ask_id, position in zip(asked, (0, 0, 1, 2, 3), strict=True):
+        desk.answering.heard(AskUpdate(ask_id, Accepted(position, 0)))
+    for _ in range(2):  # the worker is slow to say that it has let go
+        desk.answering.share_with(load + len(desk.cancelled()))
+    assert desk.cancelled() == [asked[number] for number in handed_back]
+    assert all(ask_id in desk.answering.streams for ask_id in asked)
+    for ask_id in desk.cancelled():
+        desk.answering.heard(AskUpdate(ask_id, Failed("cancelled", "", True)))
+    assert {ask_id for ask_id in asked if ask_id not in desk.answering.streams} == {*desk.cancelled()}
+    assert desk.answering.open == 5 - len(handed_back)
+
+
+def test_what_the_model_has_begun_and_a_sample_question_stay_with_their_host() -> None:
+    desk = Desk()
+    for _ in range(3):
+        desk.begin(desk.ask())
+    sample = desk.ask(author=desk.school.admin, course=SAMPLE_COURSE)
+    desk.answering.heard(AskUpdate(sample, Accepted(1, 0)))
+    desk.answering.share_with(0)
+    assert not desk.cancelled()
 
 
 def test_a_child_in_danger_is_told_at_once_what_the_school_has_set_and_no_page_is_quoted() -> None:

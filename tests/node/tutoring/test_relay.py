@@ -11,7 +11,7 @@ from lms_desktop.node.tutoring import relay as relay_module
 from lms_desktop.node.tutoring import streams, tutoring
 from lms_desktop.node.tutoring.relay import Relay
 from lms_desktop.protocol.peers import GetQuestionNews, QuestionNews, RelayAsk
-from lms_desktop.protocol.tutor import Busy, Failed, Token, Update
+from lms_desktop.protocol.tutor import Accepted, Busy, Failed, Restarted, Token, Update
 from lms_desktop.trust.asks import Ask
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from tests.node.stations import Station, stations, until
@@ -85,6 +85,23 @@ def test_a_question_withdrawn_while_it_is_handed_over_anew_stays_withdrawn() -> 
             answer.set()
             await until(lambda: told(relay, kept.ask_id)[-1:] == (Busy(),))
             assert [type(each) for each in told(relay, withdrawn.ask_id)] == [Failed]
+
+    run(story())
+
+
+@pytest.mark.parametrize(("first", "then"), [(Token("It is"), [Restarted]), (Accepted(3, 0), [])])
+def test_a_question_that_is_handed_over_anew_says_so_where_words_of_it_are_void(
+    first: Update, then: list[type]
+) -> None:
+    async def story() -> None:
+        async with relaying() as (relay, other):
+            question, news = ask(), iter([(first,), None, (Busy(),)])
+            host(other, lambda ids: (QuestionNews(ids[0], next(news)),))
+            await relay.ask(question.raw)
+            await until(lambda: relay.machines == {0})
+            relay.tick([])
+            await until(lambda: not relay.machines)
+            assert [type(each) for each in told(relay, question.ask_id)] == [type(first), *then, Busy]
 
     run(story())
 
