@@ -153,6 +153,7 @@ class Scheduler:
     _running: list[_Ask] = field(default_factory=list)  # in order of their start
     _events: list[Event] = field(default_factory=list)
     _duration: float = _ASSUMED_S
+    _full_pass_s: float = 1.0  # of the last one
     _made: int = 0  # tokens of answers
     _worked: float = 0.0  # seconds that they and their prompts took
     _lent: int = field(init=False)  # slots, at present
@@ -224,8 +225,8 @@ class Scheduler:
     def _runs(self, student: int) -> bool:
         return any(ask.student == student for ask in self._running)
 
-    def _room(self) -> int:
-        """How many tokens the next pass has left for a newcomer; what the engine knows takes none."""
+    def _make_room(self) -> int:
+        """Skip what the engine knows of the prompts; return how many tokens the next pass has left then."""
         for ask in self._running:
             if not ask.made:
                 ask.unread = self.engine.skip_known(ask.row, ask.unread)
@@ -235,7 +236,7 @@ class Scheduler:
         """Begin those whom the next pass reads; who waits can still be answered by another host."""
         if not self._running:
             self._lent = self.slots  # memory that lacked may be there again
-        while self._room() > 0 and len(self._running) < self._lent and not self._full:
+        while self._make_room() > 0 and len(self._running) < self._lent and not self._full:
             student = next((each for each in self._waiting if not self._runs(each)), None)
             if student is None:
                 return
@@ -266,13 +267,18 @@ class Scheduler:
     def _place(self) -> None:
         places = [(ask, 0) for ask in self._running]
         places += [(ask, position) for position, ask in enumerate(self._order(), 1)]
+        ahead = 0
         for ask, position in places:
             if ask.position != position:
                 ask.position = position
-                self._events.append(AskUpdate(ask.id, Accepted(position, self._eta(position))))
+                eta = self._eta(position, ahead) if position else 0
+                self._events.append(AskUpdate(ask.id, Accepted(position, eta)))
+            ahead += len(ask.unread)
 
-    def _eta(self, position: int) -> int:
-        return round(1000 * position * self._duration / (len(self._running) if self._full else self._lent))
+    def _eta(self, position: int, ahead: int) -> int:
+        """Milliseconds until a slot is free and the tokens ahead are read."""
+        for_slot = position * self._duration / (len(self._running) if self._full else self._lent)
+        return round(1000 * max(for_slot, ahead / self.step_tokens * self._full_pass_s))
 
     # --- work ---
 
@@ -301,7 +307,10 @@ class Scheduler:
             elif budget > 0:
                 given[ask] = Piece(ask.row, ask.unread[:budget])
                 budget -= len(given[ask].tokens)
+        began = self.clock()
         answers = self.engine.forward(list(given.values()))
+        if budget <= 0:
+            self._full_pass_s = self.clock() - began
         for (ask, piece), tokens in zip(given.items(), answers, strict=True):
             ask.unread = ask.unread[len(piece.tokens) :]
             if not ask.unread:

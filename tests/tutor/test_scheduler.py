@@ -246,10 +246,10 @@ def test_positions_count_down_and_tell_how_long() -> None:
 
 def test_who_is_not_read_in_the_next_pass_waits_and_is_told_so() -> None:
     scheduler = Scheduler(TinyModel())
-    for number in range(4):
-        scheduler.submit(name(number), number, [2] * (STEP_TOKENS - 1), 9, float("inf"))
+    for number, passes in enumerate((0.5, 1.5, 1, 1)):
+        scheduler.submit(name(number), number, [2] * int(passes * STEP_TOKENS), 9, float("inf"))
     told = [event.update for event in scheduler.step() if isinstance(event, AskUpdate)]
-    assert [each.position for each in told if isinstance(each, Accepted)] == [0, 0, 1, 2]
+    assert told == [Accepted(0, 0), Accepted(0, 0), Accepted(1, 2_000), Accepted(2, 3_000)]
 
 
 def test_a_newcomer_is_told_its_place_before_the_next_long_step() -> None:

@@ -7,6 +7,7 @@ third time. Nothing of questions and answers is kept beyond their streams in mem
 
 import hashlib
 import time
+from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
@@ -41,6 +42,9 @@ VANISHED_S = 30.0
 PER_STUDENT = 3
 AT_ONCE = 160
 QUARANTINED = 256
+HANDED_BACK = 256
+MOVING_S = 3.0
+"""Until a question that was handed back counts at the other host."""
 
 
 @dataclass(slots=True)
@@ -91,6 +95,8 @@ class Answering:
         self._questions: dict[bytes, OpenQuestion] = {}
         self._digests: dict[bytes, bytes] = {}
         self._quarantine: dict[bytes, None] = {}
+        self._handed_back: deque[bytes] = deque(maxlen=HANDED_BACK)
+        self._moving_until = 0.0
         self.streams = Streams()
         self.held = False
         """While true nothing more is handed to the worker, because it is about to be replaced."""
@@ -191,6 +197,8 @@ class Answering:
                 self._answer(question, update)
                 return
             case Failed(code="cancelled") if question.leaving:
+                self._handed_back.append(news.id)
+                self._moving_until = time.monotonic() + MOVING_S
                 self._forget(question)
                 return
             case Failed() | Busy():
@@ -251,11 +259,18 @@ class Answering:
     def share_with(self, load: int) -> None:
         """Another host has `load` questions: hand back the last that wait for the model here, until it would
         have as many. Each is forgotten once the worker has let go of it, and then handed over anew."""
-        staying = [each for each in self._questions.values() if not each.leaving]
-        waiting = [each for each in staying if each.position and each.ask.course != SAMPLE_COURSE]
-        waiting.sort(key=lambda each: -each.position)
-        for question in waiting[: max(0, len(staying) - load) // 2]:
+        questions = self._questions.values()
+        if time.monotonic() < self._moving_until or any(each.leaving for each in questions):
+            return
+        waiting = sorted(filter(self._may_leave, questions), key=lambda each: -each.position)
+        for question in waiting[: max(0, self.open - load) // 2]:
             question.leaving = self._send(Cancel(question.ask.ask_id))
+
+    def _may_leave(self, question: OpenQuestion) -> bool:
+        """Not one that came back, that may have ended a worker, or that was to try this very machine."""
+        ask = question.ask
+        stays = ask.ask_id in self._handed_back or question.crashes or ask.course == SAMPLE_COURSE
+        return question.position > 0 and not stays
 
     def _forget(self, question: OpenQuestion) -> None:
         ask_id = question.ask.ask_id

@@ -127,9 +127,11 @@ class Relay:
         for machine in machines:
             try:
                 taker = await self._links.request(machine, RelayAsk(raw, names), ANSWER_S)
-                return (
-                    machine if taker == machine else await self._hand_over(raw, (taker, machine), names=False)
-                )
+                if taker == machine or not names:
+                    return machine
+                with contextlib.suppress(PeerError):  # whatever that one says: this one may still take it
+                    return await self._hand_over(raw, (taker,), names=False)
+                return await self._hand_over(raw, (machine,), names=False)
             except PeerError as error:
                 # The other's words, not its address.
                 refusal = PeerError(error.code, error.what.rstrip("."), next_step=error.next_step)

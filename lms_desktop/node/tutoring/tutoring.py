@@ -77,7 +77,7 @@ class Tutoring:
         self._met: dict[int, float] = {}
         self._loads: dict[int, int] = {}
         """How many questions each other tagged machine has: as it told last, and what it was sent since."""
-        self._comparing: asyncio.Task[None] | None = None
+        self._balancing: asyncio.Task[None] | None = None
         self._away_since = time.monotonic()
         self._used = self._away_since - IDLE_S
         self._model = self._copies.active
@@ -102,7 +102,7 @@ class Tutoring:
         if self._ticking is not None:
             self._ticking.cancel()
             await asyncio.gather(self._ticking, return_exceptions=True)
-        await end(self._comparing)
+        await end(self._balancing)
         await self._copies.close()
         await self._reading.close()
         await self.relay.close()
@@ -264,14 +264,18 @@ class Tutoring:
             return None
         return least
 
-    async def _compare(self) -> None:
-        """Ask the other tagged machines how busy they are, and leave to them what waits here in vain."""
+    async def _balance(self) -> None:
+        """Ask the other tagged machines how busy they are, and share with the least busy if its model runs.
+        One whose worker is down counts as full."""
+        writers = set()
         for host in self._meet():
             with contextlib.suppress(PeerError):
                 state = await self._links.request(host, GetWorkerState(0), ANSWER_S)
                 self._loads[host] = AT_ONCE if state.state == "down" else state.queued + state.active
-                if state.engine == "generative":
-                    self.answering.share_with(self._loads[host])
+                if (state.engine, state.state) == ("generative", "ready"):
+                    writers.add(host)
+        if (other := self._less_busy()) in writers:
+            self.answering.share_with(self._loads[other])
 
     @property
     def _alone(self) -> bool:
@@ -344,8 +348,8 @@ class Tutoring:
                 if host not in self._hosts or now - self._met.get(host, now) > LOST_S
             }
         )
-        if self.is_host and self.answering.open and (self._comparing is None or self._comparing.done()):
-            self._comparing = asyncio.create_task(self._compare())
+        if self.is_host and self.answering.open and (self._balancing is None or self._balancing.done()):
+            self._balancing = asyncio.create_task(self._balance())
         self._watch_model()
         if self.is_host:
             self._copies.tick()

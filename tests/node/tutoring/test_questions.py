@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from lms_desktop.node.errors import PeerError
+from lms_desktop.node.tutoring import answering
 from lms_desktop.node.tutoring import answering as answering_module
 from lms_desktop.node.tutoring.answering import Answering
 from lms_desktop.node.tutoring.permission import Permission
@@ -179,13 +180,27 @@ def test_the_last_that_wait_for_the_model_are_left_to_a_host_with_fewer(
     for ask_id, position in zip(asked, (0, 0, 1, 2, 3), strict=True):
         desk.answering.heard(AskUpdate(ask_id, Accepted(position, 0)))
     for _ in range(2):  # the worker is slow to say that it has let go
-        desk.answering.share_with(load + len(desk.cancelled()))
-    assert desk.cancelled() == [asked[number] for number in handed_back]
+        desk.answering.share_with(load)
     assert all(ask_id in desk.answering.streams for ask_id in asked)
     for ask_id in desk.cancelled():
         desk.answering.heard(AskUpdate(ask_id, Failed("cancelled", "", True)))
     assert {ask_id for ask_id in asked if ask_id not in desk.answering.streams} == {*desk.cancelled()}
-    assert desk.answering.open == 5 - len(handed_back)
+    desk.answering.share_with(load)  # they have not come there yet
+    assert desk.cancelled() == [asked[number] for number in handed_back]
+
+
+def test_a_question_that_comes_back_is_not_handed_back_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(answering, "MOVING_S", 0.0)
+    desk = Desk()
+    desk.begin(desk.ask())
+    ask_id = desk.ask()
+    raw = desk.answering._questions[ask_id].ask.raw
+    for _ in range(2):
+        desk.answering.ask(raw, SEAT)
+        desk.answering.heard(AskUpdate(ask_id, Accepted(1, 0)))
+        desk.answering.share_with(0)
+        desk.answering.heard(AskUpdate(ask_id, Failed("cancelled", "", True)))
+    assert desk.cancelled() == [ask_id]
 
 
 def test_what_the_model_has_begun_and_a_sample_question_stay_with_their_host() -> None:

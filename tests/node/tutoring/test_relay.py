@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.node.errors import PeerError
 from lms_desktop.node.tutoring import relay as relay_module
 from lms_desktop.node.tutoring import streams, tutoring
 from lms_desktop.node.tutoring.relay import Relay
@@ -17,7 +18,7 @@ from lms_desktop.trust.primitives import SigningKey, random_bytes
 from tests.node.stations import Station, stations, until
 from tests.node.tutoring.school import lesson, messages, run
 
-SEAT, HOST = 1, 2
+SEAT, HOST, NAMED = 1, 2, 3
 
 
 def ask() -> Ask:
@@ -102,6 +103,23 @@ def test_a_question_that_is_handed_over_anew_says_so_where_words_of_it_are_void(
             relay.tick([])
             await until(lambda: not relay.machines)
             assert [type(each) for each in told(relay, question.ask_id)] == [type(first), *then, Busy]
+
+    run(story())
+
+
+def test_a_question_that_the_named_host_refuses_stays_with_the_one_that_named_it() -> None:
+    def refuse(_: object, __: RelayAsk) -> int:
+        raise PeerError("tutor_limit", "Not here")
+
+    async def story() -> None:
+        async with stations(SEAT, HOST, NAMED) as (seat, first, named):
+            host(first, _nothing)
+            first.links.serve(RelayAsk, lambda _, asked: NAMED if asked.names else HOST)
+            named.links.serve(RelayAsk, refuse)
+            relay = Relay(SEAT, seat.links, lambda _: [HOST])
+            await relay.ask(ask().raw)
+            assert relay.machines == {HOST}
+            await relay.close()
 
     run(story())
 
