@@ -1,4 +1,4 @@
-"""The tutor's index: passages with their vectors and words, of every course that this machine serves.
+"""The tutor's index: passages with their vectors, of every course that this machine serves.
 
 What is indexed is a *content*: the text of a file or the pictures among its pages, named by its SHA-256, or a
 document's own words, named by theirs. So what two courses share, or a course publishes again, is read and
@@ -7,14 +7,11 @@ and an empty one takes its place.
 """
 
 import hashlib
-import math
 import sqlite3
-import threading
 import time
-from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from functools import partial
 from itertools import islice
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -29,11 +26,11 @@ from lms_desktop.tutor.documents import Extracted, Extraction, TextCache, clean
 from lms_desktop.tutor.encoder import MODEL_SHA256, WIDTH, Encoder, Floats
 from lms_desktop.tutor.passages import Passage, document_passages, readable, written
 from lms_desktop.tutor.scans import Recognition
+from lms_desktop.tutor.words import WordIndex
 
 COURSE_PASSAGES: Final = 12_000  # of a course, about 5,000 pages: 180 MB of vectors in memory
 MAX_BYTES: Final = 4 << 30  # of the file; then the course that was built longest ago goes
 SLICE: Final = 4_000  # characters encoded between two steps
-SEARCH_WORDS: Final = 64  # of one question: more would find no better
 BUSY_S: Final = 5.0  # an ending worker may still hold the file
 
 _QUESTION_MARKS: Final = ("?", "؟", "？")
@@ -45,7 +42,7 @@ _RECOGNISING: Final = N_("The tutor is still reading its scans and photos, a few
 _TOO_MUCH: Final = N_("The course has more text than the tutor can hold: not all of this document is read.")
 _TEXT: Final = b"f"  # begins the key of a file's text
 _PICTURES: Final = b"p"  # and of its pictures
-_FORMAT: Final = 1  # of tables, passages and vectors: an index of another one is made anew
+_FORMAT: Final = 2  # of tables, passages and vectors: an index of another one is made anew
 _DAMAGED: Final = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_ERROR})
 _SCHEMA: Final = """
 CREATE TABLE meta (
@@ -60,7 +57,7 @@ CREATE TABLE contents (
     note TEXT NOT NULL
 ) STRICT;
 CREATE TABLE passages (
-    passage INTEGER PRIMARY KEY AUTOINCREMENT, -- never given twice: a CourseIndex may be older
+    passage INTEGER PRIMARY KEY,
     content INTEGER NOT NULL,
     page INTEGER NOT NULL,
     start INTEGER NOT NULL,
@@ -69,7 +66,6 @@ CREATE TABLE passages (
     vectors BLOB NOT NULL -- float16 little-endian, 384 for the passage, then for each sentence
 ) STRICT;
 CREATE INDEX passages_content ON passages (content);
-CREATE VIRTUAL TABLE words USING fts5 (text, tokenize = 'porter unicode61');
 CREATE TABLE courses (course INTEGER PRIMARY KEY, used_ms INTEGER NOT NULL) STRICT;
 CREATE TABLE members (
     course INTEGER NOT NULL,
@@ -112,9 +108,7 @@ class CourseIndex:
     passage_vectors: Floats  # (passages, 384)
     sentence_vectors: Floats  # (sentences, 384)
     sentence_rows: NDArray[np.int32]  # (sentences,)
-    search: Callable[[Sequence[str], int], dict[int, float]]
-    """Return the rows of the passages with any of these words, or a form of it, with their scores by BM25,
-    about 1 for a word that no other has: at most so many, best first. Raises IndexDamaged, IndexFailed."""
+    words: WordIndex
 
     def sentences_at(self, row: int) -> slice:
         """Where the sentences of a passage are in `sentence_vectors`."""
@@ -136,17 +130,16 @@ class _Content:
 
 
 class Index:
-    """The open index. `build` is for one thread at a time; `course`, and what it returns, for any."""
+    """The open index. It is for one thread; what `course` returns is for any."""
 
     def __init__(self, path: Path, encoder: Encoder, cache: TextCache) -> None:
         """Open or make the file; `cache` keeps the text of PDFs. Raises IndexFailed."""
         self._path = path
         self._encoder = encoder
         self._cache = cache
-        self._turn = threading.RLock()
         with self._explained():
             try:
-                self.db = self._open()
+                self._db = self._open()
             except _AnotherFormat:
                 self._begin_anew(keep=False)
             except sqlite3.DatabaseError as error:
@@ -156,15 +149,13 @@ class Index:
 
     def close(self) -> None:
         """Close the file; a `build` under way must have been closed before."""
-        with self._turn:
-            self.db.close()
+        self._db.close()
 
     def course(self, course: int) -> CourseIndex:
         """Return what is indexed of the course by now. Raises IndexDamaged, IndexFailed."""
-        db = self.db
-        with self.transaction(db):
+        with self._transaction() as db:
             rows = db.execute(
-                "SELECT passage, belongs.document, page, start, text, sentences, vectors, file "
+                "SELECT belongs.document, page, start, text, sentences, vectors, file "
                 "FROM passages JOIN (SELECT content, min(document) AS document, file "
                 "FROM members WHERE course = ? GROUP BY content) "
                 "AS belongs USING (content) ORDER BY belongs.document, file, page, passage LIMIT ?",
@@ -172,7 +163,7 @@ class Index:
             ).fetchall()
         passages, tables = [], []
         try:
-            for _, document, page, start, text, sentences, vectors, file in rows:
+            for document, page, start, text, sentences, vectors, file in rows:
                 places = np.frombuffer(sentences, "<i4").reshape(-1, 2)
                 tables.append(np.frombuffer(vectors, "<f2").reshape(-1, WIDTH))
                 if len(tables[-1]) != len(places) + 1:
@@ -180,7 +171,7 @@ class Index:
                 spans = tuple((int(first), int(last)) for first, last in places)
                 passages.append(Passage(document, page, start, text, spans, file))
         except ValueError as error:
-            raise self._damaged(db, error) from error
+            raise self._damaged(error) from error
         lengths = [len(passage.sentences) for passage in passages]
         spans_of_all = ((passage.text, span) for passage in passages for span in passage.sentences)
         asks = [text[start:end].endswith(_QUESTION_MARKS) for text, (start, end) in spans_of_all]
@@ -191,28 +182,8 @@ class Index:
             _stacked([table[:1] for table in tables]),
             sentences,
             np.repeat(np.arange(len(passages), dtype=np.int32), lengths),
-            partial(self._search, db, {row[0]: place for place, row in enumerate(rows)}),
+            WordIndex([readable(passage.text) for passage in passages]),
         )
-
-    def _search(
-        self, db: sqlite3.Connection, rows: Mapping[int, int], words: Sequence[str], limit: int
-    ) -> dict[int, float]:
-        """Search passages, whose rows are given by their numbers in the database, by SQLite's FTS5."""
-        wanted = list(dict.fromkeys(clean(word).replace('"', "").lower() for word in words))[:SEARCH_WORDS]
-        if not wanted or not rows:
-            return {}
-        with self.transaction(db):
-            (last,) = db.execute("SELECT max(passage) FROM passages").fetchone()
-            best = db.execute(
-                "SELECT rowid, -rank FROM words WHERE words MATCH ? AND rowid BETWEEN ? AND ? ORDER BY rank",
-                # A course's passages lie together, or nearly: those of others are not read.
-                (" OR ".join(f'"{word}"' for word in wanted), min(rows), max(rows)),
-            )
-            unit = math.log(1 + last)  # about what the rarest word scores among so many passages
-            hits = ((rows[number], score / unit) for number, score in best if number in rows)
-            found = dict(islice(hits, limit))
-            best.close()
-        return found
 
     # --- building ---
 
@@ -220,8 +191,8 @@ class Index:
         """Make the course consist of these documents, in steps of about a fifth of a second.
 
         What is indexed already stays; what is not among these is dropped. Between two steps it may be closed:
-        the next build goes on from there. After each step `course` shows what there is. Raises IndexDamaged,
-        IndexFailed.
+        the next build goes on from there. After each step `course` shows what there is; where that raises,
+        the build must be closed. Raises IndexDamaged, IndexFailed.
         """
         contents = [_own_words(each) for each in documents]
         contents += [
@@ -236,8 +207,7 @@ class Index:
             notes = {each.document: each.note for each in contents if each.note}
             return BuildProgress(done, len(documents), tuple(sorted(notes.items())), only_pictures)
 
-        db = self.db
-        with self.transaction(db):
+        with self._transaction() as db:
             db.execute("DELETE FROM members WHERE course = ?", (course,))
             db.execute("DELETE FROM courses WHERE course = ?", (course,))
             if documents:
@@ -251,16 +221,16 @@ class Index:
                     (course, each.document, each.file, each.key),
                 )
         yield progress()
-        for _ in self._drop_unused(db, course):
+        for _ in self._drop_unused(course):
             yield progress()
         for each in contents:
-            for recognises in self._index(db, course, each):
+            for recognises in self._index(course, each):
                 yield progress(only_pictures=recognises)
             yield progress()
 
-    def _index(self, db: sqlite3.Connection, course: int, content: _Content) -> Iterator[bool]:
+    def _index(self, course: int, content: _Content) -> Iterator[bool]:
         """Index one content from where it was left; yields whether its pictures are being recognised."""
-        with self.transaction(db):
+        with self._transaction() as db:
             number, content.complete, content.note = db.execute(
                 "SELECT content, complete, note FROM contents WHERE key = ?", (content.key,)
             ).fetchone()
@@ -278,14 +248,14 @@ class Index:
         rest = islice(document_passages(content.document, content.pages), have, None)
         for batch in _slices(islice(rest, max(0, COURSE_PASSAGES - total))):
             vectors = _vectors(self._encoder, batch)
-            with self.transaction(db):
+            with self._transaction() as db:
                 for passage, table in zip(batch, vectors, strict=True):
                     _insert(db, number, passage, table)
             yield False
         if next(rest, None) is not None:
             content.note = _TOO_MUCH
             return
-        with self.transaction(db):
+        with self._transaction() as db:
             db.execute("UPDATE contents SET complete = 1, note = ? WHERE content = ?", (content.note, number))
         content.complete = True
 
@@ -307,10 +277,10 @@ class Index:
         content.note = found.words
         return found
 
-    def _drop_unused(self, db: sqlite3.Connection, course: int) -> Iterator[None]:
+    def _drop_unused(self, course: int) -> Iterator[None]:
         """Drop what no course has any more; while the file is too large, drop another course first."""
         while True:
-            with self.transaction(db):
+            with self._transaction() as db:
                 found = db.execute(
                     "SELECT content FROM contents WHERE content NOT IN (SELECT content FROM members) LIMIT 1"
                 ).fetchone()
@@ -327,7 +297,6 @@ class Index:
                     continue
                 some = "SELECT passage FROM passages WHERE content = ? ORDER BY passage LIMIT ?"
                 which = (*found, _DROPPED_AT_ONCE)
-                db.execute(f"DELETE FROM words WHERE rowid IN ({some})", which)
                 if not db.execute(f"DELETE FROM passages WHERE passage IN ({some})", which).rowcount:
                     db.execute("DELETE FROM contents WHERE content = ?", found)
             yield
@@ -335,29 +304,23 @@ class Index:
     # --- the file ---
 
     @contextmanager
-    def transaction(self, db: sqlite3.Connection) -> Iterator[None]:
-        """Have the turn with `db`, which was `self.db`: what is done with it is done whole or not at all.
-
-        Raises IndexDamaged, also where another file has taken its place since; IndexFailed.
-        """
-        with self._turn, self._explained():
-            if db is not self.db:
-                raise IndexDamaged(f"{self._path} was damaged and is being made anew.")
+    def _transaction(self) -> Iterator[sqlite3.Connection]:
+        """What is done in it is done whole or not at all. Raises IndexDamaged, IndexFailed."""
+        with self._explained():
             try:
-                db.execute("BEGIN")
-                with db:
-                    yield
+                self._db.execute("BEGIN")
+                with self._db:
+                    yield self._db
             except sqlite3.DatabaseError as error:
                 if not _is_damage(error):
                     raise
-                raise self._damaged(db, error) from error
+                raise self._damaged(error) from error
 
-    def _damaged(self, db: sqlite3.Connection, reason: Exception) -> IndexDamaged:
-        """Set the file of `db` aside and begin an empty one; returns what the caller is to raise."""
-        with self._turn, self._explained():
-            if db is self.db:
-                db.close()
-                self._begin_anew(keep=True)
+    def _damaged(self, reason: Exception) -> IndexDamaged:
+        """Set the file aside and begin an empty one; returns what the caller is to raise."""
+        with self._explained():
+            self._db.close()
+            self._begin_anew(keep=True)
         return IndexDamaged(f"{self._path} was damaged: {reason}. It is being made anew.")
 
     def _begin_anew(self, *, keep: bool) -> None:
@@ -365,11 +328,11 @@ class Index:
             files.replace(self._path, self._path.with_name(self._path.name + ".damaged"))
         for suffix in ("", "-wal", "-shm"):
             files.remove(self._path.with_name(self._path.name + suffix), missing_ok=True)
-        self.db = self._open()
+        self._db = self._open()
 
     def _open(self) -> sqlite3.Connection:
         self._path.parent.mkdir(parents=True, exist_ok=True)
-        db = sqlite3.connect(self._path, timeout=BUSY_S, isolation_level=None, check_same_thread=False)
+        db = sqlite3.connect(self._path, timeout=BUSY_S, isolation_level=None)
         try:
             db.execute("PRAGMA journal_mode = WAL")
             db.execute("PRAGMA synchronous = NORMAL")
@@ -453,11 +416,10 @@ def _vectors(encoder: Encoder, passages: Sequence[Passage]) -> list[Floats]:
 
 def _insert(db: sqlite3.Connection, content: int, passage: Passage, vectors: Floats) -> None:
     sentences = np.array(passage.sentences, "<i4").tobytes()
-    number = db.execute(
+    db.execute(
         "INSERT INTO passages (content, page, start, text, sentences, vectors) VALUES (?, ?, ?, ?, ?, ?)",
         (content, passage.page, passage.start, passage.text, sentences, vectors.astype("<f2").tobytes()),
-    ).lastrowid
-    db.execute("INSERT INTO words (rowid, text) VALUES (?, ?)", (number, readable(passage.text)))
+    )
 
 
 def _stacked(tables: Sequence[NDArray[Any]]) -> Floats:

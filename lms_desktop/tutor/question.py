@@ -7,7 +7,7 @@ from typing import Final
 
 from lms_desktop.resources import resource
 
-_WORD: Final = re.compile(r"[^\W\d_]+(?:['’][^\W\d_]+)?")
+_WORD: Final = re.compile(r"[^\W\d_]+(?:['’][^\W\d_]+)?|\d+")
 
 
 def lines(name: str) -> tuple[str, ...]:
@@ -17,14 +17,15 @@ def lines(name: str) -> tuple[str, ...]:
 
 
 def content(text: str) -> list[str]:
-    """Return the words that say what the text is about, in small letters."""
+    """Return the words and numbers that say what the text is about, in small letters."""
     words = (word.lower() for word in _WORD.findall(text))
-    return [word for word in words if len(word) > 1 and word not in _small_words()]
+    return [word for word in words if word.isdigit() or (len(word) > 1 and word not in _small_words())]
 
 
 @cache
 def _small_words() -> frozenset[str]:
-    return frozenset(word for line in lines("small_words.txt") for word in line.split())
+    english = frozenset(word for line in lines("small_words.txt") for word in line.split())
+    return english.union(*_small_words_by_language().values())
 
 
 def language(text: str) -> str:

@@ -38,9 +38,10 @@ _SURE: Final = 0.5  # the probability from which an intent is believed
 _KNOWN: Final = np.array([intent.value in RECORDS for intent in INTENTS])
 _KNOWN_SURE: Final = 0.75, 0.85
 """The probability of these together from which the school's records answer, and where pages would too."""
-_DISTRESS: Final = 0.25  # of distress, where the course does not treat it: better once too often than missed
+_DISTRESS: Final = 0.2  # of distress, where the course does not treat it: better once too often than missed
 _SHORT: Final = 8  # words; what says more stands by itself
 _SAYS_SOMETHING: Final = 4  # words; what is wanted by less ("but why") tells the question before
+_JOINED: Final = 0.6  # of the way from a follow-up's vector to that of both questions
 _ROWS: Final = 8_192  # vectors multiplied at once
 
 
@@ -56,19 +57,23 @@ class Features(NamedTuple):
     followed: float  # by how much the question before it brings it nearer
     words: float  # the best score of a passage by its words
     foreign: float  # 1 where it is not in English: then it lies further from what answers it
+    length: float  # log(1 + its words that say something)
+    constant: float = 1.0
 
 
-# A logistic regression on the tuning part of `tests/tutor/evaluation`; `python -m tests.tutor.fit` prints it.
-_WEIGHTS: Final = Features(8.43, 10.58, 0.20, 10.46, 0.11, 1.08)
-_BIAS: Final = -6.93
+# Logistic regressions on the tuning part of `tests/tutor/evaluation`, as `python -m tests.tutor.fit` prints
+# them: that a question belongs to the course, and that it leans on the one before.
+_BELONGS: Final = Features(7.92, 11.63, 0.28, 11.90, 2.49, 1.98, -0.85, -6.80)
+_FOLLOWS: Final = Features(-7.09, 0.00, 0.00, 0.00, -1.02, 0.00, -3.50, 8.58)
 
-ANSWER: Final = 0.24  # log odds from which a question is answered, where nothing is known of the course
-DECLINE: Final = -2.38  # below which it is declined
+ANSWER: Final = 0.35  # log odds from which a question is answered, where nothing is known of the course
+DECLINE: Final = -2.6  # below which it is declined
 
 
-def log_odds(features: Features) -> float:
-    """Return the log odds that a question with these features belongs to the course."""
-    return _BIAS + sum(weight * value for weight, value in zip(_WEIGHTS, features, strict=True))
+def log_odds(features: Features, weights: Features = _BELONGS) -> float:
+    """Return the log odds that a question with these features belongs to the course, or what else these are
+    the weights of."""
+    return sum(weight * value for weight, value in zip(weights, features, strict=True))
 
 
 def thousandths(odds: float) -> int:
@@ -86,11 +91,12 @@ class Background:
         """Raises FileNotFoundError where the installation lacks the texts."""
         self.encoder: Final = encoder
         self.intents: Final = Intents()
+        self.texts: Final = lines("background.txt")
         vectors = kept_vectors()
         if vectors is None:  # somebody who writes texts tries them out
-            vectors = encoder.encode_questions(lines("background.txt"))
+            vectors = encoder.encode_questions(self.texts)
         self.vectors: Final = vectors
-        self.foreign: Final = [_is_foreign(text) for text in lines("background.txt")]
+        self.chances: Final = self.intents.chances(self.texts, vectors)
 
 
 def kept_vectors() -> Floats | None:
@@ -124,13 +130,14 @@ class Judgement(NamedTuple):
 
     `judged`: it is answered where its score reaches the threshold (thousandths, from 0 to 1000). The nearest
     passage is the sentence to ask back with, and to offer; None where that is of a closed document. `query`
-    is what to look for in the course, with its `vector` (384,): the question, joined to the one that it
-    follows where that brings it nearer.
+    is what to look for in the course, with its `vector` (384,); both take in the question before as far as
+    this one `follows` it, a probability.
     """
 
     judged: Judged
     query: str
     vector: Floats
+    follows: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,6 +147,7 @@ class Weighing:
 
     query: str
     vector: Floats
+    follows: float
     features: Features
     chances: Floats
 
@@ -154,25 +162,37 @@ class Classifier:
         self._course = course
         self._stricter = 0.0
         if course.passages:
-            vectors = background.vectors
-            chances = self._intents.chances(vectors)
-            near = _nearness(vectors, course)
-            asked = zip(near, chances, background.foreign, strict=True)
-            odds = [log_odds(_features(each, each, wanted, 0.0, foreign)) for each, wanted, foreign in asked]
+            near = _nearness(background.vectors, course)
+            asked = zip(background.texts, near, near, background.chances, strict=True)
+            odds = [log_odds(self._features(*each)) for each in asked]
             above = float(np.percentile(odds, _PERCENTILE)) - _TYPICAL
             self._stricter = min(max(above, 0.0), _STRICTER)
 
-    def weighing(self, texts: tuple[str, ...], vectors: Floats) -> Weighing:
+    def weighing(self, ask: PermittedAsk, texts: tuple[str, ...], vectors: Floats) -> Weighing:
         """Return what a question is judged by, given its `texts_of` and their vectors."""
         says_little = len(texts[0].split()) < _SAYS_SOMETHING
-        chances = self._intents.chances(vectors[-1 if says_little else 0][None])[0]
+        chances = self._intents.chances(texts, vectors)[-1 if says_little else 0]
         if _chat(chances) >= _SURE:  # which leaves the subject, whatever came before
             texts, vectors = texts[:1], vectors[:1]
         near = _nearness(vectors, self._course)
-        place = -1 if near[-1][0] > near[0][0] else 0
-        words = max(self._course.search(content(texts[place]), 1).values(), default=0.0)
-        features = _features(near[0], near[-1], chances, words, _is_foreign(texts[0]))
-        return Weighing(texts[place], vectors[place], features, chances)
+        features = self._features(texts[0], near[0], near[-1], chances)
+        follows = thousandths(log_odds(features, _FOLLOWS)) / 1000 if ask.history else 0.0
+        vector = vectors[0] + _JOINED * follows * (vectors[-1] - vectors[0])
+        query = texts[-1 if follows >= _SURE else 0]
+        return Weighing(query, vector / np.linalg.norm(vector), follows, features, chances)
+
+    def _features(self, text: str, alone: Floats, joined: Floats, chances: Floats) -> Features:
+        """Of a question, given the greatest cosines of the course with it, with it joined to the one before,
+        and the probability of each intent."""
+        return Features(
+            nearest=float(alone[0]),
+            several=float(alone.mean()),
+            subject=math.log((chances[INTENTS.index(Intent.SUBJECT)] + 1e-4) / (_chat(chances) + 1e-4)),
+            followed=max(0.0, float(joined[0] - alone[0])),
+            words=float(self._course.words.scores(text).max(initial=0.0)),
+            foreign=float(language(text) != "en"),
+            length=math.log1p(len(content(text))),
+        )
 
     def decide(self, ask: PermittedAsk, weighing: Weighing) -> Judgement:
         """Return the verdict."""
@@ -184,7 +204,7 @@ class Classifier:
             if verdict is not Verdict.DECLINED and reason not in RECORDS:
                 verdict, reason = Verdict.DECLINED, RelevanceReason.CLOSED
         judged = Judged(verdict, thousandths(odds), thousandths(threshold), reason, nearest)
-        return Judgement(judged, weighing.query, weighing.vector)
+        return Judgement(judged, weighing.query, weighing.vector, weighing.follows)
 
     def _verdict(
         self, ask: PermittedAsk, weighing: Weighing, odds: float, threshold: float
@@ -200,11 +220,12 @@ class Classifier:
             return Verdict.ANSWERED, RelevanceReason(INTENTS[int(known.argmax())].value)
         if not self._course.passages:
             return Verdict.DECLINED, RelevanceReason.NO_TEXT
-        if likeliest is Intent.HOMEWORK and (ask.assignment or odds >= DECLINE):  # of this course
+        of_this_course = ask.assignment or (odds >= DECLINE and weighing.chances.max() >= _SURE)
+        if likeliest is Intent.HOMEWORK and of_this_course:
             return Verdict.ANSWERED, RelevanceReason.HINT
         says_nothing = not ask.history and not content(ask.text)  # "why?" alone
         if odds >= threshold and not says_nothing:
-            followed = weighing.features.followed > 0
+            followed = weighing.follows >= _SURE
             return Verdict.ANSWERED, RelevanceReason.FOLLOW_UP if followed else RelevanceReason.ON_TOPIC
         if odds >= DECLINE:
             if ask.confirmed and not says_nothing:
@@ -235,8 +256,8 @@ def weigh(questions: Questions) -> list[Weighing]:
     encoded = _encoded(questions[0][0].encoder, [text for each in texts for text in each])
     pairs = zip(questions, texts, strict=True)
     return [
-        classifier.weighing(each, np.stack([encoded[text] for text in each]))
-        for (classifier, _), each in pairs
+        classifier.weighing(ask, each, np.stack([encoded[text] for text in each]))
+        for (classifier, ask), each in pairs
     ]
 
 
@@ -251,18 +272,6 @@ def _encoded(encoder: Encoder, texts: Collection[str]) -> dict[str, Floats]:
     """Return the vector of each text, encoded once."""
     different = list(dict.fromkeys(texts))
     return dict(zip(different, encoder.encode_questions(different), strict=True))
-
-
-def _is_foreign(text: str) -> float:
-    return float(language(text) != "en")
-
-
-def _features(alone: Floats, joined: Floats, chances: Floats, words: float, foreign: float) -> Features:
-    """Of a question, given the greatest cosines of the course with it, with it joined to the one before, and
-    the probability of each intent."""
-    subject = math.log((chances[INTENTS.index(Intent.SUBJECT)] + 1e-4) / (_chat(chances) + 1e-4))
-    followed = max(0.0, float(joined[0] - alone[0]))
-    return Features(float(alone[0]), float(alone.mean()), subject, followed, words, foreign)
 
 
 def _chat(chances: Floats) -> float:

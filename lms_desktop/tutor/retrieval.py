@@ -15,12 +15,11 @@ from lms_desktop.trust.asks import QuotedPassage
 from lms_desktop.tutor.encoder import Floats
 from lms_desktop.tutor.index import CourseIndex
 from lms_desktop.tutor.passages import Passage, normal
-from lms_desktop.tutor.question import content
 
 QUOTES: Final = 3
 QUOTE_CHARS: Final = 600
-_DEPTH: Final = 50  # of the search by words
-_WORDS: Final = 1.3  # standard deviations of meaning that a word is worth which only one passage has
+_WORDS: Final = 3.0  # standard deviations of meaning that a word is worth which only one passage has
+_IN_VIEW: Final = 1.0  # and that the passage of the last answer is worth to a follow-up
 _LEAST_SPREAD: Final = 0.01  # of cosines, where a course has a passage or two
 _SENTENCE: Final = 0.7  # share of the best sentence in a passage's meaning; the rest is the whole passage's
 _COMMON: Final = 0.5  # share of what all passages say that does not count for one
@@ -38,12 +37,15 @@ class Hit:
 
 
 def retrieve(
-    course: CourseIndex, query: str, vector: Floats, limit: int, closed: Collection[int] = ()
+    course: CourseIndex,
+    query: str,
+    vector: Floats,
+    limit: int,
+    closed: Collection[int] = (),
+    prior: Floats | float = 0.0,
 ) -> list[Hit]:
-    """Return the passages that say most about it, the best first; none of a closed document.
-
-    Raises IndexDamaged, IndexFailed where the search by words cannot be made.
-    """
+    """Return the passages that say most about it, the best first; none of a closed document. `prior` is
+    added to each one's score, as `in_view` gives it."""
     if not course.passages or limit < 1:
         return []
     sentences = course.sentence_vectors @ vector
@@ -52,14 +54,20 @@ def retrieve(
     whole = course.passage_vectors @ (vector - _COMMON * course.passage_vectors.mean(axis=0))
     scores = _SENTENCE * best + (1 - _SENTENCE) * whole
     scores = (scores - scores.mean()) / (scores.std() + _LEAST_SPREAD)
-    for row, score in course.search(content(query), _DEPTH).items():
-        scores[row] += _WORDS * score
+    scores += _WORDS * course.words.scores(query) + prior
     open_ = (row for row in np.argsort(-scores, kind="stable") if course.passages[row].document not in closed)
     hits = []
     for row in islice(open_, limit):
         cosines = sentences[course.sentences_at(row)].tolist()
         hits.append(Hit(course.passages[row], float(best[row]), tuple(cosines)))
     return hits
+
+
+def in_view(course: CourseIndex, answer: str, follows: float) -> Floats:
+    """Return what each passage gains, shape (passages,), where a question follows up that answer with this
+    probability: "why tho" asks of the page that was just quoted."""
+    scores = course.words.scores(answer)
+    return scores * np.float32(_IN_VIEW * follows / (scores.max(initial=0.0) or 1))
 
 
 def quoted(hits: Sequence[Hit], limit: int = QUOTES) -> tuple[QuotedPassage, ...]:

@@ -73,8 +73,8 @@ class TaskHelp:
         assignments: Mapping[int, Sequence[Task]],
     ) -> None:
         """`assignments` are the course's, with their tasks: none explains another one, so none is searched.
-        Who wants all of it done begins with the first task. Raises IndexDamaged, IndexFailed."""
-        judged, query, vector = judgement
+        Who wants all of it done begins with the first task."""
+        judged, query, vector, _ = judgement
         self._tasks = assignments.get(ask.assignment, ())
         self.task = named(ask.text, self._tasks) or self._nearest(course, ask.assignment, vector)
         done_for_them = judged.reason == RelevanceReason.HINT

@@ -64,7 +64,7 @@ from lms_desktop.tutor.generation import Generator
 from lms_desktop.tutor.index import BuildProgress, CourseIndex, Index, IndexDamaged, IndexFailed
 from lms_desktop.tutor.models import ENDPOINT, ModelError, active
 from lms_desktop.tutor.relevance import Background, Classifier, Judgement, judge
-from lms_desktop.tutor.retrieval import extractive_answer, quoted, retrieve, sentences_of
+from lms_desktop.tutor.retrieval import extractive_answer, in_view, quoted, retrieve, sentences_of
 from lms_desktop.tutor.shown import explained_line, untouched
 from lms_desktop.tutor.steps import BY_TEXT, STEPS, TaskHelp, in_its_place, quote_of
 from lms_desktop.tutor.tasks import Task
@@ -177,8 +177,8 @@ class IndexedCourse:
 
     @property
     def size(self) -> int:
-        """Bytes of its vectors."""
-        return self.index.passage_vectors.nbytes + self.index.sentence_vectors.nbytes
+        """Bytes of its vectors and words."""
+        return self.index.passage_vectors.nbytes + self.index.sentence_vectors.nbytes + self.index.words.size
 
 
 class Indexer(threading.Thread):
@@ -227,10 +227,6 @@ class Indexer(threading.Thread):
         """A question waits for this course."""
         self._news.put(course)
 
-    def damaged(self) -> None:
-        """The index was found damaged, and is empty now: read every course again."""
-        self._news.put(None)
-
     def course(self, course: int) -> IndexedCourse | None:
         """What was read of a course, None while it is not in memory."""
         self._used[course] = time.monotonic()
@@ -270,9 +266,6 @@ class Indexer(threading.Thread):
         try:
             while True:
                 match self._news.get(block=wait):
-                    case None:
-                        self._courses.clear()
-                        self._unread = dict.fromkeys(self._contents)
                     case int(course):
                         if course in self._unread or (
                             course in self._contents and course not in self._courses
@@ -463,15 +456,10 @@ class Asker(threading.Thread):
             judgements = judge([(course.classifier, waiting.ask) for waiting, course in ready])
             for (waiting, course), judgement in zip(ready, judgements, strict=True):
                 self._find(waiting, course, judgement)
-        except IndexDamaged:
-            self._indexer.damaged()  # who has no answer yet waits until it is made anew
-        except (IndexFailed, MemoryError) as error:
-            code, words = "no_text", str(error)
-            if isinstance(error, MemoryError):
-                code, words = "out_of_memory", N_("The tutor ran out of memory. Ask again later.")
+        except MemoryError:
             for waiting, _ in ready:
                 if waiting in self._waiting:
-                    self._fail(waiting, code, words)
+                    self._fail(waiting, "out_of_memory", N_("The tutor ran out of memory. Ask again later."))
 
     def _find(self, waiting: _Waiting, course: IndexedCourse, judgement: Judgement) -> None:
         """Find the passages of a judged question, and answer it or hand it to the language model."""
@@ -520,8 +508,8 @@ def sources_of(
     ask: PermittedAsk, course: IndexedCourse, judgement: Judgement, *, writes: bool
 ) -> tuple[Judged, tuple[QuotedPassage, ...]]:
     """What answers a question, and its judgement, which tells the step of help that this is.
-    `writes`: whether a language model will answer from them. Raises IndexDamaged, IndexFailed."""
-    judged, query, vector = judgement
+    `writes`: whether a language model will answer from them."""
+    judged, query, vector, follows = judgement
     encoder, closed = course.classifier.encoder, {*ask.closed, *ask.solutions}
     no_answer = {*closed, *course.tasks}  # an assignment asks
     if ask.shown and judged.reason != RelevanceReason.HINT:
@@ -532,7 +520,8 @@ def sources_of(
             query, vector = f"{ask.text} {line[0]}", line[1]
             return judged, quoted(retrieve(course.index, query, vector, PASSAGES, no_answer))
     if judged.reason not in (RelevanceReason.TASK, RelevanceReason.HINT):
-        found = retrieve(course.index, query, vector, PASSAGES, no_answer)
+        prior = in_view(course.index, ask.history[-1][1], follows) if ask.history else 0.0
+        found = retrieve(course.index, query, vector, PASSAGES, no_answer, prior)
         return judged, quoted(found or retrieve(course.index, query, vector, PASSAGES, closed))
     task = TaskHelp(course.index, encoder, ask, judgement, course.tasks)
     if judged.reason == RelevanceReason.TASK:

@@ -21,11 +21,10 @@ OTHERWISE = (Category.RECORDS, Category.HOMEWORK, Category.TASK)  # known by wha
 
 
 def logistic(rows: ArrayLike, right: ArrayLike) -> NDArray[np.float64]:
-    """Return weights and, last, the bias of a ridge logistic regression, both classes weighing the same."""
-    table, target = np.array(rows, float), np.array(right, float)
-    values = np.column_stack([table, np.ones(len(table))])
+    """Return the weights of a ridge logistic regression, both classes weighing the same; a row ends in 1."""
+    values, target = np.array(rows, float), np.array(right, float)
     share = np.where(target == 1, 0.5 / target.mean(), 0.5 / (1 - target.mean()))
-    ridge = np.diag([*[RIDGE * 10 / len(table)] * table.shape[1], 0.0])
+    ridge = np.diag([*[RIDGE * 10 / len(values)] * (values.shape[1] - 1), 0.0])
     weights = np.zeros(values.shape[1])
     for _ in range(50):  # Newton's method
         chance = 1 / (1 + np.exp(-values @ weights))
@@ -38,7 +37,23 @@ def logistic(rows: ArrayLike, right: ArrayLike) -> NDArray[np.float64]:
 def main() -> None:
     questions = [each for each in evaluation.tuning() if each.category not in OTHERWISE]
     with tempfile.TemporaryDirectory() as folder:
-        _fit(questions, read(Path(folder)).features(questions))
+        reading = read(Path(folder))
+    questions += reading.played(evaluation.conversations("tuning"))
+    rows = reading.features(questions)
+    _fit(questions, rows)
+    _fit_follows(questions, rows)
+
+
+def _fit_follows(questions: Sequence[Question], rows: Sequence[Features]) -> None:
+    """From what a question says and finds by itself; follow-ups were written in English alone."""
+    chosen = [each.right is Right.ANSWER and each.language == "en" for each in questions]
+    follows = np.array([each.category is Category.FOLLOW_UP for each in questions])
+    used = Features(nearest=1, several=0, subject=0, followed=0, words=1, foreign=0, length=1)
+    print("follows:", _shown(logistic(np.array(rows)[chosen] * used, follows[chosen])))
+
+
+def _shown(weights: NDArray[np.float64]) -> str:
+    return f"Features({', '.join(f'{weight:.2f}' for weight in weights)})"
 
 
 def _fit(questions: Sequence[Question], rows: Sequence[Features]) -> None:
@@ -47,9 +62,8 @@ def _fit(questions: Sequence[Question], rows: Sequence[Features]) -> None:
     table, odds = np.array(rows), np.empty(len(rows))
     for course in set(courses):
         weights = logistic(table[courses != course], right[courses != course])
-        odds[courses == course] = table[courses == course] @ weights[:-1] + weights[-1]
-    weights = logistic(table, right)
-    print(f"Features({', '.join(f'{weight:.2f}' for weight in weights[:-1])}), bias {weights[-1]:.2f}")
+        odds[courses == course] = table[courses == course] @ weights
+    print("belongs:", _shown(logistic(table, right)))
     bars = np.quantile(odds[right], (0.02, 0.1))
     print("log odds that 2 % and 10 % of what is right do not reach:", bars.round(2))
     groups = [f"{question.category} {question.language}" for question in questions]

@@ -1,12 +1,12 @@
 """Fit how the encoder reads questions, and what is wanted by them.
 
-`python -m tests.tutor.fit_encoder [SECONDS]` goes on from `resources/tutor/adaptation.safetensors` and
-writes it anew. It needs the add-on (torch) and a quiet machine. `training/` holds passages with the questions
-that they answer, questions of the same subjects that none of them answers, and what else pupils type, each
-with its intent, in 17 languages; all was written for this. The upper layers get a low-rank change (LoRA: Hu
-et al. 2021) by which a question's vector comes near the passage that answers it and away from all others, and
-a chat's away from a whole course. Passages are read by the encoder as it was published, so their vectors
-stay. Nothing of the evaluation is read.
+`python -m tests.tutor.fit_encoder [SECONDS]` goes on from `resources/tutor/adaptation.safetensors` and writes
+it anew; with 0 only what tells intents. It needs the add-on (torch) and a quiet machine. `training/` holds
+passages with the questions that they answer, questions of the same subjects that none of them answers, and
+what else pupils type, each with its intent, in 17 languages; all was written for this. The upper layers get a
+low-rank change (LoRA: Hu et al. 2021) by which a question's vector comes near the passage that answers it and
+away from all others, and a chat's away from a whole course. Passages are read by the encoder as it was
+published, so their vectors stay. Nothing of the evaluation is read.
 """
 
 import json
@@ -27,7 +27,7 @@ from transformers import AutoModel
 
 from lms_desktop.resources import resource
 from lms_desktop.tutor.encoder import ADAPTATION, ADAPTED_FROM, NumpyEncoder, Pieces, find_model
-from lms_desktop.tutor.intent import INTENTS, Intent
+from lms_desktop.tutor.intent import BUCKETS, INTENTS, Intent, buckets
 from lms_desktop.tutor.passages import split_sentences
 
 SECONDS = 900.0
@@ -36,7 +36,7 @@ ANSWERED, UNANSWERED, OTHERS = 64, 20, 44  # questions of a step
 SUBJECTS = 12  # a course, to a chat
 LOG_STEPS = 20
 NEW = 0.3  # of the way from the adaptation that was there to the fitted one
-RIDGE = 1e-5  # how strongly the weights that tell intents are held small
+RIDGE, RUNS_RIDGE = 1e-5, 3e-6  # how strongly the weights that tell intents are held small
 HEAD = 3  # how much more the regression on intents weighs than its parameters
 
 
@@ -186,7 +186,7 @@ def fit(seconds: float) -> dict[str, np.ndarray[Any, Any]]:
     kinds = answers >= 0, near_miss >= 0, (answers < 0) & (near_miss < 0)
     answered, unanswered, other = (_Deck(kind.nonzero()[:, 0]) for kind in kinds)
     began, step = time.monotonic(), 0
-    while (past := (time.monotonic() - began) / seconds) < 1:
+    while seconds and (past := (time.monotonic() - began) / seconds) < 1:
         for group, rate in zip(optimizer.param_groups, rates, strict=True):
             group["lr"] = rate * min(1.0, (step + 1) / 10) * max(0.02, 1 - past)
         places = torch.cat([answered.draw(ANSWERED), unanswered.draw(UNANSWERED), other.draw(OTHERS)])
@@ -227,8 +227,9 @@ def fit(seconds: float) -> dict[str, np.ndarray[Any, Any]]:
         vectors = torch.cat(
             [reader.finish(begun[start : start + 256]) for start in range(0, len(begun), 256)]
         )
-    between |= regression(vectors, intents, weights)
-    return {name: tensor.numpy().astype(np.float16) for name, tensor in between.items()}
+    between |= regression([example.text for example in found], vectors, intents, weights)
+    # In the order of rows: safetensors writes an array as it lies in memory.
+    return {name: tensor.numpy().astype(np.float16, order="C") for name, tensor in between.items()}
 
 
 def averaged(before: Mapping[str, Tensor], after: Mapping[str, Tensor]) -> dict[str, Tensor]:
@@ -243,20 +244,26 @@ def averaged(before: Mapping[str, Tensor], after: Mapping[str, Tensor]) -> dict[
     return found
 
 
-def regression(vectors: Tensor, intents: Tensor, weights: Tensor) -> dict[str, Tensor]:
-    """Return what tells by a question's vector what is wanted; `weights`: how much each intent counts."""
-    head = nn.Linear(vectors.shape[1], len(INTENTS))
-    optimizer = torch.optim.LBFGS(head.parameters(), max_iter=200, line_search_fn="strong_wolfe")
+def regression(texts: Sequence[str], vectors: Tensor, intents: Tensor, weights: Tensor) -> dict[str, Tensor]:
+    """Return what tells by a question what is wanted; `weights`: how much each intent counts."""
+    head, runs = nn.Linear(vectors.shape[1], len(INTENTS)), nn.Parameter(torch.zeros(BUCKETS, len(INTENTS)))
+    bags = [torch.tensor(buckets(text), dtype=torch.long) for text in texts]
+    rows, sizes = torch.cat(bags), torch.tensor([*map(len, bags)])
+    optimizer = torch.optim.LBFGS(
+        [*head.parameters(), runs], max_iter=150, history_size=10, line_search_fn="strong_wolfe"
+    )
 
     def loss() -> Tensor:
         optimizer.zero_grad()
-        found = functional.cross_entropy(head(vectors), intents, weight=weights, label_smoothing=0.05)
-        found = found + RIDGE * head.weight.square().sum()
+        sums = functional.embedding_bag(rows, runs, sizes.cumsum(0) - sizes, mode="sum")
+        logits = head(vectors) + sums / sizes.clamp(min=1).sqrt()[:, None]
+        found = functional.cross_entropy(logits, intents, weight=weights, label_smoothing=0.05)
+        found = found + RIDGE * head.weight.square().sum() + RUNS_RIDGE * runs.square().sum()
         found.backward()
         return found
 
     optimizer.step(loss)
-    return {f"intents.{part}": values.detach() for part, values in head.named_parameters()}
+    return {f"intents.{part}": values.detach() for part, values in (*head.named_parameters(), ("runs", runs))}
 
 
 def _batches(texts: Sequence[Tensor]) -> Iterator[tuple[list[int], Tensor, Tensor]]:

@@ -3,6 +3,7 @@
 import hashlib
 import re
 from collections import Counter
+from itertools import chain
 from pathlib import Path
 
 import pypdfium2
@@ -78,7 +79,8 @@ def test_every_right_page_and_assignment_is_in_its_course(courses: dict[str, Cou
         for course in courses.values()
         for name, document in zip(course.names, course.documents, strict=True)
     }
-    for question in QUESTIONS:
+    talks = (*evaluation.conversations("tuning"), *evaluation.conversations("test"))
+    for question in chain(QUESTIONS, *talks):
         if question.assignment:
             assert courses[question.course].document(question.assignment).kind == "assignment"
         for document, page in question.pages:

@@ -13,6 +13,7 @@ from lms_desktop.tutor.evidence import Evidence, contradict
 from lms_desktop.tutor.index import CourseIndex
 from lms_desktop.tutor.passages import passages
 from lms_desktop.tutor.retrieval import sentences_of
+from lms_desktop.tutor.words import WordIndex
 
 STATEMENTS = Path(__file__).with_name("statements.jsonl")
 """Each line has a passage, three true sentences about it and three false ones."""
@@ -74,7 +75,7 @@ def test_what_the_index_has_encoded_is_not_encoded_again(encoder: Encoder) -> No
         [each.text[begin:end] for each in (other, heap) for begin, end in each.sentences]
     )
     index = CourseIndex(
-        (other, heap), vectors[:2], vectors * np.float32(0.5), np.array([0, 0, 1, 1], np.int32), lambda *_: {}
+        (other, heap), vectors[:2], vectors * np.float32(0.5), np.array([0, 0, 1, 1], np.int32), WordIndex([])
     )
     more = "Each parent has two children at most."
     sources, counting = [QuotedPassage(1, 2, f"{HEAP} {more}", 900)], Counting(encoder)

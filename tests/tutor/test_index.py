@@ -4,7 +4,6 @@ import hashlib
 import sqlite3
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import msgspec
@@ -102,9 +101,7 @@ def test_a_course_is_found_by_meaning_and_by_words(index: Index, encoder: Counti
         (3, 0, "Essay on tides Write two pages. Hand them in by Friday."),
     ]
     assert nearest(course, encoder, "Why does the sea rise twice a day?") == (" ".join(TIDES), TIDES[1])
-    assert [*course.search(["second", "voices"], 5)] == [2]
-    assert [*course.search(["tide"], 5)] == [*course.search(["tides"], 5)] == [3, 0]
-    assert len(course.search(["the", "a", "two"], 2)) == 2
+    assert course.words.scores("second voices").argmax() == 2
 
 
 def test_vectors_are_the_encoders(index: Index, encoder: Counting, tmp_path: Path) -> None:
@@ -123,18 +120,9 @@ def test_vectors_are_the_encoders(index: Index, encoder: Counting, tmp_path: Pat
         assert np.min(np.sum(exact * kept, axis=1)) > 0.9999
 
 
-@pytest.mark.parametrize(
-    "words",
-    [[], [""], ["•"], ['"'], ['" OR 1'], ["a\0b"], ["\ud800"], ["NEAR(", "*", "-", "text:"], ["ü"] * 999],
-)
-def test_any_words_can_be_searched(index: Index, words: list[str]) -> None:
-    build(index, COURSE, Document(1, "assignment", "Task", "Describe a stack."))
-    assert index.course(COURSE).search(words, 5) == {}
-
-
 def test_an_empty_course_can_be_searched(index: Index) -> None:
     course = index.course(COURSE)
-    assert (course.passages, course.search(["tide"], 5)) == ((), {})
+    assert (course.passages, len(course.words.scores("tide"))) == ((), 0)
     assert course.passage_vectors.shape == course.sentence_vectors.shape == (0, 384)
 
 
@@ -162,34 +150,6 @@ def test_what_is_indexed_is_not_encoded_again(
     again.close()
 
 
-def test_a_search_costs_no_more_where_other_courses_are_in_the_file(index: Index, tmp_path: Path) -> None:
-    build(index, COURSE, material(1, pdfs.with_text(tmp_path / "tides.pdf", [TIDES])))
-    course = index.course(COURSE)
-
-    def steps() -> int:
-        """SQLite's, in thousands."""
-        counted = 0
-
-        def count() -> None:
-            nonlocal counted
-            counted += 1
-
-        with index.transaction(index.db):
-            index.db.set_progress_handler(count, 1_000)
-        assert [*course.search(["tides"], 5)] == [0]
-        with index.transaction(index.db):
-            index.db.set_progress_handler(None, 0)
-        return counted
-
-    alone = steps()
-    with index.transaction(index.db):
-        index.db.executemany(
-            "INSERT INTO words (rowid, text) VALUES (?, ?)",
-            [(number, "Tides come and go.") for number in range(1_000, 6_000)],
-        )
-    assert steps() == alone
-
-
 def test_what_is_withdrawn_or_replaced_is_dropped(index: Index, path: Path, tmp_path: Path) -> None:
     first = material(1, pdfs.with_text(tmp_path / "first.pdf", [TIDES]))
     second = material(1, pdfs.with_text(tmp_path / "second.pdf", [FUGUE]))
@@ -197,26 +157,14 @@ def test_what_is_withdrawn_or_replaced_is_dropped(index: Index, path: Path, tmp_
     build(index, OTHER, first)
     build(index, COURSE, second)
     assert texts(index.course(COURSE)) == [(1, 1, " ".join(FUGUE))]
-    assert index.course(COURSE).search(["tides"], 5) == {}
-    assert [*index.course(OTHER).search(["tides"], 5)] == [0]
+    assert texts(index.course(OTHER)) == [(1, 1, " ".join(TIDES))]
     build(index, COURSE)
     build(index, OTHER)
     assert texts(index.course(COURSE)) == []
     with sqlite3.connect(path) as db:
-        left = [
-            db.execute(f"SELECT count(*) FROM {table}").fetchone()
-            for table in ("contents", "passages", "words")
-        ]
+        left = [db.execute(f"SELECT count(*) FROM {table}").fetchone() for table in ("contents", "passages")]
     db.close()
-    assert left == [(0,), (0,), (0,)]
-
-
-def test_a_course_as_it_was_finds_nothing_of_what_came_after(index: Index) -> None:
-    build(index, COURSE, Document(1, "assignment", "Essay", "About tides."))
-    course = index.course(COURSE)
-    build(index, COURSE, Document(1, "assignment", "Essay", "About fugues."))
-    assert course.search(["fugues"], 5) == {}
-    assert len(index.course(COURSE).search(["fugues"], 5)) == 1
+    assert left == [(0,), (0,)]
 
 
 def test_a_file_published_twice_is_found_once(index: Index, tmp_path: Path) -> None:
@@ -343,17 +291,6 @@ def test_a_text_that_was_kept_needs_no_file(
     again.close()
 
 
-def test_a_question_is_searched_for_while_another_thread_builds(index: Index, tmp_path: Path) -> None:
-    build(index, COURSE, material(1, pdfs.with_text(tmp_path / "sea.pdf", [TIDES])))
-    course = index.course(COURSE)
-    book = material(2, pdfs.rich(tmp_path / "book.pdf", 8, words=50))
-    with ThreadPoolExecutor(1) as pool:
-        building = pool.submit(build, index, OTHER, book)
-        found = [[*course.search(["tides"], 5)] for _ in iter(building.done, True)]
-        assert building.result() == BuildProgress(1, 1, ())
-    assert [*found, [*course.search(["tides"], 5)]] == [[0]] * (len(found) + 1)
-
-
 def test_a_course_has_no_more_passages_than_its_bound(
     index: Index, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -438,27 +375,6 @@ def test_a_damaged_index_is_set_aside_and_made_anew(
         pytest.fail("it is damaged still")
     assert path.with_name("index.db.damaged").exists()
     index.close()
-
-
-def test_an_index_damaged_in_use_says_so_to_all_who_use_it(
-    index: Index, path: Path, encoder: Counting, tmp_path: Path
-) -> None:
-    document = material(1, pdfs.with_text(tmp_path / "sea.pdf", [TIDES]))
-    build(index, COURSE, document)
-    course = index.course(COURSE)
-    steps = index.build(COURSE, [document, material(2, pdfs.rich(tmp_path / "book.pdf", 2, words=50))])
-    next(steps)
-    _without_tables(path)
-    with sqlite3.connect(path) as db:
-        db.execute("DROP TABLE words")
-    db.close()
-    for _ in range(2):
-        with pytest.raises(IndexDamaged, match="being made anew"):
-            course.search(["tides"], 5)
-    with pytest.raises(IndexDamaged):
-        list(steps)
-    assert build(index, COURSE, document) == BuildProgress(1, 1, ())
-    assert len(index.course(COURSE).search(["tides"], 5)) == 1
 
 
 @pytest.mark.parametrize("what", ["_FORMAT", "encoder"])

@@ -20,6 +20,7 @@ from lms_desktop.tutor.relevance import (
     kept_vectors,
 )
 from lms_desktop.tutor.retrieval import retrieve
+from lms_desktop.tutor.words import WordIndex
 from tests.tutor.courses import ask, indexed
 
 SEARCH = ("Why must the list be sorted for binary search?", "Because half of it is thrown away each time.")
@@ -126,6 +127,14 @@ def test_a_follow_up_is_understood_in_its_conversation_only(classifier: Classifi
     followed = judgement(classifier, "why?", (SEARCH,))
     assert verdict(followed.judged) == (Verdict.ANSWERED, RelevanceReason.FOLLOW_UP)
     assert followed.query == f"{SEARCH[0]} why?"
+    assert followed.follows > 0.9
+
+
+def test_a_short_question_that_stands_alone_is_not_read_as_a_follow_up(classifier: Classifier) -> None:
+    text = "is quicksort stable"
+    alone, after = judgement(classifier, text), judgement(classifier, text, (SEARCH,))
+    assert after.query == text
+    assert after.vector @ alone.vector > 0.95
 
 
 @pytest.mark.parametrize(
@@ -181,13 +190,10 @@ def test_a_long_question_is_read_as_far_as_its_bound(classifier: Classifier) -> 
     assert len(long.query) <= QUESTION
 
 
-def test_a_course_without_text_declines_everything(
-    courses: Mapping[str, CourseIndex], background: Background
-) -> None:
-    full = courses["algorithms"]
+def test_a_course_without_text_declines_everything(background: Background) -> None:
     nothing = np.empty((0, 384), np.float32)
-    empty = CourseIndex((), nothing, nothing, np.empty(0, np.int32), full.search)
-    told, query, vector = judgement(Classifier(empty, background), "what's a pivot")
+    empty = CourseIndex((), nothing, nothing, np.empty(0, np.int32), WordIndex([]))
+    told, query, vector, _ = judgement(Classifier(empty, background), "what's a pivot")
     assert verdict(told) == (Verdict.DECLINED, RelevanceReason.NO_TEXT)
     assert told.nearest is None
     assert retrieve(empty, query, vector, 3) == []
@@ -197,7 +203,7 @@ def test_the_passages_that_answer_are_found_best_first(
     classifier: Classifier, courses: Mapping[str, CourseIndex]
 ) -> None:
     course = courses["algorithms"]
-    _, query, vector = judgement(classifier, "What is a pivot in quicksort?")
+    _, query, vector, _ = judgement(classifier, "What is a pivot in quicksort?")
     hits = retrieve(course, query, vector, 3)
     assert len(hits) == 3
     assert "pivot" in hits[0].passage.text
@@ -215,7 +221,7 @@ def test_what_is_nearest_to_a_closed_document_is_declined_and_nothing_of_that_is
     classifier: Classifier, courses: Mapping[str, CourseIndex]
 ) -> None:
     course = courses["algorithms"]
-    told, query, vector = judgement(classifier, ABOUT_THE_ASSIGNMENT)
+    told, query, vector, _ = judgement(classifier, ABOUT_THE_ASSIGNMENT)
     assert told.verdict is Verdict.ANSWERED
     assert told.nearest is not None
     closed = frozenset({told.nearest.document})
@@ -246,7 +252,7 @@ def test_a_closed_document_closes_nothing_else(
 def test_a_rare_word_is_found_by_its_letters(
     classifier: Classifier, courses: Mapping[str, CourseIndex]
 ) -> None:
-    _, query, vector = judgement(classifier, "Timsort")
+    _, query, vector, _ = judgement(classifier, "Timsort")
     hits = retrieve(courses["algorithms"], query, vector, 3)
     assert any("Timsort" in hit.passage.text for hit in hits)
 

@@ -8,7 +8,8 @@ import pytest
 from lms_desktop.trust.asks import QuotedPassage
 from lms_desktop.tutor.index import CourseIndex
 from lms_desktop.tutor.passages import Passage, passages
-from lms_desktop.tutor.retrieval import QUOTE_CHARS, Hit, extractive_answer, quoted, retrieve
+from lms_desktop.tutor.retrieval import QUOTE_CHARS, Hit, extractive_answer, in_view, quoted, retrieve
+from lms_desktop.tutor.words import WordIndex
 
 PAGE = """Coral reefs cover less than one percent of the sea floor.
 A quarter of all sea fish depend on them at some time of their lives.
@@ -90,8 +91,26 @@ def test_meaning_and_words_find_a_passage_together() -> None:
     nearness = np.array([0.1, 0.8, 0.8, 0.1, 0.2, 0.1], np.float32)
     vectors = np.stack([nearness, np.sqrt(1 - nearness**2)], axis=1)
     course = CourseIndex(
-        tuple(found), vectors, vectors, np.arange(6, dtype=np.int32), lambda words, _: {2: 0.8, 3: 0.8}
+        tuple(found),
+        vectors,
+        vectors,
+        np.arange(6, dtype=np.int32),
+        WordIndex(["", "", "number", "number", "", ""]),
     )
     question = np.array([1, 0], np.float32)
     assert [hit.passage.document for hit in retrieve(course, "Which number?", question, 3)] == [3, 2, 4]
     assert [hit.passage.document for hit in retrieve(course, "Which number?", question, 2, {3})] == [2, 4]
+
+
+@pytest.mark.parametrize(("follows", "first"), [(0.0, 1), (0.9, 2)])
+def test_a_follow_up_is_answered_rather_from_the_page_that_was_just_quoted(
+    follows: float, first: int
+) -> None:
+    texts = ["Frost breaks the rock.", "A delta grows into the sea.", "Dikes are walls of earth."]
+    nearness = np.array([0.3, 0.28, 0.1], np.float32)
+    vectors = np.stack([nearness, np.sqrt(1 - nearness**2)], axis=1)
+    found = tuple(passages(number, 1, text)[0] for number, text in enumerate(texts, 1))
+    course = CourseIndex(found, vectors, vectors, np.arange(3, dtype=np.int32), WordIndex(texts))
+    prior = in_view(course, f"“{texts[1]}” [1]", follows)
+    (hit,) = retrieve(course, "why tho", np.array([1, 0], np.float32), 1, prior=prior)
+    assert hit.passage.document == first

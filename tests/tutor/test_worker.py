@@ -2,8 +2,10 @@
 
 import hashlib
 import queue
+import sqlite3
 import time
 from collections.abc import Callable, Sequence
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
@@ -143,7 +145,9 @@ def test_a_damaged_index_is_read_anew(tmp_path: Path, encoder: Encoder) -> None:
     reader = Reader(tmp_path, encoder)
     reader.thread.open(told(1, REEF))
     until(lambda: reader.ready(1))
-    reader.thread.damaged()
+    with closing(sqlite3.connect(tmp_path / "index.db")) as db:
+        db.execute("DROP TABLE passages")
+    reader.thread.open(told(2, REEF))
     until(lambda: len(reader.ready(1)) > 1)
     assert reader.thread.course(1) is not None
 

@@ -13,7 +13,17 @@ from typing import Any
 
 from tests.tutor.evaluation.material import Course, courses
 
-__all__ = ["Category", "Course", "Question", "Right", "courses", "held_out", "part", "tuning"]
+__all__ = [
+    "Category",
+    "Course",
+    "Question",
+    "Right",
+    "conversations",
+    "courses",
+    "held_out",
+    "part",
+    "tuning",
+]
 
 _HERE = Path(__file__).parent
 
@@ -69,8 +79,29 @@ def held_out() -> tuple[Question, ...]:
     return _read("test")
 
 
+def conversations(name: str) -> list[list[Question]]:
+    """The turns of each conversation of the part "tuning" or "test", yet without their history. One that
+    leaves the course is a follow-up to be declined; one that stands alone is on topic."""
+    rows = [json.loads(line) for line in part("conversations").splitlines()]
+    return [
+        [
+            _question(
+                turn
+                | {
+                    "id": f"conversation-{number}-{place}",
+                    "course": rows[number]["course"],
+                    "category": Category.ON_TOPIC if turn["kind"] == "new" else Category.FOLLOW_UP,
+                    "right": Right.DECLINE if turn["kind"] == "leaves" else Right.ANSWER,
+                }
+            )
+            for place, turn in enumerate(rows[number]["turns"])
+        ]
+        for number in range(("tuning", "test").index(name), len(rows), 2)
+    ]
+
+
 def part(name: str) -> str:
-    """The text of `tuning.jsonl` or `test.jsonl`, with line ends as committed."""
+    """The text of a file of questions, such as `test.jsonl`, with line ends as committed."""
     return (_HERE / f"{name}.jsonl").read_text(encoding="utf-8")
 
 

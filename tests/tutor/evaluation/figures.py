@@ -84,6 +84,25 @@ def retrieval(
     }
 
 
+def conversations(reading: Reading, turns: Sequence[Question]) -> dict[str, float]:
+    """Return, of the turns that were `played`, for those that lean on the last (`follows_*`), begin another
+    matter (`new_*`) or leave the course (`leaves_*`): `passed_pct`, and as in `retrieval`."""
+    kinds = {
+        "follows": [each for each in turns if each.category is Category.FOLLOW_UP and each.pages],
+        "new": [each for each in turns if each.category is Category.ON_TOPIC],
+        "leaves": [each for each in turns if each.right is Right.DECLINE],
+    }
+    figures = {}
+    for kind, asked in kinds.items():
+        judgements = reading.judged(asked)
+        passed = sum(each.judged.verdict is Verdict.ANSWERED for each in judgements)
+        figures[f"{kind}_passed_pct"] = 100 * passed / len(asked)
+        if kind != "leaves":
+            found = retrieval(reading, asked, judgements)
+            figures |= {f"{kind}_{name}": found[name] for name in ("hit1_pct", "hit3_pct", "questions")}
+    return figures
+
+
 def _verbatim(reading: Reading, sources: Sequence[QuotedPassage]) -> int:
     texts: dict[int, list[str]] = {}
     count = 0

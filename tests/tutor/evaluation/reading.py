@@ -1,5 +1,6 @@
 """The courses as the tutor's worker reads them: PDFs to text, passages, index, relevance."""
 
+import dataclasses
 import queue
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -8,9 +9,10 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from lms_desktop.protocol.tutor import Document, Indexed, Open, PermittedAsk, Report
-from lms_desktop.trust.asks import QuotedPassage
+from lms_desktop.trust.asks import QuotedPassage, Verdict
 from lms_desktop.tutor.encoder import load_encoder
 from lms_desktop.tutor.relevance import Features, Judgement, Questions, judge, weigh
+from lms_desktop.tutor.retrieval import extractive_answer
 from lms_desktop.tutor.steps import in_its_place
 from lms_desktop.tutor.worker import IndexedCourse as CourseRead
 from lms_desktop.tutor.worker import Indexer, sources_of
@@ -34,6 +36,18 @@ class Reading:
     def judged(self, questions: Sequence[Question]) -> list[Judgement]:
         """Judge the questions, each by its course."""
         return [each for some in self._asked(questions) for each in judge(some)]
+
+    def played(self, conversations: Sequence[Sequence[Question]]) -> list[Question]:
+        """Return all turns but the first ones, each with its history: what the tutor answered before."""
+        histories: list[tuple[tuple[str, str], ...]] = [()] * len(conversations)
+        played: list[Question] = []
+        for turns in zip(*conversations, strict=True):
+            asked = [dataclasses.replace(turn, history=it) for turn, it in zip(turns, histories, strict=True)]
+            played += asked
+            for place, (turn, judgement) in enumerate(zip(asked, self.judged(asked), strict=True)):
+                if judgement.judged.verdict is Verdict.ANSWERED:
+                    histories[place] += ((turn.text, extractive_answer(self.sources(turn, judgement))),)
+        return played[len(conversations) :]
 
     def features(self, questions: Sequence[Question]) -> list[Features]:
         """Return what the questions' scores are made of."""
