@@ -3,11 +3,14 @@
 import re
 import unicodedata
 from functools import cache
+from itertools import pairwise
 from typing import Final
 
 from lms_desktop.resources import resource
 
-_WORD: Final = re.compile(r"[^\W\d_]+(?:['’][^\W\d_]+)?|\d+")
+UNSPACED: Final = re.compile("[\u3040-\u9fff]+")  # Japanese and Chinese: two signs are about a word
+_LETTERS: Final = r"(?:[^\W\d_]|[\u0900-\u0963\u0980-\u0dff])+"  # with the vowel signs of India's scripts
+_WORD: Final = re.compile(rf"{_LETTERS}(?:['’]{_LETTERS})?|\d+")
 
 
 def lines(name: str) -> tuple[str, ...]:
@@ -16,16 +19,18 @@ def lines(name: str) -> tuple[str, ...]:
     return tuple(line for line in text.splitlines() if line and not line.startswith("#"))
 
 
-def content(text: str) -> list[str]:
-    """Return the words and numbers that say what the text is about, in small letters."""
-    words = (word.lower() for word in _WORD.findall(text))
-    return [word for word in words if word.isdigit() or (len(word) > 1 and word not in _small_words())]
+def content(text: str, written_in: str = "en") -> list[str]:
+    """Return the words and numbers that say what the text is about, in small letters: not the small words of
+    English, nor of the language that it is `written_in`."""
+    spaced = UNSPACED.sub(lambda run: f" {' '.join(map(''.join, pairwise(run[0])))} ", text.lower())
+    small = _small_words(written_in)
+    return [word for word in _WORD.findall(spaced) if word.isdigit() or (len(word) > 1 and word not in small)]
 
 
 @cache
-def _small_words() -> frozenset[str]:
-    english = frozenset(word for line in lines("small_words.txt") for word in line.split())
-    return english.union(*_small_words_by_language().values())
+def _small_words(written_in: str) -> frozenset[str]:
+    always = frozenset(word for line in lines("small_words.txt") for word in line.split())
+    return always.union(*(_small_words_by_language().get(code, ()) for code in ("en", written_in)))
 
 
 def language(text: str) -> str:

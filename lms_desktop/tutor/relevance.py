@@ -63,8 +63,8 @@ class Features(NamedTuple):
 
 # Logistic regressions on the tuning part of `tests/tutor/evaluation`, as `python -m tests.tutor.fit` prints
 # them: that a question belongs to the course, and that it leans on the one before.
-_BELONGS: Final = Features(7.92, 11.63, 0.28, 11.90, 2.49, 1.98, -0.85, -6.80)
-_FOLLOWS: Final = Features(-7.09, 0.00, 0.00, 0.00, -1.02, 0.00, -3.50, 8.58)
+_BELONGS: Final = Features(8.07, 11.47, 0.28, 11.99, 2.40, 1.95, -0.80, -6.84)
+_FOLLOWS: Final = Features(-7.11, 0.00, 0.00, 0.00, -1.27, 0.00, -3.52, 8.79)
 
 ANSWER: Final = 0.35  # log odds from which a question is answered, where nothing is known of the course
 DECLINE: Final = -2.6  # below which it is declined
@@ -184,14 +184,15 @@ class Classifier:
     def _features(self, text: str, alone: Floats, joined: Floats, chances: Floats) -> Features:
         """Of a question, given the greatest cosines of the course with it, with it joined to the one before,
         and the probability of each intent."""
+        written_in = language(text)
         return Features(
             nearest=float(alone[0]),
             several=float(alone.mean()),
             subject=math.log((chances[INTENTS.index(Intent.SUBJECT)] + 1e-4) / (_chat(chances) + 1e-4)),
             followed=max(0.0, float(joined[0] - alone[0])),
             words=float(self._course.words.scores(text).max(initial=0.0)),
-            foreign=float(language(text) != "en"),
-            length=math.log1p(len(content(text))),
+            foreign=float(written_in != "en"),
+            length=math.log1p(len(content(text, written_in))),
         )
 
     def decide(self, ask: PermittedAsk, weighing: Weighing) -> Judgement:

@@ -159,7 +159,7 @@ TELL_S = 0.25
 PART_S = 4.0
 """After this time a course read for the first time is handed out in part, and again after twice as long."""
 MEMORY = 512 << 20
-"""What the vectors of all courses may take, in bytes."""
+"""What the vectors and words of all courses may take, in bytes."""
 AGAIN_S = 30.0
 """After a disk that took nothing."""
 
@@ -250,6 +250,9 @@ class Indexer(threading.Thread):
             except IndexDamaged:  # an empty one is in use now
                 self._unread = dict.fromkeys(self._contents)
             except IndexFailed as error:
+                if index is not None:  # it may have failed to begin anew: it is opened again
+                    index.close()
+                    index = None
                 total = len(self._contents[course].documents)
                 self._tell(self._contents[course], "building", BuildProgress(0, total, ((0, str(error)),)))
                 self._closing.wait(AGAIN_S)

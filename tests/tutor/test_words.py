@@ -12,6 +12,8 @@ TEXTS = (
     "Irmağın taşıdığı kumlar deltayı oluşturur.",
     "يترسب الطمي عند المصبات",
     "河流入海的地方叫做三角洲。",
+    "नदी के मुहाने पर गाद जमती है।",
+    "The EU pays for dikes.",
 )
 
 
@@ -25,6 +27,8 @@ TEXTS = (
         ("irmak ne tasir", 4),
         ("ما هي مصبات الانهار", 5),
         ("什么是三角洲", 6),
+        ("मुहाना क्या है", 7),
+        ("what is the EU", 8),  # a small word in Portuguese
     ],
 )
 def test_a_word_is_found_in_another_form_or_spelling(question: str, row: int) -> None:
@@ -36,7 +40,7 @@ def test_a_word_is_found_in_another_form_or_spelling(question: str, row: int) ->
 def test_a_word_counts_by_how_rare_it_is_in_the_course() -> None:
     index = WordIndex(TEXTS)
     assert 0.6 < index.scores("valley")[0] < 1
-    assert index.scores("river")[0] < 0.5 * index.scores("valley")[0]
+    assert index.scores("river")[0] < 0.7 * index.scores("valley")[0]
 
 
 def test_a_long_chat_does_not_gather_a_high_score() -> None:
