@@ -12,7 +12,7 @@ from tests.e2e.story.cast import Cast, StoryFailed, expect, until
 from tests.e2e.story.handing_in import MIA, YUSUF, ZOFIA
 
 OFF_TOPIC = "Who is going to win the football on Saturday?"
-BORDERLINE = "How would a phone book help me find a number quickly?"
+BORDERLINE = "What is a hash table?"  # of the same discipline, but not treated
 TO_INSTRUCTOR = "I see that it never ends, but not which of the two lines I should change."
 FROM_ZOFIA = "May we write the trace by hand and photograph it?"
 
