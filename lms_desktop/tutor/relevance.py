@@ -298,7 +298,7 @@ def _nearest(vector: Floats, course: CourseIndex) -> QuotedPassage | None:
     place = int(cosines.argmax())
     row = int(course.sentence_rows[place])
     passage = course.passages[row]
-    start, end = passage.sentences[place - int(np.searchsorted(course.sentence_rows, row))]
+    start, end = passage.sentences[place - course.sentences_at(row).start]
     quote = passage.text[start:end]
     if len(quote) > QUOTE:
         quote = quote[: QUOTE + 1].rpartition(" ")[0] or quote[:QUOTE]

@@ -94,7 +94,7 @@ class TaskHelp:
             row = int(course.sentence_rows[place])
             passage = course.passages[row]
             if passage.document == assignment:
-                start, end = passage.sentences[place - int(np.searchsorted(course.sentence_rows, row))]
+                start, end = passage.sentences[place - course.sentences_at(row).start]
                 own = passage.text[(start + end) // 2 : end]  # it may begin with the end of the task before
                 return next((task for task in self._tasks if own in task.text), None)
         return None
