@@ -510,6 +510,18 @@ def test_grades_go_out_as_csv_and_come_in_with_a_difference_first(marking: Marki
     asyncio.run(run())
 
 
+def test_of_two_drafts_that_one_person_sends_at_once_the_later_counts(marking: Marking) -> None:
+    async def run() -> None:
+        staff, of = marking.staff, marking.assignment
+        row = (await marking.rows())["long"]
+        drafts = (grading.save_draft(staff, assignment=of, row=row, points=n, feedback="") for n in (1, 2))
+        await asyncio.gather(*drafts)
+        assert await grading.clash(staff, assignment=of, student=row.student) is None
+        assert (await marking.rows())["long"].written == GradeContent(2)
+
+    asyncio.run(run())
+
+
 def test_an_excused_student_is_neither_missing_nor_counted(marking: Marking, tmp_path: Path) -> None:
     async def run() -> None:
         staff, of, student = marking.staff, marking.assignment, marking.room.students[0]

@@ -233,7 +233,8 @@ async def save_draft(
         if typed is not None and typed.content == content:
             await discard_draft(session, assignment=assignment, student=row.student)
         return None
-    return await send_draft(session, assignment, row, content, await _replaces(session, assignment, row))
+    async with session.drafting[assignment, row.student]:
+        return await send_draft(session, assignment, row, content, await _replaces(session, assignment, row))
 
 
 async def send_draft(
