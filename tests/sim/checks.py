@@ -50,6 +50,7 @@ if TYPE_CHECKING:
 
 LAST_TERM = 1 << 62
 """Half of those that a disk can hold."""
+_LEADER = RaftRole.LEADER  # to look a member up takes as long as a call
 
 
 class Checks:
@@ -93,7 +94,6 @@ class Checks:
     def after_step(self, node: Node, update: Update, before: tuple[RaftRole, int, int]) -> None:
         """Judge what a step of `node` did; `before` is its role, term and commit index before it."""
         raft = node.raft
-        role, term, commit = before
         if update.divergence is not None:
             raise Violation("no head ever differs", update.divergence)
         if update.regressed:
@@ -101,9 +101,8 @@ class Checks:
             forgetful.add(self._world.traitor.machine)  # it may say so itself
             require(forgetful.issuperset(update.regressed), "nobody forgets", update.regressed)
             self._world.counts["forgetting found out"] += 1
-        now = raft.role
-        if update.seq or raft.term != term or raft.commit != commit or now is not role:
-            self._changed(node, update, role, term, commit)
+        if update.seq or before != (update.role, update.term, update.commit):
+            self._changed(node, update, *before)
         stable = raft.log.stable
         if stable != node.seen_stable:
             node.seen_stable = stable
@@ -113,41 +112,40 @@ class Checks:
             if stable:
                 same = node.disk.log[stable - 1].head == raft.log.position(stable).head
                 require(same, "stable is durable", node)
-        if now is RaftRole.LEADER:
+        if update.role is _LEADER:
             self._match(node)
 
     def _changed(self, node: Node, update: Update, role: RaftRole, term: int, commit: int) -> None:
         raft = node.raft
         life = (node, node.memory)
-        durable = self._terms.get(life, 0)
-        require(raft.term >= max(term, durable), "terms never fall", node)
-        require(raft.term < LAST_TERM, "terms do not run out", node)
-        require(node.disk.hard_state.term >= durable, "terms never fall", node)
-        self._terms[life] = node.disk.hard_state.term
-        require(raft.commit >= commit, "commit never falls within a session", node)
-        require(raft.commit <= raft.log.last.index, "commit <= last", node)
+        durable, written = self._terms.get(life, 0), node.disk.hard_state.term
+        require(update.term >= max(term, durable) and written >= durable, "terms never fall", node)
+        require(update.term < LAST_TERM, "terms do not run out", node)
+        self._terms[life] = written
+        require(update.commit >= commit, "commit never falls within a session", node)
+        require(update.commit <= raft.log.last.index, "commit <= last", node)
         history = raft._replica.configurations._history
-        if raft.role is RaftRole.LEADER:
+        leads, led = update.role is _LEADER, role is _LEADER and update.term == term
+        if leads:
             this = node.place, node.session.nonce
-            leader = self._leaders.setdefault(raft.term, this)
-            require(leader == this, "one leader a term", (raft.term, leader, node))
-            if role is not RaftRole.LEADER or term != raft.term:
+            leader = self._leaders.setdefault(update.term, this)
+            require(leader == this, "one leader a term", (update.term, leader, node))
+            if not led:
                 self._world.counts["leaders"] += 1
                 self._world.at(self._world.now, self._world.oracle.read, node)
                 self._complete(node)
-            pending = sum(1 for index, _ in history if index > raft.commit)
-            require(pending <= 1, "one change at a time", history)
+            require(len(history) < 2 or history[-2][0] <= update.commit, "one change at a time", history)
         if update.truncate_from is not None:
-            require(not (role is RaftRole.LEADER and raft.term == term), "a leader cuts nothing", node)
+            require(not led, "a leader cuts nothing", node)
             self._cut(node, update.truncate_from, commit)
             self._in_force(node, history[-1][0])
         for entry in update.entries:
             self._entry(node, entry)
-            if entry.type == EntryType.CONFIG and raft.role is RaftRole.LEADER and entry.term == raft.term:
-                same = raft.log.position(raft.commit).term == raft.term
+            if leads and entry.term == update.term and entry.type == EntryType.CONFIG:
+                same = raft.log.position(update.commit).term == update.term
                 require(same, "a change waits for a commit of the term", (node, entry.index))
-        if raft.commit > commit:
-            self._advance(node, commit, decides=role is RaftRole.LEADER and raft.term == term)
+        if update.commit > commit:
+            self._advance(node, commit, decides=led)
 
     # --- promises --------------------------------------------------------------------------------------
 
@@ -218,22 +216,22 @@ class Checks:
             self._on_quorum(node)
 
     def _match(self, node: Node) -> None:
-        raft = node.raft
+        raft, seen = node.raft, node.seen_match
         assert raft._leadership is not None
-        matches = {machine: peer.match for machine, peer in raft._leadership.peers.items()}
-        seen = node.seen_match
-        if matches == seen:
-            return
-        node.seen_match = matches
-        for machine, match in matches.items():
-            if match and match != seen.get(machine):
-                head = raft.log.position(match).head
-                others = self._world.of(machine)
-                true = any(
-                    other.disk.hard_state.term > raft.term or self._held(node, other, match, head)
-                    for other in others
-                )
-                require(true, "match is true", (node, others, match))
+        for machine, peer in raft._leadership.peers.items():
+            if peer.match != seen.get(machine):
+                match = seen[machine] = peer.match
+                if match:
+                    require(self._may_hold(node, machine, match), "match is true", (node, machine, match))
+
+    def _may_hold(self, leader: Node, machine: int, index: int) -> bool:
+        """Whether that machine, or its twin, holds the leader's log up to there, or follows a later term."""
+        raft = leader.raft
+        head = raft.log.position(index).head
+        for other in self._world.of(machine):
+            if self._held(leader, other, index, head) or other.disk.hard_state.term > raft.term:
+                return True
+        return False
 
     def _held(self, leader: Node, other: Node, index: int, head: bytes) -> bool:
         """Whether `other` holds that durably; or forgot it, and the leader has not heard it speak since."""
@@ -259,7 +257,8 @@ class Checks:
         voters = raft.configuration.voters
         holders = 0
         for server in voters:
-            holders += any(
-                self._held(node, other, index, last.head) for other in self._world.of(server.machine)
-            )
+            for other in self._world.of(server.machine):
+                if self._held(node, other, index, last.head):
+                    holders += 1
+                    break
         require(holders >= majority(len(voters)), "committed is durable on a majority", (node, index))

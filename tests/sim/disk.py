@@ -8,6 +8,8 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from random import Random
 
+from msgspec import Struct
+
 from lms_desktop.node.machine.runs import RunBook
 from lms_desktop.node.raft.types import Stored, Update
 from lms_desktop.protocol.consensus import (
@@ -46,8 +48,7 @@ def copy_of(book: RunBook) -> RunBook:
     return copy
 
 
-@dataclass(slots=True)
-class Write:
+class Write(Struct):
     """One transaction under way."""
 
     seq: int
@@ -173,6 +174,8 @@ class Disk:
 
     def readable(self, after: int) -> int:
         """The last index that can be read from the one after this on."""
+        if not self.missing:
+            return len(self.log)
         ends = (max(number * SIZE, after) for number in self.missing if (number + 1) * SIZE > after)
         return min(ends, default=len(self.log))
 

@@ -356,7 +356,7 @@ class Faults:
         leader = world.oracle.leader()
         if leader is None or not world.network.whole(world.now):
             return ""
-        voters = [server.machine for server in leader.raft.configuration.voters]
+        voters = leader.raft.voters
         others = [n for n in world.places.values() if n.machine in voters and n.up and n is not leader]
         missing = majority(len(voters)) - 1
         if not 0 < missing < len(others):

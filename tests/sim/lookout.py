@@ -128,7 +128,7 @@ class _Ledger:
         return self._node.disk.log[index - 1].head if index else ZERO_HEAD
 
     def keepers(self) -> tuple[int, ...]:
-        return tuple(server.machine for server in self._node.raft.configuration.voters)
+        return self._node.raft.voters
 
     def is_keeper(self, machine: int) -> bool:
         return machine in self.keepers()

@@ -79,7 +79,7 @@ CORNERS: dict[str, Switch] = {
         "if prev + known < log.last.index:\n        cut = prev + known + 1",
     ),
     "05 count only for entries of this term": _switch(
-        Leader.decided, "return index if index >= self.first else 0", "return index"
+        Leader.decided, "return index if index >= self.first else 0", "return index", seed=1
     ),
     "06 replies of earlier terms are void": _switch(
         Leader.on_append_reply, "peer is None or reply.term != self.term", "peer is None", seed=2
@@ -110,7 +110,7 @@ CORNERS: dict[str, Switch] = {
         Leader.reconfigure, "self.votes = self._me in configuration.voters", "self.votes = True", seed=8
     ),
     "12 nobody deposes a healthy leader": _switch(
-        Election.on_request_vote, "if protects and not request.transfer:", "if False:", seed=15
+        Election.on_request_vote, "if protects and not request.transfer:", "if False:", seed=12
     ),
     "13 segments discard a suffix that conflicts": _switch(
         RaftLog.install, "if self.handed > base.index:", "if False:", seed=7
@@ -137,7 +137,7 @@ CORNERS: dict[str, Switch] = {
 
 OUTSIDERS: dict[str, Switch] = {
     "who was not asked for entries ends no office": _switch(
-        Raft._on_append_reply, "sender not in self._leadership.peers", "False", seed=2
+        Raft._on_append_reply, "sender not in self._leadership.peers", "False"
     ),
     "who was not asked for a vote answers nothing": _switch(
         Election.on_vote_reply, "if sender not in self._replica.configurations.voters:", "if False:", seed=5
@@ -151,7 +151,7 @@ TRAITORS: dict[str, Switch] = {
         leaves_room, "return message.term <= max(reached, raft.term + NEAR_TERMS)", "return True", seed=2
     ),
     "a term that was driven up is entered": _switch(
-        leaves_room, "max(reached, raft.term + NEAR_TERMS)", "raft.term + NEAR_TERMS", seed=2
+        leaves_room, "max(reached, raft.term + NEAR_TERMS)", "raft.term + NEAR_TERMS"
     ),
     "nobody acknowledged what no leader had": _switch(
         Leader.on_append_reply, "reply.match > MatchIndex(self.term, self._log.last.index)", "False", seed=37

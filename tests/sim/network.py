@@ -8,6 +8,7 @@ from random import Random
 QUIET = (1, 2)  # ms
 RARE = 0.01  # how often a message comes twice even then
 LATE = 5_000  # ms: how long the second of two may linger
+_GOOD = 0.0, RARE, QUIET  # loss, doubling, delay
 
 
 class Network:
@@ -19,9 +20,7 @@ class Network:
         self._cut: dict[tuple[int, int], int] = {}
         self._last: dict[tuple[int, int], int] = {}
         self._bad_until = 0
-        self.loss = 0.0
-        self.doubling = 0.0
-        self.delay = QUIET
+        self._bad = _GOOD
 
     def cut(self, source: int, target: int, until: int) -> None:
         """Nothing gets from `source` to `target` until then."""
@@ -29,7 +28,7 @@ class Network:
 
     def turn_bad(self, loss: float, doubling: float, delay: tuple[int, int], until: int) -> None:
         """All links are like that until then."""
-        self.loss, self.doubling, self.delay, self._bad_until = loss, doubling, delay, until
+        self._bad, self._bad_until = (loss, doubling, delay), until
 
     def heal(self) -> None:
         """All links work, and work well."""
@@ -51,27 +50,16 @@ class Network:
             self._counts["messages cut off"] += 1
             return ()
         random = self._random.random
-        if now >= self._bad_until:
-            low, high = QUIET
-            time = now + low + int(random() * (high - low + 1))
-            self._note(link, time)
-            if random() < RARE:
-                self._counts["messages doubled"] += 1
-                return (time, now + low + int(random() * LATE))
-            return (time,)
-        if self.loss and random() < self.loss:
+        loss, doubling, (low, high) = self._bad if now < self._bad_until else _GOOD
+        if loss and random() < loss:
             self._counts["messages lost"] += 1
             return ()
-        low, high = self.delay
         time = now + low + int(random() * (high - low + 1))
-        self._note(link, time)
-        if self.doubling and random() < self.doubling:
-            self._counts["messages doubled"] += 1
-            return (time, now + low + int(random() * LATE))
-        return (time,)
-
-    def _note(self, link: tuple[int, int], time: int) -> None:
         if time < self._last.get(link, 0):
             self._counts["messages reordered"] += 1
         else:
             self._last[link] = time
+        if doubling and random() < doubling:
+            self._counts["messages doubled"] += 1
+            return (time, now + low + int(random() * LATE))
+        return (time,)

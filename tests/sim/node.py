@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from itertools import pairwise
+from collections.abc import Callable, Sequence
 from random import Random
 from typing import TYPE_CHECKING
 
@@ -54,6 +53,8 @@ if TYPE_CHECKING:
 FED_AT_ONCE = 24
 STARTED_MS = 1_800_000_000_000  # UTC, when a run begins
 FSYNC = (-3, 6)  # ms; at or below 0: within the step
+_ANSWERS, _OF_A_LEADER = (AppendReply, VoteReply), (AppendEntries, InstallSegments)
+_SUPERSEDED = RunVerdict.SUPERSEDED  # to look a member up takes as long as a call
 
 
 class Node:
@@ -162,6 +163,7 @@ class Node:
             world.now + self.ahead,
             world.settings,
         )
+        self._stood = self.raft.role, self.raft.term, self.raft.commit  # before its next step
         world.checks.started(self)
         self.wake()
 
@@ -211,16 +213,17 @@ class Node:
 
     def hear(self, sender: Run, event: Receive) -> None:
         """A message arrives; of a run that was superseded, or of who may not lead, it counts for nothing."""
-        machine = event.sender.machine
-        answers = type(event.message) in (AppendReply, VoteReply)
-        if self.up and not answers and not may_lead(self.raft, self, machine):
+        if not self.up:
             return
-        is_later = self.up and event.message.term > self.raft.term
-        if is_later and not leaves_room(self.raft, event.message, self.utc + self._class_ahead()):
+        raft, machine, message = self.raft, event.sender.machine, event.message
+        if type(message) not in _ANSWERS and not may_lead(raft, self, machine):
             return
-        if self.up and self.book.judge(machine, sender) is not RunVerdict.SUPERSEDED:
-            self.latest[machine] = max(sender.nonce, self.latest.get(machine, b""))
-            if type(event.message) in (AppendEntries, InstallSegments):
+        if message.term > raft.term and not leaves_room(raft, message, self.utc + self._class_ahead()):
+            return
+        if self.book.judge(machine, sender) is not _SUPERSEDED:
+            if sender.nonce > self.latest.get(machine, b""):
+                self.latest[machine] = sender.nonce
+            if type(message) in _OF_A_LEADER:
                 self._led_at = self._world.now
             self.give(event)
 
@@ -231,21 +234,25 @@ class Node:
 
     def wake(self) -> None:
         """Step now, or when a stall ends."""
-        at = max(self._world.now, self.stalled_until)
+        world = self._world
+        at = world.now if world.now > self.stalled_until else self.stalled_until
         if self._due < 0 or at < self._due:
             self._due = at
-            self._world.at(at, self._tick, self.session, at)
+            world.at(at, self._tick, self.session, at)
 
     def _tick(self, session: Boot, at: int) -> None:
         if self.up and session is self.session and at == self._due:
             self._due = -1
             if self.stalled_until > self._world.now:
                 self.wake()
-            else:
-                inbox, self._inbox = self._inbox, []
-                judged = [place for place, event in enumerate(inbox) if place and self._is_judged(event)]
-                for first, end in pairwise((0, *judged, len(inbox))):  # by the log that each will meet
-                    self.step(inbox[first:end])
+                return
+            inbox, self._inbox = self._inbox, []
+            first = 0
+            for place in range(1, len(inbox)):
+                if self._is_judged(inbox[place]):  # by the log that it will meet
+                    self.step(inbox[first:place])
+                    first = place
+            self.step(inbox[first:])
 
     def _wake_at(self, deadline: int) -> None:
         """Step then, unless a step before puts it off: the alarm that is set looks again."""
@@ -266,11 +273,12 @@ class Node:
         """One step of the core, its checks, and the duties that it leaves."""
         world = self._world
         raft = self.raft
-        before = (raft.role, raft.term, raft.commit)
+        before = self._stood
         now = world.now + self.ahead
         slept = now - self._stepped > world.settings.election_ms
         self._stepped = now
         update = raft.step(self._judged(events), now)
+        self._stood = update.role, update.term, update.commit
         world.steps += 1
         world.checks.after_step(self, update, before)
         if slept and not any(type(e) is Receive and type(e.message) is TimeoutNow for e in events):
@@ -284,31 +292,30 @@ class Node:
             self._write(update.seq)
         if update.commit > self.tables.applied:
             self._apply()
-        self.diverged |= update.divergence is not None
+        if update.divergence is not None:
+            self.diverged = True
         if update.fetch is not None:
             self._want(update.fetch)
         world.trace(self, update)
         world.oracle.stepped(self, update)
-        self._wake_at(max(update.next_deadline - self.ahead, world.now))
+        deadline = update.next_deadline - self.ahead
+        self._wake_at(deadline if deadline > world.now else world.now)
         return update
 
     def _apply(self) -> None:
         """Apply what is decided and durable here."""
-        upto = min(self.raft.commit, self.raft.log.stable, self.disk.readable(self.tables.applied))
-        if upto > self.tables.applied:
-            self.tables = self.tables.apply(self.read(self.tables.applied + 1, upto))
+        applied = self.tables.applied
+        upto = min(self.raft.commit, self.raft.log.stable, self.disk.readable(applied))
+        if upto > applied:
+            self.tables = self.tables.apply(self.read(applied + 1, upto))
             self._world.checks.applied(self)
 
-    def read(self, first: int, last: int) -> Iterator[Entry]:
+    def read(self, first: int, last: int) -> list[Entry]:
         """The entries first .. last."""
-        if first <= self.disk.base:
-            older = self.disk.read(first, min(last, self.disk.base))
-            first += len(older)
-            yield from older
-        while first <= last:
-            entries = self.raft.entries(first, last + 1, 1 << 30)
-            yield from entries
-            first += len(entries)
+        found = [*self.disk.read(first, min(last, self.disk.base))] if first <= self.disk.base else []
+        while first + len(found) <= last:
+            found += self.raft.entries(first + len(found), last + 1, 1 << 30)
+        return found
 
     # --- segments --------------------------------------------------------------------------------------
 
@@ -321,7 +328,8 @@ class Node:
 
     def heal(self) -> None:
         """Upkeep: a segment that was found damaged comes from whoever has it, or makes it now."""
-        for number in sorted(self.disk.missing)[:1]:
+        if self.disk.missing:
+            number = min(self.disk.missing)
             end = (number + 1) * SIZE
             for other in self._world.reachable(self):
                 if other.disk.has_segment(end) and not other.busy:
@@ -379,7 +387,7 @@ class Node:
         if source.disk.base > commit:
             self._want(source.disk.log[source.disk.base - 1].position)
             return
-        entries = list(source.read(commit + 1, min(source.applied, commit + FED_AT_ONCE)))
+        entries = source.read(commit + 1, min(source.applied, commit + FED_AT_ONCE))
         self._world.counts["entries fed"] += len(entries)
         self.give(Fed(entries, entries[-1].index, entries[-1].head))
 
@@ -398,21 +406,23 @@ class Node:
                 judged.append(event)
         return judged
 
-    def _admitted(self, event: Receive, message: AppendEntries) -> Iterator[Event]:
+    def _admitted(self, event: Receive, message: AppendEntries) -> tuple[Event, ...]:
         """The append as far as this host accepts it; then, if the leader is at fault, silence."""
         entries = message.entries
-        refusal = None
         if not are_ordinary(entries, self.utc):
             message, refusal = judge_append(self.raft, message, self, self.utc if self.eligible else None)
         elif self.refuses and entries[0].index > self.raft.log.last.index:
             self.refuses -= 1
             message = cut(message, self._random.randrange(len(entries)))
             refusal = "as the nemesis wants"
-        yield Receive(event.sender, event.boot, message)
-        if refusal is not None:
-            self.muted = True
-            self._world.counts["entries refused"] += 1
-            yield Mute(event.sender.machine, message.term)
+        else:
+            return (event,)
+        taken = Receive(event.sender, event.boot, message)
+        if refusal is None:
+            return (taken,)
+        self.muted = True
+        self._world.counts["entries refused"] += 1
+        return taken, Mute(event.sender.machine, message.term)
 
     @property
     def applied(self) -> int:
@@ -429,8 +439,7 @@ class Node:
 
     def _class_ahead(self) -> int:
         """How far the voters' clocks are ahead, ms."""
-        voters = [server.machine for server in self.raft.configuration.voters]
-        return self._clocks.class_ahead_by(voters, self.machine, self._world.now)
+        return self._clocks.class_ahead_by(self.raft.voters, self.machine, self._world.now)
 
     def hear_clocks(self, others: Sequence[Node]) -> None:
         """The others tell their time; a machine whose own is astray neither judges nor leads."""
@@ -438,7 +447,7 @@ class Node:
         for other in others:
             self.book.judge(other.machine, other.run)
             self._clocks.heard(other.machine, other.utc, self.utc, now)
-        voters = [server.machine for server in self.raft.configuration.voters]
+        voters = self.raft.voters
         behind = self.raft.log.last.stamp - self.utc
         eligible = self._clocks.astray_by(voters, self.machine, now, behind) <= ASTRAY_MS
         if eligible != self.eligible:

@@ -39,9 +39,9 @@ def encode(command: Command, filler: int) -> bytes:
     return _command.pack(*command) + b"." * filler
 
 
-def decode(payload: bytes) -> Command:
-    """The command in a payload."""
-    return Command(*_command.unpack_from(payload))
+def decode(payload: bytes) -> tuple[int, int, int]:
+    """The fields of the command in a payload."""
+    return _command.unpack_from(payload)
 
 
 class Tables(NamedTuple):

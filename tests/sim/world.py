@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from heapq import heappop, heappush
 from itertools import count
 from random import Random
 from typing import Any
+
+from msgspec.structs import replace
 
 from lms_desktop.node.machine.runs import Run
 from lms_desktop.node.raft.configuration import majority
@@ -118,7 +120,8 @@ class World:
 
     def of(self, machine: int) -> list[Node]:
         """The node of that number; and its twin, if it has one."""
-        return [node for node in self.places.values() if node.machine == machine]
+        node, twin = self.places.get(machine), self.places.get(machine + TWIN)
+        return [] if node is None else [node] if twin is None else [node, twin]
 
     # --- the clock -------------------------------------------------------------------------------------
 
@@ -216,7 +219,7 @@ class World:
         """A healthy leader stays, whatever one of the others hears or is heard by."""
         (leader,) = (node for node in self.places.values() if is_leader(node))
         term = leader.raft.term
-        voters = [server.machine for server in leader.raft.configuration.voters]
+        voters = leader.raft.voters
         if len(voters) == 2:  # on the way to three: each needs the other
             return
         followers = [node for node in self.places.values() if node is not leader]
@@ -288,7 +291,7 @@ class World:
 
     def _later_runs(self, node: Node) -> list[Run]:
         """The runs of this machine after its present one that voters know of, if a majority of them does."""
-        voters = [server.machine for server in node.raft.configuration.voters]
+        voters = node.raft.voters
         saying = [
             other.book.of(node.machine)
             for other in self.places.values()
@@ -316,7 +319,7 @@ class World:
 
     def _confirm(self, node: Node) -> None:
         """A machine whose present run most voters know notes that, and tells them."""
-        voters = [server.machine for server in node.raft.configuration.voters]
+        voters = node.raft.voters
         others = [other for other in self.reachable(node) if other.machine in voters]
         known = [(other, other.book.of(node.machine)) for other in others if other.machine != node.machine]
         knowing = [other for other, run in known if run is not None and run.nonce == node.run.nonce]

@@ -182,7 +182,7 @@ class Host:
 
     @property
     def voters(self) -> tuple[int, ...]:
-        return tuple(server.machine for server in self.raft.configuration.voters)
+        return self.raft.voters
 
     @property
     def votes(self) -> bool:

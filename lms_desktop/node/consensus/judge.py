@@ -90,8 +90,7 @@ class _Trusting:
 def may_lead(raft: Raft, register: Register, machine: int) -> bool:
     """Whether to hear a machine that leads or asks for votes: a voter as known here, or a keeper, which may
     have become one since. A newcomer knows neither, and is fed until it does."""
-    voters = raft.configuration.voters
-    return any(server.machine == machine for server in voters) or register.is_keeper(machine)
+    return machine in raft.voters or register.is_keeper(machine)
 
 
 def leaves_room(raft: Raft, message: Message, utc_ms: int) -> bool:

@@ -23,7 +23,7 @@ def majority(voters: int) -> int:
 
 def agreed(values: Sequence[int]) -> int:
     """The highest value that a majority of `values` (one for each voter, at least one) has reached."""
-    return sorted(values, reverse=True)[majority(len(values)) - 1]
+    return sorted(values)[-majority(len(values))]
 
 
 def won(voters: Collection[int], yes: Iterable[int]) -> bool:
@@ -49,7 +49,8 @@ def check_change(old: Configuration, new: Configuration) -> None:
 class Configurations:
     """The configurations of the log: those above the commit index and the one in force at it.
 
-    Of the last, which is in force, `voters` are the machines and `incarnations` those of each member.
+    The last, `current`, is in force: `voters` are its machines, ascending, and `incarnations` those of each
+    member.
     """
 
     def __init__(self, history: Sequence[tuple[int, Configuration]], commit: int) -> None:
@@ -61,11 +62,6 @@ class Configurations:
     def index(self) -> int:
         """The index of the entry that the configuration in force came with."""
         return self._history[-1][0]
-
-    @property
-    def current(self) -> Configuration:
-        """The configuration in force: the last appended."""
-        return self._history[-1][1]
 
     def votes(self, server: Server) -> bool:
         """Whether a majority may need this server: who leaves votes on until its leaving is committed."""
@@ -102,7 +98,7 @@ class Configurations:
         return {server.machine for _, configuration in self._history for server in configuration.voters}
 
     def _in_force(self) -> None:
-        configuration = self.current
+        configuration = self.current = self._history[-1][1]
         self.voters = tuple(server.machine for server in configuration.voters)
         self.incarnations = {s.machine: s.incarnation for s in configuration.voters + configuration.learners}
 

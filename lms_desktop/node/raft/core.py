@@ -170,6 +170,11 @@ class Raft:
         return self._replica.configurations.current
 
     @property
+    def voters(self) -> tuple[int, ...]:
+        """The machines that vote by it, ascending."""
+        return self._replica.configurations.voters
+
+    @property
     def changing(self) -> bool:
         """Whether a configuration waits to be committed."""
         return self._replica.configurations.index > self._replica.commit
@@ -198,7 +203,8 @@ class Raft:
         if self._replica.reconfigured:
             self._configured()
         self._elapse()
-        self._lead()
+        if self._leadership is not None:
+            self._lead(self._leadership)
         return self._finish()
 
     def _take(self, event: Event) -> None:
@@ -313,7 +319,7 @@ class Raft:
 
     def _receive(self, event: Receive) -> None:
         message, machine, incarnation = event.message, event.sender.machine, event.sender.incarnation
-        leads = isinstance(message, AppendEntries | InstallSegments)  # by others' votes: ours may be long ago
+        leads = type(message) in (AppendEntries, InstallSegments)  # by others' votes: ours may be long ago
         if not leads and self._replica.configurations.incarnations.get(machine, incarnation) != incarnation:
             return
         if not self._hears(machine, event.boot):
@@ -359,10 +365,7 @@ class Raft:
 
     # --- the leader's part of a step -------------------------------------------------------------------
 
-    def _lead(self) -> None:
-        leadership = self._leadership
-        if leadership is None:
-            return
+    def _lead(self, leadership: Leader) -> None:
         if self.log.last.index > self.log.handed:
             self._replica.acknowledge(self.log.last.index)
         self._replica.commit_to(leadership.decided())
@@ -370,7 +373,7 @@ class Raft:
         leaving = not leadership.votes and not self.changing
         if leaving:
             leadership.last_word(self._now)
-        leadership.replicate(self.commit, self._now, self._update.send)
+        leadership.replicate(self._replica.commit, self._now, self._update.send)
         if leaving:
             successor = leadership.successor(self._now)
             if successor is not None:

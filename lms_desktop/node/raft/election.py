@@ -108,10 +108,10 @@ class Election:
         """A delay below `span`. The followers of a leader take turns, by their numbers and with a pause
         between, so that they do not split the vote. Where nobody is followed, chance alone decides."""
         me, voters = self._server.machine, self._replica.configurations.voters
-        if self.leader not in voters or me not in voters:
+        if self.leader is None or self.leader not in voters or me not in voters:
             return self._random.randrange(span)
         slot = span // len(voters)
-        ahead = sum(voter < me and voter != self.leader for voter in voters)
+        ahead = voters.index(me) - (self.leader < me)  # the voters ascend
         return ahead * slot + self._random.randrange(slot // 2 + 1)
 
     def listen(self, now: int) -> None:

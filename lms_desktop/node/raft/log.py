@@ -11,9 +11,8 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections import deque
 from collections.abc import Sequence
-from dataclasses import dataclass
 
-import msgspec
+from msgspec import Struct, structs
 
 from lms_desktop.node.raft.types import Chain, LogReader, Settings
 from lms_desktop.protocol.consensus import AppendEntries, Entry, EntryType, Position, in_order
@@ -44,6 +43,8 @@ class RaftLog:
 
     def position(self, index: int) -> Position:
         """Where the log stands after the entry at `index`, base <= index <= last."""
+        if index == self.last.index:
+            return self.last
         offset = index - self._before.index
         if offset > 0:
             return self._entries[offset - 1].position
@@ -209,8 +210,7 @@ class RaftLog:
 # --- the consistency check of AppendEntries --------------------------------------------------------------
 
 
-@dataclass(frozen=True, slots=True)
-class Fits:
+class Fits(Struct, frozen=True):
     """The log agrees up to where `entries` go on; `cut` is where it was truncated for them. With them it
     holds all that was sent, up to `verified`."""
 
@@ -219,15 +219,13 @@ class Fits:
     verified: int
 
 
-@dataclass(frozen=True, slots=True)
-class Lacks:
+class Lacks(Struct, frozen=True):
     """The log does not hold what comes before; `hint` is the last index that it may share with the leader."""
 
     hint: int
 
 
-@dataclass(frozen=True, slots=True)
-class Contradicts:
+class Contradicts(Struct, frozen=True):
     """The append and the log cannot both come from honest servers: two heads at `index`."""
 
     index: int
@@ -279,7 +277,7 @@ def _fit_below(log: RaftLog, append: AppendEntries, commit: int) -> Fits | Lacks
     if len(append.entries) < known:
         return Fits((), None, base.index)
     at_base = append.entries[known - 1]
-    rest = msgspec.structs.replace(
+    rest = structs.replace(
         append,
         prev_index=base.index,
         prev_term=at_base.term,
@@ -292,9 +290,9 @@ def _fit_below(log: RaftLog, append: AppendEntries, commit: int) -> Fits | Lacks
 def _agreeing(log: RaftLog, prev: int, entries: Sequence[Entry]) -> int:
     """How many of `entries`, which follow the one at `prev`, the log holds. Heads that are equal stand for
     all that comes before them."""
-    overlap = min(len(entries), log.last.index - prev)
-    if not overlap:
+    if not entries or prev == log.last.index:
         return 0
+    overlap = min(len(entries), log.last.index - prev)
     return bisect_left(
         range(overlap), True, key=lambda place: log.position(prev + 1 + place).head != entries[place].head
     )
@@ -303,7 +301,7 @@ def _agreeing(log: RaftLog, prev: int, entries: Sequence[Entry]) -> int:
 def _fit(log: RaftLog, prev: int, entries: Sequence[Entry], known: int) -> Fits | Contradicts:
     """Check what follows the first `known` of `entries`, and make room for it."""
     fresh = entries[known:]
-    wrong = log.check(log.position(prev + known), fresh)
+    wrong = log.check(log.position(prev + known), fresh) if fresh else None
     if wrong is not None:
         entry, head = wrong
         return Contradicts(entry.index, head, entry.head)

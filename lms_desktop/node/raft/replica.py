@@ -6,6 +6,7 @@ The log grows in three ways: by a leader's appends, by whole segments, and by en
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from itertools import starmap
 from typing import Final
 
 from lms_desktop.node.raft.configuration import Configurations
@@ -72,9 +73,7 @@ class Matches:
     def told(self) -> tuple[VoterMatch, ...]:
         """All that is known, as it travels and is stored."""
         if self._told is None:
-            self._told = tuple(
-                VoterMatch(machine, self._matches[machine]) for machine in sorted(self._matches)
-            )
+            self._told = tuple(starmap(VoterMatch, sorted(self._matches.items())))
         return self._told
 
     def _changed(self) -> None:

@@ -11,7 +11,7 @@ from typing import Final
 
 from lms_desktop.node.raft.configuration import Configurations, agreed, check_change
 from lms_desktop.node.raft.election import Election
-from lms_desktop.node.raft.log import Contradicts, Lacks
+from lms_desktop.node.raft.log import Contradicts, Fits, Lacks
 from lms_desktop.node.raft.replica import Promises, Replica
 from lms_desktop.node.raft.types import (
     Answer,
@@ -437,12 +437,14 @@ class Leader:
 
 def _latest_term_in(message: AppendEntries | InstallSegments) -> int:
     """Of those that a leader speaks of; its entries ascend."""
-    terms = [each.match.term for each in message.matches]
-    if isinstance(message, InstallSegments):
-        terms.append(message.position.term)
-    elif message.entries:
-        terms.append(message.entries[-1].term)
-    return max(terms, default=0)
+    if isinstance(message, AppendEntries):
+        latest = message.entries[-1].term if message.entries else 0
+    else:
+        latest = message.position.term
+    for each in message.matches:
+        if each.match.term > latest:
+            latest = each.match.term
+    return latest
 
 
 class Follower:
@@ -463,13 +465,13 @@ class Follower:
         if not self._is_led(sender, append, now):
             return
         outcome = self._replica.take(append)
-        if isinstance(outcome, Lacks):
-            self._reply(sender, append.round, False, append.prev_index, outcome.hint)
-        elif isinstance(outcome, Contradicts):
-            self._contradicted(sender, outcome)
-        else:
+        if isinstance(outcome, Fits):
             self._replica.acknowledge(outcome.verified)
             self._reply(sender, append.round, True, append.prev_index, outcome.verified)
+        elif isinstance(outcome, Lacks):
+            self._reply(sender, append.round, False, append.prev_index, outcome.hint)
+        else:
+            self._contradicted(sender, outcome)
 
     def on_segments(self, sender: int, message: InstallSegments, now: int) -> None:
         """A leader says that what comes next lies in segments."""

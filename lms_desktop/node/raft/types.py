@@ -1,15 +1,17 @@
 """What goes into the consensus core and what comes out of it, beside the messages (`protocol.consensus`).
 
 Nothing here knows a clock, a disk or a socket. Times are integers in milliseconds of any monotonic clock of
-the caller's; `stamp` alone is UTC milliseconds and is only carried.
+the caller's; `stamp` alone is UTC milliseconds and is only carried. The records are `Struct`s: a step makes
+several, and a frozen dataclass takes ten times as long.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
 from enum import Enum
 from typing import NamedTuple, Protocol, TypeAlias
+
+from msgspec import Struct, field
 
 from lms_desktop.protocol.consensus import START, Configuration, Entry, HardState, Message, Position, Server
 
@@ -18,8 +20,7 @@ class RaftError(Exception):
     """Input that the core refuses because its caller broke a rule; says which one."""
 
 
-@dataclass(frozen=True, slots=True)
-class Settings:
+class Settings(Struct, frozen=True):
     """How fast and how much: times in milliseconds, sizes in bytes of payload.
 
     A pure Python node beside a busy app may be 300 ms late: shorter election timeouts would depose healthy
@@ -48,8 +49,7 @@ class Boot(NamedTuple):
     nonce: bytes
 
 
-@dataclass(frozen=True, slots=True)
-class Receive:
+class Receive(Struct, frozen=True):
     """A message of an authenticated sender, in one of its boots."""
 
     sender: Server
@@ -57,23 +57,20 @@ class Receive:
     message: Message
 
 
-@dataclass(frozen=True, slots=True)
-class Propose:
+class Propose(Struct, frozen=True):
     """Appends (type, stamp, payload) in order, all or none. Answered."""
 
     proposals: Sequence[tuple[int, int, bytes]]
 
 
-@dataclass(frozen=True, slots=True)
-class SetClock:
+class SetClock(Struct, frozen=True):
     """Appends a CLOCK entry if this server leads; nothing answers."""
 
     stamp: int
     payload: bytes
 
 
-@dataclass(frozen=True, slots=True)
-class ProposeConfiguration:
+class ProposeConfiguration(Struct, frozen=True):
     """Appends a configuration that differs by one voter at most. Answered."""
 
     configuration: Configuration
@@ -81,22 +78,19 @@ class ProposeConfiguration:
     stamp: int
 
 
-@dataclass(frozen=True, slots=True)
-class Persisted:
+class Persisted(Struct, frozen=True):
     """Every write up to and including that of `Update.seq` is durable."""
 
     seq: int
 
 
-@dataclass(frozen=True, slots=True)
-class Compacted:
+class Compacted(Struct, frozen=True):
     """The entries up to `base`, all decided and applied, lie in segments only, durably."""
 
     base: Position
 
 
-@dataclass(frozen=True, slots=True)
-class Fetched:
+class Fetched(Struct, frozen=True):
     """The segments up to `position` are here, checked to `position.head` and durable, though not yet part of
     this log: `Update.install` makes them that. `position` is decided: the leader asked for it by
     `Update.fetch`, or a voter announced it. `history`: all configurations up to there, as in `Stored`.
@@ -107,8 +101,7 @@ class Fetched:
     head_at: Callable[[int], bytes]
 
 
-@dataclass(frozen=True, slots=True)
-class Fed:
+class Fed(Struct, frozen=True):
     """Entries in order, none perhaps, from a machine that need not lead; and what a voter announced under
     its signature: that `head` is the head of the decided entry at `commit`.
 
@@ -120,29 +113,25 @@ class Fed:
     head: bytes
 
 
-@dataclass(frozen=True, slots=True)
-class TransferLeadership:
+class TransferLeadership(Struct, frozen=True):
     """Hand leadership to a voter, None: to the one that holds most. Answered."""
 
     target: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class ReadIndex:
+class ReadIndex(Struct, frozen=True):
     """Ask for an index that a linearizable read must wait for. Answered; then found in `Update.reads`."""
 
     context: int
 
 
-@dataclass(frozen=True, slots=True)
-class Unreachable:
+class Unreachable(Struct, frozen=True):
     """The transport lost a machine: go back to probing it."""
 
     machine: int
 
 
-@dataclass(frozen=True, slots=True)
-class Mute:
+class Mute(Struct, frozen=True):
     """The host refused an entry of `leader` (and handed in the append cut before it): hear nothing more of
     that leader in `term`."""
 
@@ -150,16 +139,14 @@ class Mute:
     term: int
 
 
-@dataclass(frozen=True, slots=True)
-class Eligible:
+class Eligible(Struct, frozen=True):
     """Whether this machine may lead; False where its clock is wrong, its state differs or its ledger stopped:
     it does not campaign, and hands over."""
 
     eligible: bool
 
 
-@dataclass(frozen=True, slots=True)
-class Decided:
+class Decided(Struct, frozen=True):
     """Somebody remembers that a voter announced, in `term`, that the log is decided up to `index`. A server
     that lacks this may have forgotten more, such as votes: it elects nobody in that term, nor before it is
     fed what it lacks. An index that it has ends the waiting."""
@@ -196,8 +183,7 @@ class RaftRole(Enum):
     LEADER = "leader"
 
 
-@dataclass(frozen=True, slots=True)
-class Stored:
+class Stored(Struct, frozen=True):
     """What a node finds on its disk. `log` reads the entries; `base` is the last that lies in segments only;
     `history` holds the configurations of the whole log (of its GENESIS, CONFIG and RESTART entries), each
     with its index.
@@ -226,8 +212,7 @@ class RejectReason(Enum):
     NO_TARGET = "no such voter to hand over to"
 
 
-@dataclass(frozen=True, slots=True)
-class Appended:
+class Appended(Struct, frozen=True):
     """The proposals became entries `first` .. `first + count - 1` of `term`; committed is another matter: an
     entry at that index counts only if its term is this one. `count` 0 for what makes no entry."""
 
@@ -236,8 +221,7 @@ class Appended:
     count: int
 
 
-@dataclass(frozen=True, slots=True)
-class Rejected:
+class Rejected(Struct, frozen=True):
     reason: RejectReason
     leader: int | None
     detail: str = ""
@@ -246,8 +230,7 @@ class Rejected:
 Answer: TypeAlias = Appended | Rejected
 
 
-@dataclass(frozen=True, slots=True)
-class Divergence:
+class Divergence(Struct, frozen=True):
     """Proof that two logs differ where Raft says they cannot: the heads at `index`, ours and theirs. `leader`
     is the machine that said so, 0 where it was the voters' announcement."""
 
@@ -258,8 +241,7 @@ class Divergence:
     theirs: bytes
 
 
-@dataclass(slots=True)
-class Update:
+class Update(Struct):
     """What one step wants done; the duties that go with each field are in `core`'s docstring."""
 
     seq: int = 0

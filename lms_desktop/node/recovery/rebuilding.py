@@ -128,7 +128,7 @@ class Rebuilding:
         """Ask until a majority stays, or it is clear that none will. Raises RequestRefused."""
         me, deadline = self._host.machine, time.monotonic() + HEAR_S
         while True:
-            voters = [server.machine for server in self._host.raft.configuration.voters]
+            voters = self._host.raft.voters
             others = [machine for machine in voters if machine != me and machine not in self._broken()]
             answers = await asyncio.gather(*map(self._ask, others))
             if 2 * answers.count(True) > len(voters):

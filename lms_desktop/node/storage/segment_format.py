@@ -219,7 +219,7 @@ def head_at(heads: bytes, place: int) -> bytes:
 def _breathing(items: Iterable[_Item]) -> Iterator[_Item]:
     """The items, letting other threads have the interpreter every few: they would get it only each 5 ms, and
     the node's thread asks for it again after every statement of SQLite's."""
-    for count, item in enumerate(items):
+    for count, item in enumerate(items, 1):
         if count % 16 == 0:
             time.sleep(0)
         yield item

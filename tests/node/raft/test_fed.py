@@ -1,7 +1,5 @@
 """What an announcement proves is taken in, whoever sent it; nothing else is."""
 
-import dataclasses
-
 from msgspec.structs import replace
 
 from lms_desktop.node.raft.types import Fed, ProposeConfiguration, RaftRole, Update
@@ -171,6 +169,4 @@ def test_a_segment_that_a_voter_announced_is_taken_in_too() -> None:
     assert cluster.nodes[4].configuration == configuration([1, 2, 3])
     cluster.feed(4, 3, 5, 6)
     assert cluster.commands(4) == [b"a", b"b", b"c", b"d"]
-    assert (
-        dataclasses.replace(cluster.disks[4].stored(), hard_state=cluster.disks[2].hard_state).last.index == 6
-    )
+    assert replace(cluster.disks[4].stored(), hard_state=cluster.disks[2].hard_state).last.index == 6
