@@ -9,6 +9,7 @@ import subprocess
 import sys
 import threading
 from pathlib import Path
+from subprocess import DEVNULL, PIPE, Popen
 
 NO_WINDOW: int = getattr(subprocess, "CREATE_NO_WINDOW", 0)
 
@@ -19,16 +20,16 @@ def child_command(verb: str, *arguments: str) -> list[str]:
     return [*program, verb, *arguments]
 
 
-def start_bounded(memory: int, *words: str) -> subprocess.Popen[bytes]:
+def start_bounded(memory: int, *words: str) -> Popen[bytes]:
     """Start a child that opens files of strangers: one verb, asked and answering by pipes.
 
     Windows lets it hold at most `memory` bytes. Elsewhere it bounds itself, or whoever started it watches.
     """
-    child = subprocess.Popen(
+    child = Popen(
         child_command(*words),
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.DEVNULL,
+        stdin=PIPE,
+        stdout=PIPE,
+        stderr=DEVNULL,
         env=child_environment(),
         creationflags=NO_WINDOW,
     )

@@ -6,6 +6,7 @@ import asyncio
 import gc
 import os
 import signal
+import subprocess
 import sys
 from typing import Any
 
@@ -13,7 +14,9 @@ import pytest
 import zmq
 from hypothesis import HealthCheck, settings
 
+from lms_desktop import processes
 from lms_desktop.loop import selector_loop
+from tests.quick_children import Forked
 from tests.quick_keys import derive_once, derive_quickly, use
 
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
@@ -38,6 +41,9 @@ zmq.Context.__del__ = lambda context: None  # type: ignore[method-assign]
 
 ARGON2 = ("trust", "e2e/test_admin.py", "views/test_lost_work.py", "windows")
 """Where keys are made as in the product, whose own programs open them there; elsewhere it goes quickly."""
+
+STARTED_ANEW = ("client/test_preflight.py", "test_processes.py", "tutor/test_documents.py")
+"""Where children that open files are started as in the product; elsewhere Linux forks them."""
 
 LONG = (
     "campaign",
@@ -91,19 +97,21 @@ LONGEST = (
     "packaging/test_package.py",
     "e2e/test_tasks.py",
     "e2e/test_asking.py",
+    "sim/test_seeds",
     "node/tutoring",
     "e2e/test_held_copies.py",
     "node/test_addresses.py",
     "e2e/test_windows.py",
-    "sim",
     "node",
     "e2e",
     "campaign",
     "tutor",
+    "sim",
 )
 """Files and folders in the order of their beginning; the others follow, and fill what is left of the time."""
-LAST_OF_ITS_FOLDER = "views/test_ask.py"
-"""The tutor reads the courses while the others run, with what they leave of the processor."""
+LAST_OF_THEIR_FOLDER = ("views/test_ask.py", "views/test_erasing.py")
+"""The tutor reads the courses while the others run, with what they leave of the processor; after an erasure
+it reads them anew."""
 
 ON_ONE_LAB = (
     "app_killed",
@@ -141,9 +149,14 @@ ON_THE_VIEWS_SCHOOL = (
     "teaching",
     "tutor",
 )
+WITH_THE_ENCODER = ("draft", "encoder", "evidence", "generation", "index", "shown", "steps", "worker")
+VIEWS_SCHOOL = "the school of the views"
+GIVING_WAY = 5  # nice(2)
 TOGETHER = {
     **{f"tests/e2e/test_{name}.py": "the lab of e2e" for name in ON_ONE_LAB},
-    **{f"tests/views/test_{name}.py": "the school of the views" for name in ON_THE_VIEWS_SCHOOL},
+    **{f"tests/sim/test_seeds_{part}.py": "what computes while nodes wait" for part in (1, 2, 3)},
+    **{f"tests/tutor/test_{name}.py": "the encoder" for name in WITH_THE_ENCODER},
+    **{f"tests/views/test_{name}.py": VIEWS_SCHOOL for name in ON_THE_VIEWS_SCHOOL},
 }
 """What one process runs, file after file, because making its machines costs more than waiting for a turn."""
 
@@ -190,9 +203,18 @@ def pytest_collection_finish() -> None:
 
 
 @pytest.hookimpl(tryfirst=True)
+def pytest_runtest_protocol(item: pytest.Item) -> None:
+    """The tests on the views' school follow one another and wait much: who runs others gives way to them."""
+    if hasattr(item.config, "workerinput") and hasattr(os, "nice") and _unit(item.nodeid) != VIEWS_SCHOOL:
+        os.setpriority(os.PRIO_PROCESS, 0, max(os.nice(0), GIVING_WAY))
+
+
+@pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Say how keys are made of passphrases in this file."""
+    """Say how keys are made of passphrases in this file, and how children are started."""
     use(derive_once if _file(item).startswith(ARGON2) else derive_quickly)
+    forks = sys.platform == "linux" and not _file(item).startswith(STARTED_ANEW)
+    vars(processes)["Popen"] = Forked if forks else subprocess.Popen
 
 
 def _file(item: pytest.Item) -> str:
@@ -203,4 +225,4 @@ def _file(item: pytest.Item) -> str:
 def _turn(item: pytest.Item) -> tuple[int, bool]:
     file = _file(item)
     turn = next((at for at, name in enumerate(LONGEST) if file.startswith(name)), len(LONGEST))
-    return turn, file == LAST_OF_ITS_FOLDER
+    return turn, file in LAST_OF_THEIR_FOLDER

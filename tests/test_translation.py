@@ -139,13 +139,13 @@ def test_a_forgotten_mark_is_found(source: str) -> None:
     assert not list(unmarked('button(_("&Save"), "area.save")\nlog.info("a thing happened")'))
 
 
-def codes() -> Iterator[CodeType]:
-    """Yield the code of each module of the program and of all functions in it, without docstrings."""
-    queue = [compile(path.read_text("utf-8"), path, "exec", optimize=2) for path in PACKAGE.rglob("*.py")]
-    while queue:
-        code = queue.pop()
-        queue += [inner for inner in code.co_consts if isinstance(inner, CodeType)]
-        yield code
+@pytest.fixture(scope="module")
+def codes() -> list[CodeType]:
+    """The code of each module of the program and of all functions in it, without docstrings."""
+    found = [compile(path.read_text("utf-8"), path, "exec", optimize=2) for path in PACKAGE.rglob("*.py")]
+    for code in found:
+        found += [inner for inner in code.co_consts if isinstance(inner, CodeType)]
+    return found
 
 
 def _texts(constants: Iterable[object]) -> Iterator[str]:
@@ -163,8 +163,8 @@ MACHINES_DO = re.compile(
 """To those who teach "the class" is the pupils; the machines are the school's computers."""
 
 
-def test_the_class_is_the_pupils_never_the_machines(strings: ModuleType) -> None:
-    for code in codes():  # a node's words too, which pass no catalogue
+def test_the_class_is_the_pupils_never_the_machines(strings: ModuleType, codes: list[CodeType]) -> None:
+    for code in codes:  # a node's words too, which pass no catalogue
         for text in _texts(code.co_consts):
             assert not MACHINES_DO.search(text), f"{code.co_filename}: {text}"
     for path in strings.languages():
@@ -176,10 +176,10 @@ def test_the_class_is_the_pupils_never_the_machines(strings: ModuleType) -> None
             assert ("class" in english) >= bool(re.search(r"\bclasses?\b", translated)), english
 
 
-def test_nobody_reads_a_variable_that_hides_the_mark() -> None:
+def test_nobody_reads_a_variable_that_hides_the_mark(codes: list[CodeType]) -> None:
     found = [
         f"{code.co_filename}:{code.co_firstlineno}"
-        for code in codes()
+        for code in codes
         if "_" in code.co_cellvars
         or ("_" in code.co_varnames and any(_reads(step, "_") for step in dis.get_instructions(code)))
     ]

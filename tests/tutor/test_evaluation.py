@@ -2,7 +2,7 @@
 
 import hashlib
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from itertools import chain
 from pathlib import Path
 
@@ -66,10 +66,16 @@ def test_what_is_right_follows_from_the_category_but_for_follow_ups() -> None:
 def test_no_question_has_a_twin() -> None:
     assert len({question.id for question in QUESTIONS}) == len(QUESTIONS)
     assert len({(question.course, *_words(question)) for question in QUESTIONS}) == len(QUESTIONS)
-    words = [(question, set(_words(question))) for question in HELD_OUT]
+    words = [set(_words(question)) for question in HELD_OUT]
+    with_word = defaultdict(list)
+    for place, its in enumerate(words):
+        for word in its:
+            with_word[word].append(place)
     for one in TUNING:
         own = set(_words(one))
-        alike = (other for other, its in words if len(own & its) >= TWINS * len(own | its))
+        shared = Counter(chain.from_iterable(with_word[word] for word in own))
+        near = (place for place, count in shared.items() if count >= TWINS * len(own))
+        alike = (HELD_OUT[place] for place in near if shared[place] >= TWINS * len(own | words[place]))
         assert (twin := next(alike, None)) is None, (one.text, twin)
 
 

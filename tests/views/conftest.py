@@ -79,7 +79,7 @@ def run(loop: asyncio.AbstractEventLoop) -> Runner:
     return Runner(loop)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def school(loop: asyncio.AbstractEventLoop, tmp_path_factory: pytest.TempPathFactory) -> Iterator[DemoSchool]:
     """A real seeded school: three node processes, alive for all tests of the views. Its tutor reads on while
     they run."""

@@ -36,10 +36,13 @@ def drop(db: sqlite3.Connection) -> None:
 
 def are_current(db: sqlite3.Connection) -> bool:
     """Tell whether the tables are there and as this version makes them."""
+    found = _shape(db)
+    if not found:
+        return False
     scratch = sqlite3.connect(":memory:")
     try:
         create(scratch)
-        return _shape(scratch) == _shape(db)
+        return _shape(scratch) == found
     finally:
         scratch.close()
 
