@@ -16,10 +16,12 @@ from hypothesis import HealthCheck, settings
 
 from lms_desktop import processes
 from lms_desktop.loop import selector_loop
+from lms_desktop.views import load_qt
 from tests.quick_children import Forked
 from tests.quick_keys import derive_once, derive_quickly, use
 
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
+load_qt()
 for _products in ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS"):
     os.environ.setdefault(_products, "1")  # threads of products spin while other files' tests have the cores
 os.environ |= {"LANGUAGE": "en", "LC_ALL": "C.UTF-8"}  # tests read English, whoever runs them

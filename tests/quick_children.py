@@ -24,13 +24,14 @@ from typing import Any
 from lms_desktop import cli
 from lms_desktop.processes import child_command, child_environment
 
+_READING = "lms_desktop.views.reading"
 IMPORTS = {
     "pdfcheck": ("lms_desktop.client.files.pdfcheck", "pypdf"),
-    "makepdf": ("lms_desktop.views.reading.makepdf",),
-    "openfile": tuple(f"lms_desktop.views.reading.{name}" for name in ("openfile", "decoding", "pictures")),
-    "tutor": ("lms_desktop.tutor.pdftext", "pypdf"),
+    "makepdf": (f"{_READING}.makepdf", "pypdfium2"),
+    "openfile": (*(f"{_READING}.{name}" for name in ("openfile", "decoding", "pictures", "looks")), "pypdf"),
+    "tutor": ("lms_desktop.tutor.pdftext", "pypdfium2", "pypdf"),
 }
-"""By the verb."""
+"""What each verb's server imports ahead."""
 _PROGRAM = child_command("")[:-1]
 _MESSAGE = 1 << 18
 _SET_CHILD_SUBREAPER = 36  # prctl(2)
