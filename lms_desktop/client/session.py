@@ -147,8 +147,8 @@ class Session:
         self._signed_out = False
         self.written: dict[tuple[str, int, int], int] = {}
         """What this session last wrote about (kind, assignment, student), decided or waiting."""
-        self.drafting: defaultdict[tuple[int, int], asyncio.Lock] = defaultdict(asyncio.Lock)
-        """Held while a draft about (assignment, student) is sent: the next one must name it."""
+        self.grading: defaultdict[tuple[int, int], asyncio.Lock] = defaultdict(asyncio.Lock)
+        """Held while a grade of (assignment, student) is sent: the next one must name it."""
         self.decided: dict[tuple[int, int], tuple[int, Any]] = {}
         """The last override of this session about (assignment, student): its number, and its content."""
         self.edits: dict[int, tuple[int, Any]] = {}

@@ -510,14 +510,36 @@ def test_grades_go_out_as_csv_and_come_in_with_a_difference_first(marking: Marki
     asyncio.run(run())
 
 
-def test_of_two_drafts_that_one_person_sends_at_once_the_later_counts(marking: Marking) -> None:
+def test_of_drafts_that_one_person_sends_at_once_the_last_counts(marking: Marking) -> None:
     async def run() -> None:
         staff, of = marking.staff, marking.assignment
-        row = (await marking.rows())["long"]
-        drafts = (grading.save_draft(staff, assignment=of, row=row, points=n, feedback="") for n in (1, 2))
-        await asyncio.gather(*drafts)
-        assert await grading.clash(staff, assignment=of, student=row.student) is None
-        assert (await marking.rows())["long"].written == GradeContent(2)
+        for at_once in ((1, 2), (3, 2)):  # the second time the last is what the row says already
+            row = (await marking.rows())["long"]
+            drafts = (
+                grading.save_draft(staff, assignment=of, row=row, points=n, feedback="") for n in at_once
+            )
+            await asyncio.gather(*drafts)
+            assert await grading.clash(staff, assignment=of, student=row.student) is None
+            assert (await marking.rows())["long"].written == GradeContent(2)
+
+    asyncio.run(run())
+
+
+def test_what_is_typed_while_a_draft_waits_its_turn_stays_on_this_computer(marking: Marking) -> None:
+    async def run() -> None:
+        staff, of = marking.staff, marking.assignment
+        row = (await marking.rows())["nul"]
+        async with staff.grading[of, row.student]:
+            waits = asyncio.create_task(
+                grading.save_draft(staff, assignment=of, row=row, points=1, feedback="")
+            )
+            await marking.rows()
+            await keep_draft(
+                staff, assignment=of, student=row.student, content=GradeContent(2), seen=row.grade
+            )
+        await waits
+        row = (await marking.rows())["nul"]
+        assert (row.written, row.local) == (GradeContent(1), GradeContent(2))
 
     asyncio.run(run())
 

@@ -3,7 +3,9 @@
 Where two people graded one student at the same time, both grades are kept, and one of the two decides.
 """
 
-from collections.abc import Mapping, Sequence
+import asyncio
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 
 from msgspec.structs import asdict, replace
@@ -228,26 +230,37 @@ async def save_draft(
     above the maximum.
     """
     content = GradeContent(points, feedback, returned)
-    if (row.written or GradeContent()) == content and not (row.outdated or row.problem):
+    async with _in_turn(session, assignment, row) as typed:
+        replaces = await _replaces(session, assignment, row)
+        is_same = (row.written or GradeContent()) == content and replaces == row.grade
+        if not is_same or row.outdated or row.problem:
+            return await _send_draft(session, assignment, row, content, replaces, typed)
         typed = await unsent(session, assignment=assignment, student=row.student)
         if typed is not None and typed.content == content:
             await discard_draft(session, assignment=assignment, student=row.student)
         return None
-    async with session.drafting[assignment, row.student]:
-        return await send_draft(session, assignment, row, content, await _replaces(session, assignment, row))
 
 
-async def send_draft(
+@asynccontextmanager
+async def _in_turn(session: Session, assignment: int, row: StudentRow) -> AsyncIterator[Unsent | None]:
+    """A session writes one grade of a student after the other, for each names the one before. Gives the draft
+    that lay on this computer before the wait: what is typed meanwhile is newer."""
+    typed = asyncio.ensure_future(unsent(session, assignment=assignment, student=row.student))
+    async with session.grading[assignment, row.student]:
+        yield await typed
+
+
+async def _send_draft(
     session: Session,
     assignment: int,
     row: StudentRow,
     content: GradeContent,
     replaces: int | None,
+    typed: Unsent | None,
     item_key: bytes | None = None,
 ) -> Sent:
-    """Write a draft in the place of the grade `replaces`. Raises BadInput, Refused."""
+    """Write a draft in the place of the grade `replaces`, in its turn. Raises BadInput, Refused."""
     course, staff = await _prepare(session, assignment, row, content)
-    typed = await unsent(session, assignment=assignment, student=row.student)
     sent = await session.send(
         lambda place: GradeDraft(
             assignment,
@@ -324,7 +337,13 @@ async def correct(
     returned: Returned | None = None,
 ) -> Sent:
     """Replace a released grade, seen at once; the old value stays in its history. Raises BadInput."""
-    content = GradeContent(points, feedback, returned)
+    async with _in_turn(session, assignment, row) as typed:
+        return await _correct(session, assignment, row, GradeContent(points, feedback, returned), typed)
+
+
+async def _correct(
+    session: Session, assignment: int, row: StudentRow, content: GradeContent, typed: Unsent | None
+) -> Sent:
     course, staff = await _prepare(session, assignment, row, content)
     replaces = await _replaces(session, assignment, row)
     if replaces is None:
@@ -337,12 +356,11 @@ async def correct(
     if released and all(grade.grade != replaces for grade in released):
         # Only what is released can be corrected, and a draft lies over it: write over that, and release it.
         item_key = new_item_key()
-        draft = await send_draft(session, assignment, row, content, replaces, item_key)
+        draft = await _send_draft(session, assignment, row, content, replaces, typed, item_key)
         place = (draft.item.author, draft.item.lane, draft.item.seq)
         box = make_slot(item_key, student.public, SealingContext(GRADE, course, assignment, *place))
         slots = (GradeSlot(draft.made, Slot(student.key, box)),)
         return await session.send(GradeRelease(assignment, slots), label=label)
-    typed = await unsent(session, assignment=assignment, student=row.student)
     sent = await session.send(
         lambda place: GradeCorrect(
             assignment,
@@ -497,4 +515,6 @@ async def _values(session: Session, grades: Sequence[GradeRow]) -> list[GradeCon
 async def settle(session: Session, *, assignment: int, row: StudentRow, clash: Clash, mine: bool) -> Sent:
     """Decide: the chosen grade is written anew, as a draft, in the place of the one that counted."""
     content = clash.mine if mine else clash.theirs
-    return await send_draft(session, assignment, row, content, clash.current)
+    async with _in_turn(session, assignment, row) as typed:
+        replaces = await _replaces(session, assignment, replace(row, grade=clash.current))
+        return await _send_draft(session, assignment, row, content, replaces, typed)
