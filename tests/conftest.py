@@ -44,7 +44,13 @@ zmq.Context.__del__ = lambda context: None  # type: ignore[method-assign]
 ARGON2 = ("trust", "e2e/test_admin.py", "views/test_lost_work.py", "windows")
 """Where keys are made as in the product, whose own programs open them there; elsewhere it goes quickly."""
 
-STARTED_ANEW = ("client/test_preflight.py", "test_processes.py", "tutor/test_documents.py")
+STARTED_ANEW = (
+    "client/test_preflight.py",
+    "test_processes.py",
+    "tutor/test_documents.py",
+    "views/test_printing.py",
+    "views/test_walk.py",
+)
 """Where children that open files are started as in the product; elsewhere Linux forks them."""
 
 LONG = (

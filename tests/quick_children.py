@@ -51,8 +51,12 @@ class Forked(subprocess.Popen[bytes]):
         request = json.dumps([words, environment, str(Path.cwd())]).encode()
         with _one_at_a_time, _adopting():
             server = _server(words[0])
-            socket.send_fds(server, [request], (stdin, stdout, stderr))
-            self.pid = int(server.recv(_MESSAGE))
+            try:
+                socket.send_fds(server, [request], (stdin, stdout, stderr))
+                self.pid = int(server.recv(_MESSAGE))
+            except BaseException:  # its answer must not be taken for the next child's
+                _server.cache_clear()
+                raise
         self._child_created = True
         self._close_pipe_fds(*ends)  # type: ignore[attr-defined]
 

@@ -13,7 +13,7 @@ from pypdf import PdfReader
 from PySide6.QtGui import QImageReader
 
 from lms_desktop.client.errors import BadFile, BadInput
-from lms_desktop.client.files import making
+from lms_desktop.client.files import bounded, making
 from lms_desktop.client.files.bounded import Bounds
 from lms_desktop.client.files.preflight import inspect
 from lms_desktop.views.reading import makepdf
@@ -218,6 +218,7 @@ def test_what_takes_too_much_is_given_up(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, bounds: Bounds
 ) -> None:
     monkeypatch.setattr(making, "BOUNDS", bounds)
+    monkeypatch.setattr(bounded, "WATCH_S", 0.001)  # before the child can be done
     with pytest.raises(BadFile, match="too much time or memory"):
         make("word " * 20_000, tmp_path)
     assert not list((tmp_path / "private").iterdir())

@@ -82,7 +82,7 @@ def test_ctrl_c_ends_the_demo_whole(tmp_path: Path, moment: str) -> None:
         while not list(tmp_path.glob(f"lms-demo-*/{moment}")):
             assert demo.poll() is None
             assert time.monotonic() < deadline, "the demo does not come so far"
-            time.sleep(0.05)
+            time.sleep(0.01)
         children = psutil.Process(demo.pid).children(recursive=True)
         os.killpg(demo.pid, signal.SIGINT)
         said, _ = demo.communicate(timeout=60)

@@ -59,8 +59,7 @@ class Leadership:
             if peer.whole:
                 known[peer.machine] = max(known.get(peer.machine, 0), peer.match)
         known[raft.server.machine] = raft.log.stable
-        voters = raft.voters
-        return tuple((machine, known[machine]) for machine in voters if machine in known)
+        return tuple((machine, known[machine]) for machine in raft.voters if machine in known)
 
     def heard(self) -> None:
         """A leader spoke to this machine."""
@@ -73,8 +72,7 @@ class Leadership:
     def applied_elsewhere(self) -> int | None:
         """How far a voter besides this machine and the leader has applied; None where none is heard."""
         since = self._clock.monotonic_ms() - FRESH_MS
-        voters = set(self._raft.voters)
-        others = voters - {self.leader, self._raft.server.machine}
+        others = set(self._raft.voters) - {self.leader, self._raft.server.machine}
         reached = (self._reached.get(machine, (0, since - 1)) for machine in others)
         return max((index for index, when in reached if when >= since), default=None)
 

@@ -12,7 +12,7 @@ from lms_desktop.node.consensus.leadership import FRESH_MS, Leadership
 from lms_desktop.node.feed.missing_content import PATIENCE
 from lms_desktop.node.machine.loop import Clock, Listeners
 from lms_desktop.protocol.alarms import Alarm
-from lms_desktop.protocol.consensus import Entry, EntryType, Server
+from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, Server
 from lms_desktop.school.grades import CommentKeep
 from lms_desktop.school.ledger import Purge
 from lms_desktop.school.outcomes import Outcome
@@ -141,7 +141,10 @@ def test_a_voter_takes_what_is_erased_only_as_far_as_another_voter_has_applied()
 
 
 def test_the_leader_is_not_its_own_witness() -> None:
-    raft: Any = SimpleNamespace(server=Server(1, bytes(16)), voters=(1, 3, 4, 5), leader=3, role=None)
+    voters = [Server(machine, bytes(16)) for machine in (1, 3, 4, 5)]
+    raft: Any = SimpleNamespace(
+        server=voters[0], configuration=Configuration.of(voters), voters=(1, 3, 4, 5), leader=3, role=None
+    )
     now = [0]
     leadership = Leadership(raft, Clock(lambda: now[0], lambda: now[0]), Listeners())
     leadership.reached(3, 900)
