@@ -21,7 +21,7 @@ class Write:
 
 
 @dataclass(frozen=True, slots=True)
-class Several:
+class BatchResult:
     """What became of several writes, in their order: `refused` holds names and reasons, `waiting` is how many
     the class decides later, by itself."""
 
@@ -35,7 +35,7 @@ class Several:
         return len(self.sent) - len(self.refused) - self.waiting
 
 
-async def send_all(session: Session, writes: Sequence[Write]) -> Several:
+async def send_all(session: Session, writes: Sequence[Write]) -> BatchResult:
     """Hand over every write, then wait until they are decided or ten seconds are over.
 
     Raises NodeUnreachable, BadInput; those handed over by then stand.
@@ -54,4 +54,4 @@ async def send_all(session: Session, writes: Sequence[Write]) -> Several:
             refused.append((write.name, refusal(item, write.label).what))
         elif not item.state.settled:
             waiting += 1
-    return Several(tuple(sent), tuple(refused), waiting)
+    return BatchResult(tuple(sent), tuple(refused), waiting)

@@ -93,7 +93,7 @@ def alarms(status: NodeStatus) -> list[Finding]:
             raised.words,
             raised.remedy,
         )
-        for raised in status.told
+        for raised in status.shown_alarms
         if raised.alarm not in EXAMINED
     ]
 

@@ -307,7 +307,7 @@ class Node:
 
     def _join_school(self, asked: local.JoinSchool) -> None:
         file = parse_provisioning(asked.file)
-        is_stranded = any(raised.alarm is Alarm.STRANDED for raised in self._status().told)
+        is_stranded = any(raised.alarm is Alarm.STRANDED for raised in self._status().shown_alarms)
         if (self.lifecycle.state.is_out or is_stranded) and file.cluster_id == self.cluster_id:
             self._join_again(asked.file)
             return

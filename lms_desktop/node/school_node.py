@@ -40,7 +40,7 @@ from lms_desktop.node.recovery.notices import Notices, RestartNotices
 from lms_desktop.node.recovery.rebuilding import Rebuilding
 from lms_desktop.node.recovery.renewal import Renewal
 from lms_desktop.node.recovery.restarting import Restarting
-from lms_desktop.node.recovery.witnesses import Witnesses, remembered
+from lms_desktop.node.recovery.rollback_check import RollbackCheck, remembered
 from lms_desktop.node.storage.storage import Storage
 from lms_desktop.node.tutoring.tutoring import Tutoring
 from lms_desktop.node.work.outbox import Outbox
@@ -100,7 +100,7 @@ class SchoolNode:
         notices = Notices(me, links)
         self._forgotten = forgotten = Forgotten(me, host, gossip, feed_server)
         renewal = Renewal(me, host, forgotten, begin_again)
-        witnesses = Witnesses(me, host, feed_server, begin_again)
+        rollback_check = RollbackCheck(me, host, feed_server, begin_again)
         restarted = RestartNotices(me, host, notices, lifecycle)
         Restarting(me, host, gossip, forgotten, server, work.unsafe, begin_again)
         rebuilding = Rebuilding(me, host, gossip, server, begin_again)
@@ -116,15 +116,15 @@ class SchoolNode:
 
         self._awake = Awake()
         self._ticker: asyncio.TimerHandle | None = None
-        self._told: NodeStatus | None = None
+        self._published_status: NodeStatus | None = None
         self._unled_ticks = 0
-        starting = work, host, feed_client, tutoring, restarted, removal, upkeep, renewal, witnesses
+        starting = work, host, feed_client, tutoring, restarted, removal, upkeep, renewal, rollback_check
         self._starts = tuple(part.start for part in starting)
         # The evidence first: gossip may end the alarm that it is kept for.
         ticking = rebuilding, gossip, forgotten, feed_server, membership, whereabouts, missing, nightly
         dropped = DroppedAlarm(links.dropped, host.alarms, self._name_of)
         self._ticks = *(part.tick for part in ticking), work.planned.tick, dropped.tick
-        closing = renewal, witnesses, restarted, removal, upkeep, missing, nightly, tutoring, whereabouts
+        closing = renewal, rollback_check, restarted, removal, upkeep, missing, nightly, tutoring, whereabouts
         last = feed_client.close, feed_server.close, host.hand_over, work.close, membership.close
         self._closes = *(part.close for part in closing), *last
 
@@ -168,7 +168,7 @@ class SchoolNode:
             self._lifecycle.state is State.GUEST,
             self._awaits(),
             host.fitness.clock.class_ahead_ms,
-            self._forgotten.told(),
+            self._forgotten.lost_records(),
         )
 
     def _awaits(self) -> Awaited | None:
@@ -194,7 +194,7 @@ class SchoolNode:
         """Every machine as seen from here, and the attempts of strangers. Of those that did not tell this
         machine themselves just now it is told by one that hears them: a leader is told by few.
         """
-        seen = self.sightings.newest(await self._told_of())
+        seen = self.sightings.newest(await self._voter_sightings())
         records = self._ledger.machines()
         names = {record.curve_public: record.name for record in records}
         return MachinesSeen(
@@ -215,7 +215,7 @@ class SchoolNode:
         record = self._ledger.machine(machine)
         return record.name if record is not None else str(machine)
 
-    async def _told_of(self) -> tuple[Sighting, ...]:
+    async def _voter_sightings(self) -> tuple[Sighting, ...]:
         """What a voter that does not lead hears, where this machine is none; nothing where none answers."""
         if self.host.votes and not self.host.is_leader:
             return ()
@@ -291,6 +291,6 @@ class SchoolNode:
 
     def _tell_status(self) -> None:
         status = self.status()
-        if status != self._told:
-            self._told = status
+        if status != self._published_status:
+            self._published_status = status
             self._server.publish(StatusChanged(status))

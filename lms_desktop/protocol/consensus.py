@@ -116,7 +116,7 @@ class ConfigurationError(TrustError, ValueError):
 
 
 class Server(Record, order=True, gc=False):
-    """A machine in one of its lives: `machine` is its principal number, `incarnation` 16 random bytes."""
+    """One incarnation of a machine: `machine` is its principal number, `incarnation` 16 random bytes."""
 
     machine: Number
     incarnation: Incarnation

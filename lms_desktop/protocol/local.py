@@ -43,8 +43,8 @@ Machines = Annotated[tuple[int, ...], Meta(max_length=MAX_ITEMS)]
 Chunks = Annotated[tuple[Hash, ...], Meta(max_length=1 << 16)]
 
 
-class Told(Record, forbid_unknown_fields=False):
-    """The base of what a node tells: an app of before leaves out the newest fields."""
+class Extensible(Record, forbid_unknown_fields=False):
+    """The base of what a node sends to apps: an older app skips the fields that it does not know."""
 
 
 class Ordered(Request[None]):
@@ -60,7 +60,7 @@ class CarryOut(Request[None]):
 # --- the machine and its node ----------------------------------------------------------------------------
 
 
-class NodeInfo(Told):
+class NodeInfo(Extensible):
     """Who the node is. `protocol` is the highest that both sides speak; `cluster_id`, `machine`, `school` and
     `zone` are nil while this machine belongs to no school. `nonce` is another one in each run."""
 
@@ -87,7 +87,7 @@ class Subscribe(Request[None]):
     """From now on events come."""
 
 
-class LostRecords(Told):
+class LostRecords(Extensible):
     """Most keepers were set back, and the `machine` of this name has the records that the school lost, up to
     entry `index`; `here`: it is this one."""
 
@@ -96,7 +96,7 @@ class LostRecords(Told):
     here: bool
 
 
-class RaisedAlarm(Told):
+class RaisedAlarm(Extensible):
     """An alarm that stands (`protocol/alarms.py`), with the values in its words, each by its name there."""
 
     alarm: Alarm
@@ -116,7 +116,7 @@ class RaisedAlarm(Told):
         return _(self.alarm.remedy)
 
 
-class Awaited(Told):
+class Awaited(Extensible):
     """What the class waits for while it cannot write: that so many of the machines `switch_on` are on. Where
     none is named enough are on: they are agreeing who leads, and getting what was decided."""
 
@@ -140,7 +140,7 @@ class Awaited(Told):
         return _("Too few machines are on. Switch on {names}, or check the network.").format(names=names)
 
 
-class NodeStatus(Told):
+class NodeStatus(Extensible):
     """Where this machine's node stands; `role` is fresh, joining, restoring, left behind, learner, voter,
     leader or removed.
 
@@ -190,7 +190,7 @@ class NodeStatus(Told):
         return self.forgotten is None and any(raised.alarm.unsound for raised in self.alarms)
 
     @property
-    def told(self) -> tuple[RaisedAlarm, ...]:
+    def shown_alarms(self) -> tuple[RaisedAlarm, ...]:
         """The alarms to show: where most keepers lost records, none that would have the wrong machine
         rebuilt."""
         lost = any(raised.alarm is Alarm.LOST_RECORDS for raised in self.alarms)
@@ -201,7 +201,7 @@ class NodeStatus(Told):
         """What they say, each with its remedy, but for what `forgotten` tells; empty where all is well."""
         return " ".join(
             f"{raised.words} {raised.remedy}"
-            for raised in self.told
+            for raised in self.shown_alarms
             if raised.alarm is not Alarm.LOST_RECORDS
         )
 
@@ -214,7 +214,7 @@ class Identify(Request[FirstMachine]):
     """The machine's public keys and address, as a school's genesis has them (`trust.genesis`)."""
 
 
-class Dropped(Told):
+class Dropped(Extensible):
     """So many messages were dropped in this run of the node, of other machines or of programs here."""
 
     of_machines: bool
@@ -226,7 +226,7 @@ class ListDropped(Request[Annotated[tuple[Dropped, ...], Meta(max_length=64)]]):
     """What came and was no message."""
 
 
-class MachineSeen(Told):
+class MachineSeen(Extensible):
     """A machine of the school as seen from here. `last_seen_ms` is nil where it was not heard in this run;
     `differs` is the entry at which its records were seen to differ, or 0; `unsafe` counts what people wrote
     there that is not safe elsewhere; `ahead_ms` is its clock against that of who heard it. `gpu_host`: it
@@ -260,7 +260,7 @@ class MachineSeen(Told):
         return self.role != "removed"
 
 
-class MachinesSeen(Told):
+class MachinesSeen(Extensible):
     """The machines of the school, and who else tried to connect."""
 
     machines: Annotated[tuple[MachineSeen, ...], Meta(max_length=MAX_ITEMS)]
@@ -302,7 +302,7 @@ class Rebuild(Ordered):
 # --- questions -------------------------------------------------------------------------------------------
 
 
-class RowsPage(Told):
+class RowsPage(Extensible):
     """Rows of a query, all of one state of the ledger, which is applied up to `applied`. `following` is the
     row to go on from, nil after the last."""
 
@@ -324,7 +324,7 @@ class RunQuery(Request[RowsPage]):
     start: Count = 0
 
 
-class DecidedEntry(Told):
+class DecidedEntry(Extensible):
     """An entry that is applied here: its head and stamp, the outcome's code, the hash of the envelope, and
     who voted there and in each later configuration."""
 
@@ -371,7 +371,7 @@ class ItemState(StrEnum):
         return self not in (ItemState.SAVED, ItemState.SENDING)
 
 
-class KeeperProgress(Told):
+class KeeperProgress(Extensible):
     """Bytes of one file that one keeper holds, and whether it has no room for the rest."""
 
     keeper: int
@@ -380,7 +380,7 @@ class KeeperProgress(Told):
     full: bool
 
 
-class OutboxItem(Told):
+class OutboxItem(Extensible):
     """One write of a person on this computer, and how far it has come. `code`, `index` and `stamp_ms` are the
     ledger's once there is an outcome; `holders` are the keepers that have the whole file of `manifest`, and
     `copies` the machines that hold the write too, sealed, until the class can accept it."""
@@ -431,7 +431,7 @@ class GetEnvelope(OfCommand[bytes | None]):
     """The envelope of an item of the outbox."""
 
 
-class Decision(Told):
+class Decision(Extensible):
     """What the school decided of a command, at which entry, and when; `code` 0: it was accepted."""
 
     index: int
@@ -443,7 +443,7 @@ class GetDecision(OfCommand[Decision | None]):
     """The outcome of a command as far as this machine knows."""
 
 
-class SignedReceipt(Told):
+class SignedReceipt(Extensible):
     """The part of a receipt that a voter signed (`trust.receipts`), and whether it says safe."""
 
     part: bytes
@@ -490,7 +490,7 @@ class FetchChunk(Request[bytes]):
     name: Hash
 
 
-class KeeperRoom(Told):
+class KeeperRoom(Extensible):
     """How many more bytes of files a keeper takes."""
 
     keeper: int
@@ -504,7 +504,7 @@ class ListRoom(Request[Annotated[tuple[KeeperRoom, ...], Meta(max_length=MAX_ITE
 # --- the tutor -------------------------------------------------------------------------------------------
 
 
-class TutorState(Told):
+class TutorState(Extensible):
     """Which tutor answers now. `where`: host (a tagged machine), here (the light tutor of this computer) or
     none; `machine` is its name and `number` its number.
 
@@ -570,7 +570,7 @@ class CancelAsk(Request[None]):
 # --- backups and restarts --------------------------------------------------------------------------------
 
 
-class Covers(Told):
+class Covers(Extensible):
     """What a backup has in it: every ledger entry up to `entries`, of `reaches_ms`, and what they make.
     `bytes` are those of the files; `missing` files were not on the machine that made it."""
 
@@ -585,7 +585,7 @@ class Covers(Told):
     missing: int
 
 
-class BackupMade(Told):
+class BackupMade(Extensible):
     """A backup that was made and read back: when, its list's file name, and how many bytes of it were new."""
 
     made_ms: int
@@ -594,7 +594,7 @@ class BackupMade(Told):
     new_bytes: int
 
 
-class BackupProgress(Told):
+class BackupProgress(Extensible):
     """What is under way: `backup` or `check`, bytes done and in all."""
 
     what: str
@@ -602,14 +602,14 @@ class BackupProgress(Told):
     total: int
 
 
-class SchoolBackup(Told):
+class SchoolBackup(Extensible):
     """The school's last backup that is known here: the name of the machine that made it, and when."""
 
     machine: str
     made_ms: int
 
 
-class BackupState(Told):
+class BackupState(Extensible):
     """The settings of this machine, and how its backups go. `folder` is empty where it makes none; then
     `elsewhere`: another machine does. `failed_ms` is when the last one failed, or 0, and `words` why;
     `checked` is what the last check found, in words. `warns`: no machine of the school has made one for two
@@ -632,7 +632,7 @@ class GetBackupState(Request[BackupState]):
     """How this machine's backups go."""
 
 
-class BackupFound(Told):
+class BackupFound(Extensible):
     """A backup in the folder; `problem`: why it cannot be used, empty for a whole one."""
 
     name: str
@@ -671,14 +671,14 @@ class CancelBackup(Ordered):
     """Stop what is under way; the next backup goes on where it was."""
 
 
-class MachineReached(Told):
+class MachineReached(Extensible):
     """A machine that was heard to have had the ledger up to this entry."""
 
     machine: int
     index: int
 
 
-class RestartFacts(Told):
+class RestartFacts(Extensible):
     """What an administrator has to know before the school goes on from this machine: its epoch and last
     entry, who had more (the furthest first), how many items wait here, and this machine's proof. Where most
     keepers forgot records that are here: how many, and how many were written without them since."""
@@ -714,7 +714,7 @@ class RestoreEntries(Request[int]):
     content: bytes
 
 
-class RestoredFacts(Told):
+class RestoredFacts(Extensible):
     """What came back: the ledger's state, the number of the next principal, the signing key of the machine
     that was named, the rows of the query `sign_in` for the login, and for each this machine's proof."""
 
@@ -762,37 +762,37 @@ class CancelRestore(Request[None]):
 # --- events ----------------------------------------------------------------------------------------------
 
 
-class Changed(Told, tag=True):
+class Changed(Extensible, tag=True):
     """The tables changed: `flags` say which parts (`school`'s Changes), `applied` up to which entry."""
 
     flags: int
     applied: int
 
 
-class ItemChanged(Told, tag=True):
+class ItemChanged(Extensible, tag=True):
     """An item of the outbox moved."""
 
     item: OutboxItem
 
 
-class StatusChanged(Told, tag=True):
+class StatusChanged(Extensible, tag=True):
     """The node's standing changed."""
 
     status: NodeStatus
 
 
-class Resync(Told, tag=True):
+class Resync(Extensible, tag=True):
     """Too many events waited, and were dropped: ask everything again."""
 
 
-class Unsupported(Told, tag=True):
+class Unsupported(Extensible, tag=True):
     """A frame was of another version than the protocols that this node speaks."""
 
     lowest: int
     highest: int
 
 
-class Malformed(Told, tag=True):
+class Malformed(Extensible, tag=True):
     """A frame was no call."""
 
     words: str

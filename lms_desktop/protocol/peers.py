@@ -52,7 +52,7 @@ SignedAnnouncement = Annotated[bytes, Meta(max_length=HeadAnnouncement.LIMIT)]
 
 
 class Header(Record):
-    """Who speaks: a machine (0: not enrolled yet) in one run of one of its lives; `confirmed` is the boot
+    """Who speaks: a machine (0: not enrolled yet) in one run of one incarnation; `confirmed` is the boot
     counter of the last earlier run that most voters knew. `began` tells restarts of one epoch apart: the
     first 16 bytes of the hash of its SchoolRestart's envelope, FOUNDED in the first. `lowest` and `highest`
     are the protocols that it speaks.

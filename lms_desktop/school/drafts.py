@@ -106,7 +106,7 @@ class SealedBlob(Record):
 class DraftKeep(Command):
     """Staff keep a draft. It takes the place of the draft that it ``replaces``, or of what is published under
     that number, which is taken back so: nobody may have worked on it. Where neither is there any more, it
-    stands beside what came instead, and nothing is planned."""
+    is kept as conflicting with what came instead, and nothing is planned."""
 
     course: Number
     replaces: Number | None
@@ -130,7 +130,7 @@ class FromDraft(Record):
 
 tables(f"""
 CREATE TABLE IF NOT EXISTS school_drafts (
-    draft INTEGER PRIMARY KEY, course INTEGER NOT NULL, beside INTEGER NOT NULL, planned INTEGER,
+    draft INTEGER PRIMARY KEY, course INTEGER NOT NULL, conflicting INTEGER NOT NULL, planned INTEGER,
     proof BLOB, keepers BLOB, manifest BLOB, size INTEGER, {COLUMNS}, {ORIGIN});
 CREATE INDEX IF NOT EXISTS school_drafts_course ON school_drafts (course, position);
 CREATE INDEX IF NOT EXISTS school_drafts_position ON school_drafts (position);
@@ -174,14 +174,14 @@ def _draft_keep(db: Database, command: DraftKeep, ctx: CommandContext) -> Done:
     if what:
         _take_back(db, what, command.replaces)
     db.execute("DELETE FROM school_drafts WHERE draft = ? AND course = ?", place)
-    beside = command.replaces is not None and replaced is None and not what
-    plan, files = None if beside else command.plan, command.files
+    conflicting = command.replaces is not None and replaced is None and not what
+    plan, files = None if conflicting else command.plan, command.files
     insert(
         db,
         "school_drafts",
         draft=draft,
         course=command.course,
-        beside=beside,
+        conflicting=conflicting,
         planned=None if plan is None else plan.at,
         proof=None if plan is None else plan.proof,
         keepers=encode(() if plan is None else plan.keepers),
@@ -298,12 +298,12 @@ def _require_due(
 
 class DraftRow(SealedRow):
     """A draft by ``author_name``; ``assignment`` is 0. ``planned`` is the time from which on students see it
-    (ms UTC), ``beside``: it was written in the place of one that was gone by then. The rest as in `Plan` and
-    `SealedBlob`."""
+    (ms UTC), ``conflicting``: it was written in the place of one that was gone by then. The rest as in
+    `Plan` and `SealedBlob`."""
 
     draft: int
     author_name: str
-    beside: bool
+    conflicting: bool
     planned: int | None
     keepers: tuple[Slot, ...]
     manifest: bytes | None

@@ -37,7 +37,7 @@ pages of the demo courses, to show how generated answers look. It recites those 
 Do not teach with it.
 """
 
-Told = Callable[[str], None]
+ProgressCallback = Callable[[str], None]
 
 _BATCH: Final = 4
 _ANSWER: Final = 600  # characters
@@ -52,7 +52,7 @@ _QUESTIONS: Final = (
 )
 
 
-def make_sample_model(folder: Path, tell: Told, seconds: float = SECONDS) -> None:
+def make_sample_model(folder: Path, tell: ProgressCallback, seconds: float = SECONDS) -> None:
     """Train the sample model for `seconds` of a processor's time and save it in a new folder.
 
     `tell` hears how it goes. Raises ModelError: the folder exists, no add-on is here, or the disk refuses.
@@ -124,7 +124,7 @@ def _tokenizer(pages: Sequence[Passage]) -> Any:
     )
 
 
-def _train(tokenizer: Any, pages: Sequence[Passage], tell: Told, seconds: float) -> Any:
+def _train(tokenizer: Any, pages: Sequence[Passage], tell: ProgressCallback, seconds: float) -> Any:
     import torch
     from transformers import GPT2Config, GPT2LMHeadModel
 

@@ -22,7 +22,7 @@ from lms_desktop.client.people import people
 from lms_desktop.client.session import Person, Role, School, Session
 from lms_desktop.client.work import receipts, submit
 from lms_desktop.client.work.assignment import assignment_page
-from lms_desktop.node.recovery.witnesses import remembered
+from lms_desktop.node.recovery.rollback_check import remembered
 from lms_desktop.protocol.local import Awaited, ItemState, JoinSchool
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.courses import Course

@@ -19,7 +19,7 @@ from lms_desktop.client.questions.tutor import Asking, Token, TutorAnswered, Tut
 from lms_desktop.client.sealed import EXCHANGE, AskedAndAnswered, seal_item
 from lms_desktop.client.session import LanePlace, Session
 from lms_desktop.demo.school import DemoSchool
-from lms_desktop.protocol import tutor as told
+from lms_desktop.protocol import tutor as tutor_protocol
 from lms_desktop.protocol.trials import TrialQuestion
 from lms_desktop.school import deadlines
 from lms_desktop.school.school import CARE
@@ -31,10 +31,10 @@ from tests.client.scripted_tutor import DOCUMENT, QUOTE, ScriptedTutor
 from tests.e2e.lab import HOUR_MS, Classroom, open_classroom
 
 DEADLINE_S = 60.0
-Script = Callable[[Ask], Sequence[told.Update]]
+Script = Callable[[Ask], Sequence[tutor_protocol.Update]]
 SOURCE = asks.QuotedPassage(DOCUMENT, 2, QUOTE, 512)
-JUDGED = told.Judged(asks.Verdict.ANSWERED, 512, 380, "", SOURCE)
-QUOTED = told.Quoted((SOURCE,))
+JUDGED = tutor_protocol.Judged(asks.Verdict.ANSWERED, 512, 380, "", SOURCE)
+QUOTED = tutor_protocol.Quoted((SOURCE,))
 
 
 @pytest.fixture(scope="module")
@@ -52,7 +52,12 @@ async def seated(room: Classroom) -> AsyncIterator[tuple[Session, ScriptedTutor]
     """The first student, signed in at the scripted tutor, which answers well unless told otherwise."""
     seat, login = room.school.seats[0], room.students[0].person.login
     link = ScriptedTutor(seat.data)
-    link.script = lambda ask: (told.Accepted(0, 0), JUDGED, QUOTED, told.Answered(link.answer(ask)))
+    link.script = lambda ask: (
+        tutor_protocol.Accepted(0, 0),
+        JUDGED,
+        QUOTED,
+        tutor_protocol.Answered(link.answer(ask)),
+    )
     link.start()
     try:
         await link.hello()
@@ -138,10 +143,10 @@ def test_a_follow_up_brings_along_what_was_answered_and_not_what_was_declined(ro
             name, good = tutor.new_conversation(), link.script
             first = await answered(begin(session, room, conversation=name))
 
-            def decline(ask: Ask) -> tuple[told.Update, ...]:
+            def decline(ask: Ask) -> tuple[tutor_protocol.Update, ...]:
                 raw = link.answer(ask, verdict=asks.Verdict.DECLINED, reason="Not of this course.")
-                judged = told.Judged(asks.Verdict.DECLINED, 90, 380, "Not of this course.", None)
-                return judged, told.Answered(raw)
+                judged = tutor_protocol.Judged(asks.Verdict.DECLINED, 90, 380, "Not of this course.", None)
+                return judged, tutor_protocol.Answered(raw)
 
             link.script = decline
             declined = await answered(begin(session, room, "Who won the cup?", conversation=name))
@@ -220,7 +225,7 @@ def test_an_answer_that_no_machine_of_the_school_signed_for_this_question_is_ref
             link.script = lambda ask: (
                 QUOTED,
                 Token("Believe me."),
-                told.Answered(lie(link, ask)),
+                tutor_protocol.Answered(lie(link, ask)),
             )
             end = (await play(begin(session, room)))[-1]
             assert isinstance(end, TutorFailed)
@@ -291,15 +296,15 @@ def test_a_child_in_danger_reads_whom_to_call_and_no_other_machine_can_tell(room
         async with seated(room) as (session, link):
 
             def care(words: str) -> Script:
-                judged = told.Judged(Verdict.ANSWERED, 0, 380, "care", None)
+                judged = tutor_protocol.Judged(Verdict.ANSWERED, 0, 380, "care", None)
                 return lambda ask: (
                     judged,
                     Token(words),
-                    told.Answered(link.answer(ask, reason="care", text=words, quotes=())),
+                    tutor_protocol.Answered(link.answer(ask, reason="care", text=words, quotes=())),
                 )
 
-            def quote(ask: Ask) -> Sequence[told.Update]:
-                return JUDGED, told.Answered(link.answer(ask, text=usual, quotes=pages))
+            def quote(ask: Ask) -> Sequence[tutor_protocol.Update]:
+                return JUDGED, tutor_protocol.Answered(link.answer(ask, text=usual, quotes=pages))
 
             seen = []
             for text, script in (
@@ -336,7 +341,7 @@ def test_a_stream_is_read_on_where_it_was_and_begins_again_with_a_node_that_forg
                     case Token("two "):
                         link.say(Token("three"))
                     case Token("three"):
-                        link.script = lambda ask: (Token("four"), told.Answered(link.answer(ask)))
+                        link.script = lambda ask: (Token("four"), tutor_protocol.Answered(link.answer(ask)))
                         link.forget()
             tokens = [update.text for update in updates if isinstance(update, Token)]
             assert tokens == ["one ", "two ", "three", "four"]
@@ -416,7 +421,7 @@ def test_a_tutor_that_falls_silent_and_a_node_that_is_gone_end_the_ask(
     async def run() -> None:
         async with seated(room) as (session, link):
             before = await kept(room)
-            link.script = lambda ask: (told.Accepted(3, 9_000),)
+            link.script = lambda ask: (tutor_protocol.Accepted(3, 9_000),)
             end = (await play(begin(session, room)))[-1]
             assert isinstance(end, TutorFailed)
             assert (end.code, end.retryable) == ("deadline", True)
@@ -470,7 +475,7 @@ def test_what_cannot_be_asked_is_refused_before_the_first_update_and_nothing_is_
             with pytest.raises(NodeRefused, match="60 questions"):
                 await play(begin(session, room))
             link.refusal = None
-            link.script = lambda ask: (told.Busy(),)
+            link.script = lambda ask: (tutor_protocol.Busy(),)
             assert await play(begin(session, room)) == [tutor.Busy()]
             assert await kept(room) == before
 

@@ -15,7 +15,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.work.assignment import assignment_page
 from lms_desktop.client.work.receipts import receipt
 from lms_desktop.demo.school import DemoSchool
-from lms_desktop.protocol import tutor as told
+from lms_desktop.protocol import tutor as tutor_protocol
 from lms_desktop.protocol.tutor import RECORDS, RelevanceReason
 from lms_desktop.school.assignments import AskedFile, Assignment
 from lms_desktop.trust.asks import Verdict
@@ -173,8 +173,11 @@ def test_the_answer_is_that_of_now_and_neither_kept_nor_told_to_the_tutor_or_the
         async with seated(room) as (mia, link):
             one, name = await new_assignment(room), tutor.new_conversation()
             await hand_in(mia, one, work)
-            judged = told.Judged(Verdict.ANSWERED, 0, 380, RelevanceReason.GRADE, None)
-            link.script = lambda ask: (judged, told.Answered(link.answer(ask, reason=RelevanceReason.GRADE)))
+            judged = tutor_protocol.Judged(Verdict.ANSWERED, 0, 380, RelevanceReason.GRADE, None)
+            link.script = lambda ask: (
+                judged,
+                tutor_protocol.Answered(link.answer(ask, reason=RelevanceReason.GRADE)),
+            )
 
             def ask(text: str) -> tutor.Asking:
                 return tutor.ask(mia, course=room.course, assignment=one, conversation=name, text=text)

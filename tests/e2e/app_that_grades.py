@@ -27,7 +27,7 @@ class Grading(AppWindow):
 
     def __init__(self, user_data: Path, preferences: Preferences, *, known: bool) -> None:
         super().__init__(user_data, preferences, known=known)
-        self._told = [line.strip() for line in sys.stdin]
+        self._inputs = [line.strip() for line in sys.stdin]
         self._signed_in = self._typed = False
         self._look = QTimer(self, interval=LOOK_MS)
         self._look.timeout.connect(self._act)
@@ -38,18 +38,18 @@ class Grading(AppWindow):
         page: Any = self.shell.page if self.shell is not None else None
         if not self._signed_in and view.isVisible() and not self.tasks.running:
             self._signed_in = True
-            view.login.setText(self._told[0])
-            view.passphrase.setText(self._told[1])
+            view.login.setText(self._inputs[0])
+            view.passphrase.setText(self._inputs[1])
             view.enter.click()
         elif page is not None and page.objectName() != "page.grading":
             if page.loaded and self.shell is not None:
-                self.shell.go(Place("grading", int(self._told[2])))
+                self.shell.go(Place("grading", int(self._inputs[2])))
         elif page is not None and page.loaded and not self._typed:
             self._typed = True
             row = next(row for row in page.list.rows.rows if row.counting is not None)
             page.list.select(row.student)
-            QTest.keyClicks(page.form.points, self._told[3])
-            QTest.keyClicks(page.form.feedback, self._told[4])
+            QTest.keyClicks(page.form.points, self._inputs[3])
+            QTest.keyClicks(page.form.feedback, self._inputs[4])
         elif self._typed and page.drafts.kept:
             self._look.stop()
             print("typed", flush=True)

@@ -26,7 +26,7 @@ class Typing(AppWindow):
 
     def __init__(self, user_data: Path, preferences: Preferences, *, known: bool) -> None:
         super().__init__(user_data, preferences, known=known)
-        self._told = [line.strip() for line in sys.stdin]
+        self._inputs = [line.strip() for line in sys.stdin]
         self._folder = user_data
         self._step = 0
         self._look = QTimer(self, interval=LOOK_MS)
@@ -38,15 +38,15 @@ class Typing(AppWindow):
         page: Any = self.shell.page if self.shell is not None else None
         if self._step == 0 and view.isVisible() and not self.tasks.running:
             self._step = 1
-            view.login.setText(self._told[0])
-            view.passphrase.setText(self._told[1])
+            view.login.setText(self._inputs[0])
+            view.passphrase.setText(self._inputs[1])
             view.enter.click()
         elif self._step == 1 and page is not None and page.loaded and self.shell is not None:
             self._step = 2
             context = self.shell.context
-            dialog = AnnouncementDialog(self, context, int(self._told[2]), None, lambda: None)
+            dialog = AnnouncementDialog(self, context, int(self._inputs[2]), None, lambda: None)
             dialog.open()
-            QTest.keyClicks(dialog.text, self._told[3])
+            QTest.keyClicks(dialog.text, self._inputs[3])
             print("typed", flush=True)
         elif self._step == 2 and list(self._folder.rglob("*.draft")):
             self._look.stop()

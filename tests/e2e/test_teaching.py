@@ -101,10 +101,10 @@ def test_many_are_extended_at_once_whoever_has_signed_in_and_the_list_is_safe_to
         teacher, students = class_.room.instructor, class_.room.students
         assignment = await new_assignment(class_.room)
         due = (await lists.roll(teacher, assignment=assignment)).row.content.due + DAY_MS
-        several = await extensions.extend(
+        batch = await extensions.extend(
             teacher, assignment=assignment, students=class_.everyone, due_ms=due, reason="<i>The strike</i>"
         )
-        assert (several.done, several.refused, several.waiting) == (5, (), 0)
+        assert (batch.done, batch.refused, batch.waiting) == (5, (), 0)
         for student in students:
             page = await assignment_page(student, assignment=assignment)
             assert (page.times.standing.due, page.extension_reason) == (due, "<i>The strike</i>")
@@ -469,10 +469,10 @@ def test_a_course_is_copied_by_reference_with_later_due_times_and_its_comment_ba
 
         plan = await course_copy.preview(teacher, course=source, days=182)
         assert [(one.content.title, one.was_due_ms) for one in plan.assignments] == [("Leaves", due)]
-        made, several = await course_copy.copy_course(
+        made, batch = await course_copy.copy_course(
             teacher, plan=plan, content=Course("Biology again", "B-2", "")
         )
-        assert (several.refused, several.waiting, len(several.sent)) == ((), 0, 4)
+        assert (batch.refused, batch.waiting, len(batch.sent)) == ((), 0, 4)
         page = await course.course_page(teacher, course=made)
         assert (page.row.content, page.row.is_staff) == (Course("Biology again", "B-2", ""), True)
         assert [one for one in page.members if not one.staff] == []

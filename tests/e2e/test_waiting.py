@@ -86,13 +86,13 @@ def test_of_what_one_person_decides_while_it_waits_the_last_word_counts(lab: Cla
             assert (await edit_from(staff, card, title, due_ms)).waiting
         student = lab.students[0].person.number
         for days in (3, 5):
-            several = await extensions.extend(
+            batch = await extensions.extend(
                 staff, assignment=assignment, students=[student], due_ms=later + days * DAY_MS, reason=""
             )
             excused = await extensions.excuse(
                 staff, assignment=assignment, students=[student], excused=days == 3, reason=""
             )
-            assert (several.waiting, excused.waiting) == (1, 1)
+            assert (batch.waiting, excused.waiting) == (1, 1)
         teacher = staff
         for points in (500, 600):
             (row,) = (await grading.grading_room(teacher, assignment=assignment)).rows

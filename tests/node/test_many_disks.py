@@ -11,7 +11,7 @@ import pytest
 from lms_desktop.client.machines.restarting import restart_command
 from lms_desktop.doctor.command import examine
 from lms_desktop.node.recovery.aside import let_join_again
-from lms_desktop.node.recovery.witnesses import FED_S
+from lms_desktop.node.recovery.rollback_check import FED_S
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import (
     Awaited,

@@ -56,7 +56,7 @@ def test_two_who_change_the_same_draft_lose_nothing(class_: Class) -> None:
     second = keep(class_, first)
     third = keep(class_, first, Plan(START + DAY, seed("proof"), ()))
     rows = drafts(class_.world.db, class_.course)
-    assert [(row.draft, row.beside, row.planned) for row in rows] == [
+    assert [(row.draft, row.conflicting, row.planned) for row in rows] == [
         (second, False, None),
         (third, True, None),  # both planned, the class would see two
     ]
@@ -144,7 +144,7 @@ def test_what_nobody_worked_on_becomes_a_draft_again(class_: Class) -> None:
     world.do(class_.ann, AnnouncementSeen(told))
     again = [keep(class_, thing) for thing in (essay, notes, told)]
     assert kept(class_) == again
-    assert not any(row.beside for row in drafts(world.db, course))
+    assert not any(row.conflicting for row in drafts(world.db, course))
     assert [row.assignment for row in assignments.assignments(world.db, course)] == [class_.assignment]
     assert materials.materials(world.db, course, class_.ann) == []
     assert materials.material_manifests(world.db) == [], "no machine keeps its file"

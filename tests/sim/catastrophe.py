@@ -5,7 +5,7 @@ Raft promises nothing then, and the invariants of `checks` do not hold. What is 
 
 1. No machine gives up an entry that it knew to be decided, whichever way the school goes on.
 2. What a machine has applied follows from its own log: none mixes two histories.
-3. Where nobody forges, what a witness remembers, that is a machine which is on when the voters start, is not
+3. Where nobody forges, what a machine remembers that is on when the voters start is not
    lost; and the school goes on.
 4. Where most voters were wiped, nobody leads.
 5. Where most voters went on without what a machine knew to be decided, every machine names one that has more
@@ -50,8 +50,8 @@ FORGED = 3
 
 KINDS = (
     "machines that have more",
-    "mornings with a witness",
-    "mornings without a witness",
+    "mornings with a machine that remembers",
+    "mornings without a machine that remembers",
     "mornings with a forger",
     "mornings on which all start anew",
     "mornings with most voters wiped",
@@ -157,14 +157,14 @@ class Catastrophe(World):
             else:
                 node.disk.restore(yesterday[node])
         remember = [node for node in self._nodes if node not in lost]
-        witnesses = random.sample(remember, min(len(remember), random.choice((0, 0, 1, 2))))
-        self._start(witnesses)
-        remembered = [decided[node.place] for node in witnesses if node.disk.hard_state.commit]
+        early = random.sample(remember, min(len(remember), random.choice((0, 0, 1, 2))))
+        self._start(early)
+        remembered = [decided[node.place] for node in early if node.disk.hard_state.commit]
         self._fed_from = self.now + random.randint(*UNFED_MS)
         self._start(lost)
         self._pass(random.randint(*LATE_MS))
-        if witnesses or self.seed % 2 == 0:
-            self._start([node for node in remember if node not in witnesses])
+        if early or self.seed % 2 == 0:
+            self._start([node for node in remember if node not in early])
         else:
             self._start_all_anew()
         self._pass(SETTLE_MS)
@@ -172,10 +172,10 @@ class Catastrophe(World):
             self.counts["mornings with most voters wiped"] += 1
             require(not any(map(is_leader, self._nodes)), "too few voters elect nobody", self._nodes)
         elif remembered and len(voters) > 1:  # a sole voter asks nobody
-            self.counts["mornings with a witness"] += 1
+            self.counts["mornings with a machine that remembers"] += 1
             self._goes_on_with(remembered)
         else:
-            self.counts["mornings without a witness"] += 1
+            self.counts["mornings without a machine that remembers"] += 1
         more = set() if wiped else self._have_more(decided)
         self.counts["machines that have more"] += len(more)
         if more or any(map(is_leader, self._nodes)):
@@ -263,11 +263,11 @@ class Catastrophe(World):
     def _start(self, nodes: list[Node]) -> None:
         for node in self._random.sample(nodes, len(nodes)):
             node.start()
-            self._ask_witnesses(node)
+            self._check_rollback(node)
             self._pass(self._random.randint(0, 200))
 
-    def _ask_witnesses(self, node: Node) -> None:
-        """As `node/recovery/witnesses.py` does: a voter learns what those that are on know to be decided."""
+    def _check_rollback(self, node: Node) -> None:
+        """As `node/recovery/rollback_check.py`: a voter learns what those that are on know to be decided."""
         others = [other for other in self.reachable(node) if other.applied > node.raft.log.last.index]
         if node in self._voters and others:
             self.counts["voters that waited to be fed"] += 1
@@ -283,7 +283,7 @@ class Catastrophe(World):
             node.crash()
             node.disk.boot = node.disk.confirmed = max(node.disk.boot, *later)
             node.start()
-            self._ask_witnesses(node)
+            self._check_rollback(node)
 
     def _goes_on_with(self, remembered: list[Position]) -> None:
         """Promise 3."""
@@ -292,7 +292,11 @@ class Catastrophe(World):
         require(goes_on, "the school goes on", self._nodes)
         furthest = max(self._nodes, key=lambda node: node.raft.commit)
         for position in remembered:
-            require(holds(furthest, position), "what a witness remembers is not lost", (furthest, position))
+            require(
+                holds(furthest, position),
+                "what a running machine remembers is not lost",
+                (furthest, position),
+            )
 
 
 def holds(node: Node, position: Position) -> bool:

@@ -160,7 +160,7 @@ TRAITORS: dict[str, Switch] = {
 """What a keeper that speaks beside its core must not bring about."""
 
 FORGOTTEN: dict[str, Switch] = {
-    "who lacks what a witness remembers elects nobody": _switch(
+    "who lacks what a running machine remembers elects nobody": _switch(
         Raft._take, "self._election.decided = index", "pass", seed=3, world=Catastrophe
     ),
     "segments of another history replace nothing": _switch(

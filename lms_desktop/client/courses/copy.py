@@ -11,7 +11,7 @@ from datetime import timedelta
 
 from msgspec.structs import replace
 
-from lms_desktop.client.batch import Several, Write, send_all
+from lms_desktop.client.batch import BatchResult, Write, send_all
 from lms_desktop.client.courses.course import course_row
 from lms_desktop.client.courses.materials import things
 from lms_desktop.client.errors import CannotOpen
@@ -91,7 +91,7 @@ async def preview(session: Session, *, course: int, days: int) -> CopyPreview:
 
 async def copy_course(
     session: Session, *, plan: CopyPreview, content: Course, comments: bool = True
-) -> tuple[int, Several]:
+) -> tuple[int, BatchResult]:
     """Make the course that a preview shows: all is handed over at once. Returns its number and what became of
     each write. Raises BadInput, NodeUnreachable."""
     recovery = Reader(1, (await session.query(SchoolRow, "school"))[0].recovery)
@@ -144,5 +144,5 @@ async def copy_course(
         *(put(one) for one in plan.contents),  # after the assignments whose solutions are among them
         *(keep(fields) for fields in (plan.comments[: limits.COMMENTS] if comments else ())),
     ]
-    several = await send_all(session, writes)
-    return made[0].reference, several
+    batch = await send_all(session, writes)
+    return made[0].reference, batch

@@ -85,10 +85,10 @@ async def drafts(session: Session, *, course: int) -> tuple[Draft[Content], ...]
     )
 
 
-async def stands_beside(session: Session, *, course: int, draft: int) -> bool:
+async def is_conflicting(session: Session, *, course: int, draft: int) -> bool:
     """Whether a draft was to take the place of one that was changed, published or deleted meanwhile."""
     rows = await session.query(DraftRow, "drafts", course)
-    return any(row.draft == draft and row.beside for row in rows)
+    return any(row.draft == draft and row.conflicting for row in rows)
 
 
 async def checked(paths: Sequence[Path]) -> list[Preflight]:

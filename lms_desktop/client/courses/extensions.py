@@ -5,7 +5,7 @@ from dataclasses import replace as changed
 
 from msgspec.structs import replace
 
-from lms_desktop.client.batch import Several, Write, send_all
+from lms_desktop.client.batch import BatchResult, Write, send_all
 from lms_desktop.client.courses.course import assignment_row, course_row
 from lms_desktop.client.courses.overrides import OpenedOverride, overrides
 from lms_desktop.client.errors import BadInput, Overtaken
@@ -23,7 +23,7 @@ from lms_desktop.trust.sealing import commit_permit, make_slot, new_item_key
 
 async def extend(
     session: Session, *, assignment: int, students: Sequence[int], due_ms: int, reason: str
-) -> Several:
+) -> BatchResult:
     """Give these students a later due time; only they and the staff can tell, and why.
 
     Whoever has an extension that lies ahead can hand in, even where the assignment is closed. Raises BadInput
@@ -38,7 +38,7 @@ async def extend(
 
 async def end_extension(
     session: Session, *, assignment: int, students: Sequence[int], reason: str = ""
-) -> Several:
+) -> BatchResult:
     """Take these students' extensions back: everyone's due time counts for them again."""
     row = await assignment_row(session, assignment)
     label = _("Extension for “{title}”").format(title=row.content.title)
@@ -47,7 +47,7 @@ async def end_extension(
 
 async def excuse(
     session: Session, *, assignment: int, students: Sequence[int], excused: bool, reason: str
-) -> Several:
+) -> BatchResult:
     """Excuse these students from an assignment, or no longer; as private as an extension."""
     row = await assignment_row(session, assignment)
     label = _("Excuse from “{title}”") if excused else _("End of an excuse from “{title}”")
@@ -64,7 +64,7 @@ async def close_assignment(session: Session, *, assignment: int, closed: bool = 
 
 async def _decide(
     session: Session, row: AssignmentRow, students: Sequence[int], label: str, **change: int | str | None
-) -> Several:
+) -> BatchResult:
     """One override a student: what is in force for them, or waits for the class to decide, with this change.
 
     Whom a colleague decided about meanwhile is among the refused.
@@ -90,13 +90,13 @@ async def _decide(
         reader = None if keys.sealing is None else Reader(keys.key, keys.sealing)
         contents.append(_following(replace(content, **change), number, reader))
         writes.append(Write(await _override(session, row, contents[-1], reader), label, keys.name))
-    several = await send_all(session, writes)
-    for content, sent in zip(contents, several.sent, strict=True):
+    batch = await send_all(session, writes)
+    for content, sent in zip(contents, batch.sent, strict=True):
         session.decided[row.assignment, content.student] = sent.made, content
-    made = {sent.made for sent in several.sent if not sent.waiting}
+    made = {sent.made for sent in batch.sent if not sent.waiting}
     instead = [one for one in await overtaken_decisions(session) if one.made in made]
     told = tuple((one.name, Overtaken(one.by).what) for one in instead)
-    return changed(several, refused=several.refused + told)
+    return changed(batch, refused=batch.refused + told)
 
 
 async def write_anew(

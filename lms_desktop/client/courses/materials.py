@@ -8,7 +8,7 @@ from pathlib import Path, PurePosixPath
 
 from msgspec.structs import replace
 
-from lms_desktop.client.batch import Several, Write, send_all
+from lms_desktop.client.batch import BatchResult, Write, send_all
 from lms_desktop.client.courses.drafts import put_clear
 from lms_desktop.client.courses.versions import send_edit
 from lms_desktop.client.errors import BadFile, BadInput
@@ -94,7 +94,7 @@ async def publish(
     materials: Sequence[NewMaterial],
     before: int | None = None,
     on_progress: Progress | None = None,
-) -> tuple[tuple[int, ...], Several]:
+) -> tuple[tuple[int, ...], BatchResult]:
     """Publish materials, `before` another thing of the course or at its end; none where a file is unreadable.
     Returns their numbers, and what became of each write.
 
@@ -123,8 +123,8 @@ async def publish(
         )
         if before is not None:
             writes.append(Write(lambda _place: MaterialMove(made[-1].reference, before), label, each.title))
-    several = await send_all(session, writes)
-    return tuple(place.reference for place in made), several
+    batch = await send_all(session, writes)
+    return tuple(place.reference for place in made), batch
 
 
 # --- sections and their order -------------------------------------------------------------------------------

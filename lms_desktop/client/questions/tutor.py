@@ -25,7 +25,7 @@ from lms_desktop.client.questions.exchanges import (
 )
 from lms_desktop.client.sealed import EXCHANGE, AskedAndAnswered, seal_item
 from lms_desktop.client.session import Sent, Session
-from lms_desktop.protocol import tutor as told
+from lms_desktop.protocol import tutor as tutor_protocol
 from lms_desktop.protocol.calls import MAX_WAIT_MS
 from lms_desktop.protocol.local import AskTutor, CancelAsk, GetTutorState, ReadAnswer
 from lms_desktop.protocol.local import TutorState as TutorState
@@ -224,18 +224,18 @@ class Asking:
 
     async def _updates(self, question: Ask) -> AsyncGenerator[Update, None]:
         care = False
-        async for update in self._told(question):
+        async for update in self._node_updates(question):
             match update:
                 case Accepted():
                     yield update
-                case told.Judged(reason=reason) if reason in told.RECORDS:
+                case tutor_protocol.Judged(reason=reason) if reason in tutor_protocol.RECORDS:
                     pass  # this app answers it, once the tutor's word on what it is about is signed
-                case told.Judged():
+                case tutor_protocol.Judged():
                     nearest = None if update.nearest is None else self._source(update.nearest)
                     verdict, reason = Verdict(update.verdict), reason_text(update.reason)
-                    care = update.reason == told.RelevanceReason.CARE
+                    care = update.reason == tutor_protocol.RelevanceReason.CARE
                     yield Gate(verdict, update.score, update.threshold, reason, nearest, care)
-                case told.Quoted(sources=sources):
+                case tutor_protocol.Quoted(sources=sources):
                     yield Sources(tuple(map(self._source, sources)))
                 case Token(text=text):
                     self._streamed += text
@@ -243,9 +243,9 @@ class Asking:
                 case Restarted(words=words):
                     self._streamed = ""
                     yield Restarted(overheard(words))
-                case told.Answered(answer=raw):
+                case tutor_protocol.Answered(answer=raw):
                     yield await self._answered(question, raw)
-                case told.Failed(code=code, words=words, retryable=retryable):
+                case tutor_protocol.Failed(code=code, words=words, retryable=retryable):
                     yield await self._failed(question, code, overheard(words), retryable)
                 case Busy():
                     yield update
@@ -253,14 +253,16 @@ class Asking:
     def _source(self, source: asks.QuotedPassage) -> Source:
         return source_of(self._known, *astuple(source))
 
-    async def _told(self, question: Ask) -> AsyncGenerator[told.Update, None]:
+    async def _node_updates(self, question: Ask) -> AsyncGenerator[tutor_protocol.Update, None]:
         """The node's updates as they come, to the last; where the node gives none, an end of our own."""
         after, restarts, stopping = 0, 0, False
         patience = time.monotonic() + SILENCE_S
         while time.monotonic() < patience:
             if self._locked:
                 await self._tell_cancelled()
-                yield told.Failed("locked", _("This seat was locked before the answer was complete."), True)
+                yield tutor_protocol.Failed(
+                    "locked", _("This seat was locked before the answer was complete."), True
+                )
                 return
             if self._stop.is_set() and not stopping:
                 stopping, patience = True, time.monotonic() + CANCEL_S
@@ -270,32 +272,32 @@ class Asking:
             except NodeRefused as error:
                 restarts += 1
                 if error.code != "unknown_ask" or restarts > RESTARTS or stopping:
-                    yield told.Failed("cancelled" if stopping else "interrupted", error.what, True)
+                    yield tutor_protocol.Failed("cancelled" if stopping else "interrupted", error.what, True)
                     return
                 # The node was restarted. The same bytes are the same ask, wherever it is answered.
                 try:
                     await self._hand_over(question)
                 except ClientError as refused:
-                    yield told.Failed("interrupted", refused.what, True)
+                    yield tutor_protocol.Failed("interrupted", refused.what, True)
                     return
                 after = 0
                 yield Restarted(_("The answer begins again: this computer's node was restarted."))
                 continue
             except NodeUnreachable:
-                yield told.Failed("unreachable", end_text("unreachable"), True)
+                yield tutor_protocol.Failed("unreachable", end_text("unreachable"), True)
                 return
             if updates and not stopping:
                 patience = time.monotonic() + SILENCE_S
             after += len(updates)
             for update in updates:
                 yield update
-                if isinstance(update, told.Answered | told.Failed | Busy):
+                if isinstance(update, tutor_protocol.Answered | tutor_protocol.Failed | Busy):
                     return
         code = "cancelled" if stopping else "deadline"
         await self._tell_cancelled()
-        yield told.Failed(code, end_text(code), True)
+        yield tutor_protocol.Failed(code, end_text(code), True)
 
-    async def _next(self, after: int, stopping: bool) -> tuple[told.Update, ...]:
+    async def _next(self, after: int, stopping: bool) -> tuple[tutor_protocol.Update, ...]:
         """The updates after so many, waited for; none at once when the ask is to be stopped."""
         wait_ms = int(CANCEL_S * 1000) if stopping else WAIT_MS
         asked = ReadAnswer(self.id, after, wait_ms)

@@ -91,7 +91,7 @@ class LastBackup:
             online = self._keepers().intersection(self._links.online())
             self._task = asyncio.get_running_loop().create_task(self._ask(online))
 
-    def told(self) -> SchoolBackup | None:
+    def summary(self) -> SchoolBackup | None:
         """The last one as apps are told of it."""
         if not self.known.ms:
             return None

@@ -206,6 +206,6 @@ class Nightly:
             plan.failed,
             plan.words,
             self.checked,
-            self._last.told(),
+            self._last.summary(),
             not plan.elsewhere and not plan.is_first_ahead and self._last.is_missing(),
         )

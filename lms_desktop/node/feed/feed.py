@@ -241,7 +241,9 @@ class FeedServer:
         if host.is_leader and not starved and any(map(self._links.is_online, others)):
             return False
         announces = self._announces and host.leader is not None
-        elects = host.leader is None and machine in host.voters  # it may lack what was decided (`Witnesses`)
+        elects = (
+            host.leader is None and machine in host.voters
+        )  # it may lack what was decided (`RollbackCheck`)
         if not announces and not elects and self._loop.time() > self._latest_at + CURRENT_S:
             return False
         fed = self.fed

@@ -35,7 +35,7 @@ from lms_desktop.trust.receipts import Ticket
 from lms_desktop.trust.wire import WireError
 
 MAX_WAITING: Final = 4096  # payloads whose result nobody has asked for yet
-MAX_WAITING_BYTES: Final = 16 << 20  # of them together: what the door refuses is never asked for
+MAX_WAITING_BYTES: Final = 16 << 20  # of them together: what is refused on arrival is never asked for
 MAX_KEYS: Final = 8192
 JOB: Final = 32  # payloads for which the helper holds one lock: who waits for one waits for 2 ms at most
 MAX_AUTHORS: Final = 4096
@@ -157,7 +157,7 @@ class SignatureChecker:
                 continue
             checked.busy = busy
             key = self._keys.get(checked.place[0], b"")
-            if key != checked.key:  # none is known, or the door has tried it
+            if key != checked.key:  # none is known, or it was tried on arrival
                 batch.append((checked, key))
                 if len(batch) == JOB:
                     self._give(cluster_id, batch, busy)

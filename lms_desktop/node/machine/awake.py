@@ -29,7 +29,7 @@ class Awake:
 
     def __init__(self) -> None:
         self._held = False
-        self._told = False
+        self._logged = False
         self._child: subprocess.Popen[bytes] | None = None
 
     @property
@@ -94,8 +94,8 @@ class Awake:
 
     def _cannot(self, why: str) -> None:
         """Log why, once: it is so at each hand-in."""
-        if not self._told:
-            self._told = True
+        if not self._logged:
+            self._logged = True
             _log.info("sleep cannot be inhibited here: %s", why)
 
 

@@ -36,7 +36,7 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Run:
-    """One start of a machine in one of its lives."""
+    """One start of a machine in one of its incarnations."""
 
     incarnation: bytes
     boot: int

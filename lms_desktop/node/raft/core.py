@@ -278,7 +278,7 @@ class Raft:
             update.seq = self._seq
             log.writing(self._seq)
         if update.seq or replica.noted or replica.matches.news:
-            matches = replica.matches.told()
+            matches = replica.matches.as_records()
             update.hard_state = HardState(election.term, election.vote, commit, replica.match, matches)
         election.promised = replica.promised = replica.noted = replica.matches.news = False
         if election.regressed:

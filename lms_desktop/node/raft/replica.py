@@ -36,9 +36,9 @@ class Matches:
     until the log that it is sent again brings its match back up.
     """
 
-    def __init__(self, told: Sequence[VoterMatch]) -> None:
-        self._matches = {each.machine: each.match for each in told}
-        self._told: tuple[VoterMatch, ...] | None = None
+    def __init__(self, records: Sequence[VoterMatch]) -> None:
+        self._matches = {each.machine: each.match for each in records}
+        self._records: tuple[VoterMatch, ...] | None = None
         self.news = False  # something was learnt since whoever stores it looked
 
     def of(self, machine: int) -> MatchIndex:
@@ -51,10 +51,10 @@ class Matches:
             self._matches[machine] = match
             self._changed()
 
-    def learn_all(self, told: Sequence[VoterMatch], voters: Collection[int]) -> None:
+    def learn_all(self, records: Sequence[VoterMatch], voters: Collection[int]) -> None:
         """What a leader says of these voters."""
-        if told != self._told:
-            for each in told:
+        if records != self._records:
+            for each in records:
                 if each.machine in voters:
                     self.learn(each.machine, each.match)
 
@@ -70,14 +70,14 @@ class Matches:
             del self._matches[machine]
             self._changed()
 
-    def told(self) -> tuple[VoterMatch, ...]:
+    def as_records(self) -> tuple[VoterMatch, ...]:
         """All that is known, as it travels and is stored."""
-        if self._told is None:
-            self._told = tuple(starmap(VoterMatch, sorted(self._matches.items())))
-        return self._told
+        if self._records is None:
+            self._records = tuple(starmap(VoterMatch, sorted(self._matches.items())))
+        return self._records
 
     def _changed(self) -> None:
-        self._told = None
+        self._records = None
         self.news = True
 
 

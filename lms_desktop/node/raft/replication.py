@@ -173,7 +173,7 @@ class Leader:
         self.first = replica.log.last.index + 1
         self.peers: dict[int, Progress] = {}
         self.target: int | None = None  # the voter that leadership is being handed to
-        self._target_told = False
+        self._target_notified = False
         self.target_until = FOREVER
         self._me = server
         self._log = replica.log
@@ -303,7 +303,9 @@ class Leader:
                 quiet = False
             if peer.flow is FlowState.SEGMENTS:
                 if heartbeat or not quiet:
-                    segments = segments or InstallSegments(self.term, self._round, base, self._matches.told())
+                    segments = segments or InstallSegments(
+                        self.term, self._round, base, self._matches.as_records()
+                    )
                     out.append((machine, segments))
                 continue
             while (
@@ -327,8 +329,8 @@ class Leader:
             self._notice_at = FOREVER
         elif notice or self._notice_at == FOREVER:
             self._notice_at = now + self._settings.notice_ms
-        if self.target is not None and not self._target_told and self.peers[self.target].match == last:
-            self._target_told = True
+        if self.target is not None and not self._target_notified and self.peers[self.target].match == last:
+            self._target_notified = True
             out.append((self.target, TimeoutNow(self.term)))
 
     def _batch(self, start: int, commit: int, made: dict[tuple[int, bool], AppendEntries]) -> AppendEntries:
@@ -346,7 +348,7 @@ class Leader:
         return message
 
     def _append(self, prev: int, commit: int, entries: Sequence[Entry]) -> AppendEntries:
-        before, told = self._log.position(prev), self._matches.told()
+        before, told = self._log.position(prev), self._matches.as_records()
         return AppendEntries(
             self.term, self._round, prev, before.term, before.head, commit, told, tuple(entries)
         )
@@ -413,7 +415,7 @@ class Leader:
         if target not in self._voters:
             return self._refused(RejectReason.NO_TARGET)
         self.target = target
-        self._target_told = False
+        self._target_notified = False
         self.target_until = now + self._settings.election_ms
         return Appended(self.term, self._log.last.index, 0)
 

@@ -7,7 +7,7 @@ school is the history of most voters, whoever leads: the one that remembers may 
 - A voter of that history names a machine that has decided something else; a leader, which has all that was
   ever decided, also one that has decided more and keeps saying so.
 - A machine knows it of itself where most voters have decided something else, or where nobody leads and it
-  hears most voters only from earlier disks or in later lives.
+  hears most voters only from earlier disks or in later incarnations.
 
 Nobody's own word counts for it: whoever has more shows an announcement that a keeper signed, and the school
 has another entry there, or none. Voters name it in their gossip, and in their answers to `renewal`: who
@@ -40,7 +40,7 @@ LOOKS: Final = 3
 """So many ticks in a row must show it: a leader that lost its majority steps down within a second. They are
 counted, not timed, so that a computer that stood still does not judge by what it heard before."""
 LOOKS_ALONE: Final = 10
-"""Where nobody leads, the others may still be catching up by themselves (`witnesses`)."""
+"""Where nobody leads, the others may still be catching up by themselves (`rollback_check`)."""
 _log = logging.getLogger(__name__)
 
 
@@ -63,7 +63,7 @@ class Forgotten:
         """Whether it is this machine that has more."""
         return self.holder is not None and self.holder.machine == self._host.machine
 
-    def told(self) -> LostRecords | None:
+    def lost_records(self) -> LostRecords | None:
         """Who has more, as apps are told of it."""
         if self.holder is None:
             return None
@@ -142,7 +142,7 @@ class Forgotten:
         return sum(voter in machines for voter in voters) >= majority(len(voters))
 
     def _gone(self) -> Set[int]:
-        """The machines that are heard only from earlier disks, and the voters that are in later lives."""
+        """The machines that are heard only from earlier disks, and the voters in later incarnations."""
         runs = self._host.links.runs
         return runs.set_back() | {
             each.machine
@@ -151,7 +151,7 @@ class Forgotten:
         }
 
     def _is_back(self, holder: RecordsHolder) -> bool:
-        """Whether most voters have those records, in the lives in which they vote; or the holder was
+        """Whether most voters have those records, in the incarnations in which they vote; or the holder was
         removed."""
         record, last = self._ledger.machine(holder.machine), holder.last
         if record is not None and not record.active:
@@ -195,8 +195,8 @@ class Forgotten:
             _log.warning("%s cannot be written: %s", FILE, error)
 
     def _tell(self) -> None:
-        told = self.told()
-        if told is None:
+        lost = self.lost_records()
+        if lost is None:
             self._host.alarms.clear(Alarm.LOST_RECORDS)
         else:
-            self._host.alarms.set(Alarm.LOST_RECORDS, machine=told.machine, index=told.index)
+            self._host.alarms.set(Alarm.LOST_RECORDS, machine=lost.machine, index=lost.index)

@@ -62,7 +62,7 @@ class Renewal:
         self._known_to: set[int] = set()
         self._forgave = 0.0
         self._counted_at = 0.0
-        self._told: dict[int, int] = {}
+        self._reported_forgetful: dict[int, int] = {}
         self._tasks: list[asyncio.Task[None]] = []
         host.links.serve(GetKnownRun, self._answer)
 
@@ -101,7 +101,7 @@ class Renewal:
     async def _ask(self) -> None:
         voters = self._host.voters
         others = [voter for voter in voters if voter != self._host.machine]
-        self._told.clear()
+        self._reported_forgetful.clear()
         asked = dict(zip(others, await asyncio.gather(*map(self._ask_one, others)), strict=True))
         answers = {voter: answer for voter, answer in asked.items() if answer is not None}
         later = {voter: each.boot for voter, each in answers.items() if each.nonce != self._identity.nonce}
@@ -147,12 +147,12 @@ class Renewal:
             return None
         if known.holder is not None:
             self._forgotten.hear(known.holder)
-        self._told.update(known.forgetful)
+        self._reported_forgetful.update(known.forgetful)
         return known
 
     def _name_forgetful(self) -> None:
         """Tell IT who is set back at every boot."""
-        told = {**self._told, **self._links.runs.forgetful()}
+        told = {**self._reported_forgetful, **self._links.runs.forgetful()}
         names = [
             f"“{record.name}” ({told[record.number]} ×)"
             for record in self._host.ledger.machines()

@@ -27,7 +27,7 @@ class Reading:
         self._library = library
         self._send = send
         self._stale: dict[int, float] = {}  # course -> when it may be told (monotonic seconds)
-        self._told: dict[int, Contents] = {}  # the present worker
+        self._sent: dict[int, Contents] = {}  # the present worker
         self._edition = 0  # the last that was told, of any course
         self._editions: dict[int, int] = {}  # of what the present worker was told
         self._indexed: dict[int, Indexed] = {}
@@ -44,7 +44,7 @@ class Reading:
 
     def notes(self, course: int) -> list[str]:
         """What people should know of the course's documents, such as that one is damaged."""
-        told, indexed = self._told.get(course), self._indexed.get(course)
+        told, indexed = self._sent.get(course), self._indexed.get(course)
         if told is None or indexed is None:
             return []
         titles = {each.document: each.title for part in told.opens for each in part.documents}
@@ -56,7 +56,7 @@ class Reading:
     @property
     def under_way(self) -> bool:
         """Whether the present worker has yet to read something that is here."""
-        courses = self._told.keys() | self._stale.keys()
+        courses = self._sent.keys() | self._stale.keys()
         return any(
             course not in self._indexed or self._indexed[course].state != "ready" for course in courses
         )
@@ -91,7 +91,7 @@ class Reading:
         """It is gone; the next one is told everything anew."""
         self._listening = False
         self._behind = None
-        self._told.clear()
+        self._sent.clear()
         self._editions.clear()
         self._indexed.clear()
         self._unsaved.clear()
@@ -129,8 +129,8 @@ class Reading:
             await self._tell(course)
         for course in list(self._unsaved):
             self._unsaved.discard(course)
-            if course in self._told:
-                await self._library.indexed(course, self._told[course])
+            if course in self._sent:
+                await self._library.indexed(course, self._sent[course])
         if not self.under_way and not self._due():
             await asyncio.to_thread(self._library.clear)
 
@@ -139,11 +139,11 @@ class Reading:
         contents = await self._library.contents(course)
         if contents.lacking:
             self._stale.setdefault(course, time.monotonic() + ARRIVE_S)
-        if self._told.get(course) == contents:
+        if self._sent.get(course) == contents:
             return
         self._edition += 1
         if all(self._send(replace(each, edition=self._edition)) for each in contents.opens):
-            self._told[course] = contents
+            self._sent[course] = contents
             self._editions[course] = self._edition
             self._unsaved.discard(course)
             self._indexed.pop(course, None)

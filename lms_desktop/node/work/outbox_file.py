@@ -75,7 +75,7 @@ class Item:
         """Whether the ledger's outcome is still awaited."""
         return self.code is None
 
-    def told(self) -> OutboxItem:
+    def as_record(self) -> OutboxItem:
         """The item as apps are told of it."""
         return OutboxItem(
             *self.key,

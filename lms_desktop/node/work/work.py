@@ -124,7 +124,7 @@ class Work:
         server.on(local.GetCommand, self._command)
         server.on(local.GetDecision, self._decision)
         server.on(local.Submit, self._submit)
-        server.on(local.Drop, lambda asked: _told(self._delivery.drop(asked.envelope)))
+        server.on(local.Drop, lambda asked: _saved_record(self._delivery.drop(asked.envelope)))
         server.on(local.ListOutbox, self._items)
         server.on(local.GetEnvelope, self._envelope)
         server.on(local.GetReceipt, self._receipt)
@@ -178,7 +178,7 @@ class Work:
     def _submit(self, asked: local.Submit) -> Coroutine[None, None, OutboxItem]:
         if asked.manifest is not None:
             return self._submit_file(asked, asked.manifest)
-        return _told(self._delivery.submit(asked.envelope, None, asked.label))
+        return _saved_record(self._delivery.submit(asked.envelope, None, asked.label))
 
     async def _submit_file(self, asked: local.Submit, manifest: bytes) -> OutboxItem:
         if (file_of(Envelope.parse(asked.envelope)) or (None,))[0] != manifest:
@@ -191,10 +191,10 @@ class Work:
                 N_("The file is not whole on this computer yet"),
                 next_step=N_("Choose the file again."),
             )
-        return await _told(self._delivery.submit(asked.envelope, manifest, asked.label))
+        return await _saved_record(self._delivery.submit(asked.envelope, manifest, asked.label))
 
     async def _items(self, asked: local.ListOutbox) -> tuple[OutboxItem, ...]:
-        return tuple(item.told() for item in await self._outbox.listed(asked.author))
+        return tuple(item.as_record() for item in await self._outbox.listed(asked.author))
 
     def _envelope(self, asked: local.GetEnvelope) -> bytes | None:
         item = self._outbox.items.get(asked.key)
@@ -226,7 +226,7 @@ class Work:
     # --- what they are told ---
 
     def _tell(self, item: Item) -> None:
-        self._server.publish(local.ItemChanged(item.told()))
+        self._server.publish(local.ItemChanged(item.as_record()))
 
     def _applied(self, _entries: Sequence[Entry], outcomes: Sequence[object]) -> None:
         changes = Changes.NOTHING
@@ -256,9 +256,9 @@ class Work:
         return named | {item.manifest for item in self._outbox.items.values() if item.manifest is not None}
 
 
-async def _told(saved: asyncio.Future[Item]) -> OutboxItem:
+async def _saved_record(saved: asyncio.Future[Item]) -> OutboxItem:
     """The item, once it is durable; it is saved whether or not anybody waits for that."""
-    return (await asyncio.shield(saved)).told()
+    return (await asyncio.shield(saved)).as_record()
 
 
 def _is_unsafe(item: Item, wanted: int) -> bool:

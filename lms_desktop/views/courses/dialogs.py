@@ -493,20 +493,20 @@ class CopyDialog(FormDialog):
             title=self.need(self.title, _("a title")),
             code=self.need(self.code, _("a code")),
         )
-        self.made, several = await copy_api.copy_course(
+        self.made, batch = await copy_api.copy_course(
             self.session, plan=self._plan, content=content, comments=self.comments.isChecked()
         )
-        if several.refused:
-            name, why = several.refused[0]
+        if batch.refused:
+            name, why = batch.refused[0]
             self.messages.warning(
                 ngettext(
                     "{n} part of the copy was refused.",
                     "{n} parts of the copy were refused.",
-                    len(several.refused),
-                ).format(n=len(several.refused)),
+                    len(batch.refused),
+                ).format(n=len(batch.refused)),
                 hint=f"{name}: {why}",
             )
-        elif several.waiting:
+        elif batch.waiting:
             self.messages.info(_("Kept on this computer; it takes effect as soon as enough machines are on."))
         else:
             self.messages.success(_("The course is copied"))

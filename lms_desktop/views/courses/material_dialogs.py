@@ -151,11 +151,11 @@ class MaterialFilesDialog(PublishDialog):
                 content = Material(each.title, solutions=self.solutions.value)
                 await self.hand_over(content, each.files, self._progress)
             return
-        numbers, several = await api.publish(
+        numbers, batch = await api.publish(
             session, course=self.course, materials=chosen, before=self._before, on_progress=self._progress
         )
-        if several.refused:
-            name, why = several.refused[0]
+        if batch.refused:
+            name, why = batch.refused[0]
             raise BadInput(why, where=name)
         titles = in_short([each.title for each in chosen])
 

@@ -111,7 +111,7 @@ class PublishDialog(FormDialog):
             back = partial(api.take_back, session, course=course, thing=sent.made, content=content)
             self.published(title, back, taken_back(title))
             return
-        if await api.stands_beside(session, course=course, draft=sent.made):
+        if await api.is_conflicting(session, course=course, draft=sent.made):
             self.messages.warning(
                 _("Somebody changed or published “{title}” meanwhile.").format(title=title),
                 hint=_("What you wrote is a draft beside it. Look at both."),
@@ -187,7 +187,7 @@ class DraftsCard(Card):
         zone, now, planned = self._part.context.zone, now_ms(), draft.row.planned
         title, name = draft.content.title, f"course.draft.{draft.number}"
         facts = [_("by {name}").format(name=draft.row.author_name), when(draft.row.stamp, zone, now)]
-        if draft.row.beside:
+        if draft.row.conflicting:
             facts.append(_("somebody else changed it too"))
         state = _("Draft") if planned is None else _appears(planned, zone)
         main = list_row(

@@ -9,7 +9,7 @@ from typing import Any
 from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.client.batch import Several
+from lms_desktop.client.batch import BatchResult
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import extensions as extensions_api
 from lms_desktop.client.courses import roll as roll_api
@@ -140,16 +140,16 @@ class _StudentsDialog(FormDialog):
     def on_roll(self, found: Roll) -> None:
         """The assignment is known now."""
 
-    def report(self, several: Several, done: str) -> None:
+    def report(self, batch: BatchResult, done: str) -> None:
         """Say what became of it; raise BadInput, which keeps the dialog open, where somebody was refused."""
-        if several.refused:
-            names = "; ".join(f"{name}: {why}" for name, why in several.refused[:5])
+        if batch.refused:
+            names = "; ".join(f"{name}: {why}" for name, why in batch.refused[:5])
             raise BadInput(
-                ngettext(
-                    "{n} was refused. {names}", "{n} were refused. {names}", len(several.refused)
-                ).format(n=len(several.refused), names=names)
+                ngettext("{n} was refused. {names}", "{n} were refused. {names}", len(batch.refused)).format(
+                    n=len(batch.refused), names=names
+                )
             )
-        if several.waiting:
+        if batch.waiting:
             self.messages.info(_("Kept on this computer; it takes effect as soon as enough machines are on."))
         else:
             self.messages.success(done)
@@ -214,7 +214,7 @@ class ExtendDialog(_StudentsDialog):
     async def send(self) -> None:
         """Publish the extensions."""
         chosen = self.choices.chosen()
-        several = await extensions_api.extend(
+        batch = await extensions_api.extend(
             self.session,
             assignment=self.assignment,
             students=chosen,
@@ -223,7 +223,7 @@ class ExtendDialog(_StudentsDialog):
         )
         count = len(chosen)
         text = ngettext("{n} student has more time", "{n} students have more time", count)
-        self.report(several, text.format(n=count))
+        self.report(batch, text.format(n=count))
 
     def _with_extension(self) -> tuple[int, ...]:
         return tuple(student for student in self.choices.chosen() if student in self._extended)
@@ -234,7 +234,7 @@ class ExtendDialog(_StudentsDialog):
 
     async def _end(self) -> None:
         chosen = self._with_extension()
-        several = await extensions_api.end_extension(
+        batch = await extensions_api.end_extension(
             self.session, assignment=self.assignment, students=chosen, reason=self.reason.text().strip()
         )
         count = len(chosen)
@@ -243,7 +243,7 @@ class ExtendDialog(_StudentsDialog):
             "{n} extensions are taken back: everyone's due time counts",
             count,
         )
-        self.report(several, text.format(n=count))
+        self.report(batch, text.format(n=count))
         self.accept()
 
 
@@ -296,7 +296,7 @@ class ExcuseDialog(_StudentsDialog):
     async def send(self) -> None:
         """Publish the excuses."""
         chosen = self.choices.chosen()
-        several = await extensions_api.excuse(
+        batch = await extensions_api.excuse(
             self.session,
             assignment=self.assignment,
             students=chosen,
@@ -309,7 +309,7 @@ class ExcuseDialog(_StudentsDialog):
             if self._excused
             else ngettext("{n} student is excused no more", "{n} students are excused no more", count)
         )
-        self.report(several, text.format(n=count))
+        self.report(batch, text.format(n=count))
 
 
 STATES = {

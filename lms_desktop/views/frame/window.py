@@ -65,7 +65,7 @@ class AppWindow(QWidget):
         self.user_data = user_data
         self._preferences = preferences
         self._machine = ""
-        self._told_of_versions = False
+        self._version_note_shown = False
         self._school = ""
         self._stack = QStackedWidget()
         self._stack.currentChanged.connect(self._name_window)
@@ -78,7 +78,7 @@ class AppWindow(QWidget):
         self.sign_in_view.sign_in.connect(self._sign_in)
         self.sign_in_view.use_slip.connect(self._use_slip)
         self.sign_in_view.back_to_locked.connect(lambda: self._show_lock())
-        self.keep_on.told.connect(self.sign_in_view.show_standing)
+        self.keep_on.status_changed.connect(self.sign_in_view.show_standing)
         self._stack.addWidget(self.sign_in_view)
         self._idle = IdleWatch(self, lambda: preferences.idle_minutes)
         self._idle.over.connect(self.lock)
@@ -286,8 +286,8 @@ class AppWindow(QWidget):
         self.shell.leaving.connect(self.leave)
         self.shell.windowTitleChanged.connect(self._name_window)
         self.show_view(self.shell)
-        if (note := other_version(session.link.node)) and not self._told_of_versions:
-            self._told_of_versions = True
+        if (note := other_version(session.link.node)) and not self._version_note_shown:
+            self._version_note_shown = True
             self.messages.info(note)
         self.shell.page.setFocus()
         self._idle.restart()

@@ -30,7 +30,7 @@ class Bridge(QObject):
 class KeepOn(Banner):
     """Follows the node's status, whoever is signed in, and tells it on; hidden while all work is safe."""
 
-    told = Signal(object)
+    status_changed = Signal(object)
 
     def __init__(self) -> None:
         super().__init__()
@@ -58,7 +58,7 @@ class KeepOn(Banner):
     def show_status(self, status: NodeStatus) -> None:
         """Say what is true of this computer now."""
         self._status = status
-        self.told.emit(status)
+        self.status_changed.emit(status)
         if not status.unsafe:
             self._waiting.stop()
             self.say("")

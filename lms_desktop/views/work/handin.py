@@ -63,7 +63,7 @@ class HandIn(Card):
         self._saving = False
         # It was not saved: it goes on at the next sign-in, with the files as they are now.
         self._failed = False
-        self._told = False
+        self._status_refreshed = False
         self._closed = False
         self._made: list[Path] = []  # folders with what is only here to be handed in
         self._typed: Path | None = None  # the one that was made of the text typed here
@@ -378,7 +378,7 @@ class HandIn(Card):
         if self._checked is None or self._saving:
             return
         checked, note = self._checked, self.note.toPlainText().strip()
-        self._saving, self._failed, self._told = True, False, False
+        self._saving, self._failed, self._status_refreshed = True, False, False
         self.problem.say("")
         self._title.setText(_("Handing in"))
         self.progress.show_step(api.HandInStep(None, 0, checked.size))
@@ -427,8 +427,8 @@ class HandIn(Card):
         self.problem.say(text.format(problem=f"{error.where}: {error.what}"))
 
     def _on_step(self, step: api.HandInStep) -> None:
-        if self._saving and not self._told:
-            self._told = True
+        if self._saving and not self._status_refreshed:
+            self._status_refreshed = True
             self.context.refresh_status()
         if not self._closed:
             self.progress.show_step(step)

@@ -73,7 +73,7 @@ def test_every_machine_learns_of_a_backup_by_a_keeper_and_knows_it_when_it_is_on
                 return a.known == b.known == c.known == made
 
             await until(all_know)
-            assert c.told() == SchoolBackup("B", made.ms)
+            assert c.summary() == SchoolBackup("B", made.ms)
             for each in (a, b, c):
                 await each.close()
             assert remembering(tmp_path / "3", machines[2]).known == made

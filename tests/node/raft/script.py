@@ -85,7 +85,7 @@ class Known(NamedTuple):
         return cls(raft.role, raft.term, raft.leader, raft._election.vote, raft.commit, raft.configuration)
 
 
-class Told(Cluster):
+class TracedCluster(Cluster):
     """A cluster that says what each step did."""
 
     def __init__(
@@ -115,7 +115,7 @@ class Script:
 
     def __init__(self) -> None:
         self.lines: list[str] = []
-        self._cluster = Told((), (), Settings(), self.lines)
+        self._cluster = TracedCluster((), (), Settings(), self.lines)
         self._images: dict[int, Disk] = {}
 
     def do(self, line: str) -> None:
@@ -130,7 +130,7 @@ class Script:
         members = _members([word for word in words if "=" not in word])
         chosen = Settings(**{name: int(value) for name, value in settings.items()})
         voters, learners = ([s.machine for s in part] for part in (members.voters, members.learners))
-        self._cluster = Told(voters, learners, chosen, self.lines)
+        self._cluster = TracedCluster(voters, learners, chosen, self.lines)
 
     def do_join(self, machine: str) -> None:
         self._cluster.add(int(machine))

@@ -90,7 +90,7 @@ class Node:
         for _ in range(looks):
             each()
             self.looks.tick()
-        return self.looks.told()
+        return self.looks.lost_records()
 
 
 def test_a_leader_finds_a_machine_that_shows_more(tmp_path: Path, school: Class) -> None:
@@ -139,13 +139,13 @@ def test_nobody_is_believed_without_a_keepers_word(tmp_path: Path, school: Class
         node.hears(PUPILS, 99, word)
         assert node.after_a_while() is None
         node.looks.hear(RecordsHolder(PUPILS, word))
-        assert node.looks.told() is None
+        assert node.looks.lost_records() is None
 
 
 def test_no_voter_names_a_machine_that_nobody_could_remove(tmp_path: Path, school: Class) -> None:
     node = Node(tmp_path, school, 12, OTHER)
     node.looks.hear(RecordsHolder(999, school.announce(19)))
-    assert node.looks.told() is None
+    assert node.looks.lost_records() is None
 
 
 def test_a_leader_whose_disk_is_full_does_not_know_that_it_is_none(tmp_path: Path, school: Class) -> None:
@@ -168,7 +168,7 @@ def test_what_an_earlier_epoch_announced_is_not_lost(tmp_path: Path, school: Cla
     node = Node(tmp_path, school, 12, OTHER)
     school.ledger.epoch = 1  # its tables are made anew
     node.looks.hear(RecordsHolder(PUPILS, school.announce(19)))
-    assert node.looks.told() is None
+    assert node.looks.lost_records() is None
 
 
 def test_a_busy_school_forgets_nothing(tmp_path: Path, school: Class) -> None:
@@ -280,8 +280,8 @@ def test_it_is_known_until_the_school_goes_on_from_there(tmp_path: Path, school:
     assert again.after_a_while() == LostRecords("PC-6", 19, False), "other records are there now"
     again.host.entry = lambda index: SimpleNamespace(head=head(index, salt=1))
     school.ledger.epoch = 2
-    assert Node(tmp_path, school, 25, ME).looks.told() is None
+    assert Node(tmp_path, school, 25, ME).looks.lost_records() is None
     assert again.after_a_while() is None, "it has them after all"
     assert Alarm.LOST_RECORDS not in again.host.alarms
     school.ledger.epoch = 1
-    assert Node(tmp_path, school, 12, OTHER).looks.told() is None
+    assert Node(tmp_path, school, 12, OTHER).looks.lost_records() is None

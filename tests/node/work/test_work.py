@@ -260,12 +260,12 @@ def test_a_keeper_without_room_is_told_and_takes_the_file_once_there_is(tmp_path
                 nodes.school, node, nodes.school.alice, random.Random(4).randbytes(3_000_000)
             )
             item = await node.work._delivery.submit(envelope.raw, name, "film")
-            await until(lambda: [step.full for step in item.told().progress] == [True, True])
+            await until(lambda: [step.full for step in item.as_record().progress] == [True, True])
             assert item.open
             for seat, quota in zip(others, quotas, strict=True):
                 seat.store._quota = quota
             await until(lambda: item.state is ItemState.SAFE)
-            assert [step.full for step in item.told().progress] == [False, False]
+            assert [step.full for step in item.as_record().progress] == [False, False]
 
     run(story())
 

@@ -11,8 +11,8 @@ import pytest
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine import identity as identities
 from lms_desktop.node.machine.runs import Run, RunBook
-from lms_desktop.node.recovery import witnesses
-from lms_desktop.node.recovery.witnesses import Witnesses
+from lms_desktop.node.recovery import rollback_check
+from lms_desktop.node.recovery.rollback_check import RollbackCheck
 from lms_desktop.protocol.peers import GetRemembered, Remembered
 from tests.node.recovery.test_renewal import BOOT, LATER, ME, MINE
 from tests.node.stations import until
@@ -41,7 +41,7 @@ class Machine:
         self.step = lambda event: None
         self.began_again = asyncio.Event()
         parts: Any = SimpleNamespace(folder=folder, identity=MINE), self, SimpleNamespace(latest=None)
-        self.witnesses = Witnesses(parts[0], parts[1], parts[2], self.began_again.set)
+        self.rollback_check = RollbackCheck(parts[0], parts[1], parts[2], self.began_again.set)
 
     def serve(self, _: object, answer: Callable[[int, GetRemembered], Remembered]) -> None:
         self._answer = answer
@@ -71,17 +71,17 @@ class Machine:
 
 
 def test_two_voters_that_ask_in_turn_are_most(tmp_path: Path) -> None:
-    witness = Machine(tmp_path, {})
-    assert not witness.tells_most_forgot(SECOND)
-    assert witness.tells_most_forgot(THIRD)
+    peer = Machine(tmp_path, {})
+    assert not peer.tells_most_forgot(SECOND)
+    assert peer.tells_most_forgot(THIRD)
 
 
 def test_one_that_was_set_back_on_another_day_does_not_count(tmp_path: Path) -> None:
-    witness = Machine(tmp_path, {})
-    witness.tells_most_forgot(SECOND)
-    witness.is_led_by(SECOND)
-    witness.is_led_by(None)
-    assert not witness.tells_most_forgot(THIRD)
+    peer = Machine(tmp_path, {})
+    peer.tells_most_forgot(SECOND)
+    peer.is_led_by(SECOND)
+    peer.is_led_by(None)
+    assert not peer.tells_most_forgot(THIRD)
 
 
 @pytest.mark.parametrize(
@@ -97,14 +97,14 @@ def test_one_that_was_set_back_on_another_day_does_not_count(tmp_path: Path) -> 
 def test_whose_word_lets_a_voter_keep_its_vote(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, answers: dict[int, Remembered], catches_up: bool
 ) -> None:
-    monkeypatch.setattr(witnesses, "LOOKS", 0)
-    monkeypatch.setattr(witnesses, "SOMEBODY_S", witnesses.AGAIN_S)
+    monkeypatch.setattr(rollback_check, "LOOKS", 0)
+    monkeypatch.setattr(rollback_check, "SOMEBODY_S", rollback_check.AGAIN_S)
 
     async def story() -> bool:
         machine = Machine(tmp_path, answers)
-        machine.witnesses.start()
+        machine.rollback_check.start()
         await until(lambda: machine.began_again.is_set() or not machine.fitness.asks)
-        await machine.witnesses.close()
+        await machine.rollback_check.close()
         return machine.began_again.is_set()
 
     assert asyncio.run(story()) is catches_up

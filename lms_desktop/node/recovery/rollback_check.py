@@ -56,7 +56,7 @@ def remembered(folder: Path) -> HeadAnnouncement | None:
     return None
 
 
-class Witnesses:
+class RollbackCheck:
     """Both ends for one node, which `begin_again` lets open its folder anew."""
 
     def __init__(
