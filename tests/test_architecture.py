@@ -2,9 +2,11 @@
 
 import ast
 import importlib
+import re
 import subprocess
 import sys
 import tomllib
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -123,6 +125,12 @@ def test_files_are_renamed_and_deleted_in_one_place() -> None:
     home = PACKAGE / "files.py"
     assert any(moves_of(home))
     assert not [place for module in MODULES if module != home for place in moves_of(module)]
+
+
+def test_no_class_name_stands_for_two_things() -> None:
+    sources = (module.read_text("utf-8") for module in MODULES)
+    names = Counter(name for text in sources for name in re.findall(r"^class (\w+)", text, re.MULTILINE))
+    assert [name for name, count in names.items() if count > 1] == []
 
 
 def test_everything_imports_where_posix_or_windows_modules_are_missing() -> None:

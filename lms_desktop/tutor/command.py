@@ -25,7 +25,7 @@ from lms_desktop.tutor.endpoint import choose, find_service, read_service
 from lms_desktop.tutor.loading import lacks, on_processor
 from lms_desktop.tutor.models import ModelError, ModelFacts
 from lms_desktop.tutor.published import MINILM, MINILM_FOLDER, PUBLISHED
-from lms_desktop.tutor.trial import Outcome, Trial, TrialFailed, find_course
+from lms_desktop.tutor.trial import Trial, TrialFailed, TrialResult, find_course
 
 EXTRACTIVE: Final = "extractive"
 _NEXT: Final = N_("Where this machine is the GPU host, its tutor loads it within seconds.")
@@ -160,7 +160,7 @@ def _try(options: argparse.Namespace, tutor_dir: Path) -> None:
     print(", ".join(f"{verdict}: {counts[verdict]}" for verdict in VERDICTS.values() if counts[verdict]))
 
 
-def _tell(outcomes: Sequence[Outcome]) -> None:
+def _tell(outcomes: Sequence[TrialResult]) -> None:
     """Print each verdict beside its question; below it the reason, the quotes and the answer."""
     width = min(shutil.get_terminal_size().columns, 110)
     margin = " " * 9

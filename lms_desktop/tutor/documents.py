@@ -181,7 +181,7 @@ class Extraction:
         self._sha256 = sha256
         self._cache = cache
         self._engines = ["pypdf", "pdfium"]
-        self._child: Child | None = None
+        self._child: ExtractorProcess | None = None
         self._pages: dict[int, str] = {}
         self._pictures: list[int] = []
         self._characters = 0
@@ -195,7 +195,7 @@ class Extraction:
         if self.result is not None:
             return
         if self._child is None:
-            self._child = Child(self._path, self._engines.pop(), sorted(self._pages))
+            self._child = ExtractorProcess(self._path, self._engines.pop(), sorted(self._pages))
         for line in self._child.lines(timeout_s):
             self._take(line)
         if self._child.over:
@@ -240,7 +240,7 @@ class Extraction:
             self._cache.put(self._sha256, self.result)
 
 
-class Child:
+class ExtractorProcess:
     """One engine at work: `over` once it ended and all it said is given out; `problem`: why it failed."""
 
     def __init__(self, path: Path, engine: str, skip: list[int]) -> None:

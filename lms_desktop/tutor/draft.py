@@ -29,7 +29,7 @@ _ITEM: Final = re.compile(r"\A\s*\d{1,2}[.)]\s")
 _LOOP: Final = re.compile(r"(.{8,80}?)\W*\1\W*\1")
 
 
-class Draft:
+class AnswerDraft:
     """Tokens in, sentences out; a line is a sentence too, but for one that announces the next (":"). What was
     let out is never taken back.
 

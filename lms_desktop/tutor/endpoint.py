@@ -28,7 +28,7 @@ import msgspec
 from lms_desktop import files
 from lms_desktop.protocol.tutor import AskUpdate, PermittedAsk, Token
 from lms_desktop.translation import _
-from lms_desktop.tutor.draft import ANSWER_CHARS, Draft
+from lms_desktop.tutor.draft import ANSWER_CHARS, AnswerDraft
 from lms_desktop.tutor.evidence import Evidence
 from lms_desktop.tutor.generation import ANSWER_TOKENS, EARLIER_CHARS, conversation, ended, question_of
 from lms_desktop.tutor.models import ENDPOINT, ModelError, activate, models_folder
@@ -55,13 +55,13 @@ class _Delta(msgspec.Struct):
     content: str | None = None
 
 
-class _Choice(msgspec.Struct):
+class _CompletionChoice(msgspec.Struct):
     delta: _Delta = msgspec.field(default_factory=_Delta)
     finish_reason: str | None = None
 
 
 class _Chunk(msgspec.Struct):
-    choices: list[_Choice] = []
+    choices: list[_CompletionChoice] = []
 
 
 class _Model(msgspec.Struct):
@@ -118,7 +118,7 @@ def _connect(service: Service) -> http.client.HTTPConnection:
 class _Answer:
     """An answer on its way: its pieces so far, and the connection that brings them."""
 
-    draft: Draft
+    draft: AnswerDraft
     pieces: list[str]
     deadline: float
     connection: http.client.HTTPConnection | None = None
@@ -163,7 +163,7 @@ class Endpoint:
         if ask.id in self._answers:
             return
         pieces: list[str] = []
-        draft = Draft(ask.text, evidence, lambda places: "".join(pieces[place] for place in places))
+        draft = AnswerDraft(ask.text, evidence, lambda places: "".join(pieces[place] for place in places))
         self._answers[ask.id] = answer = _Answer(draft, pieces, deadline)
         if len(self._answers) > QUEUED:
             self._news.put((ask.id, "", LENGTH))  # its passages are the answer
@@ -234,7 +234,7 @@ class Endpoint:
         self._news.put((ask_id, "", reason))
 
 
-def _choices(response: http.client.HTTPResponse) -> Iterator[_Choice]:
+def _choices(response: http.client.HTTPResponse) -> Iterator[_CompletionChoice]:
     """The pieces of an answer as they come, up to its end. Raises OSError, MsgspecError."""
     if response.status != http.client.OK:
         raise ConnectionError(f"status {response.status}")

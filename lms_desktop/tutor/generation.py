@@ -7,7 +7,7 @@ from typing import Final
 from lms_desktop.protocol.tutor import AskUpdate, Busy, Failed, Finished, PermittedAsk, Token
 from lms_desktop.translation import N_
 from lms_desktop.tutor import scheduler
-from lms_desktop.tutor.draft import HEADING, QUESTION, Draft
+from lms_desktop.tutor.draft import HEADING, QUESTION, AnswerDraft
 from lms_desktop.tutor.evidence import Evidence
 from lms_desktop.tutor.retrieval import extractive_answer
 from lms_desktop.tutor.scheduler import Ended, NextToken, Scheduler
@@ -149,7 +149,7 @@ def question_of(ask: PermittedAsk) -> str:
     return f"{ask.text}\n{SHOWN} {ask.shown[-SHOWN_CHARS:]}" if ask.shown else ask.text
 
 
-def ended(ask_id: bytes, draft: Draft, reason: str) -> list[AskUpdate]:
+def ended(ask_id: bytes, draft: AnswerDraft, reason: str) -> list[AskUpdate]:
     """Return how an answer ends: where no sentence of it could be let out, with its passages."""
     if reason in _WORDS:
         return [AskUpdate(ask_id, Failed(reason, _WORDS[reason], True))]
@@ -171,7 +171,7 @@ class Generator:
         self._tokenizer = tokenizer
         self._prompter = Prompter(tokenizer, context)
         self._scheduler = queue
-        self._drafts: dict[bytes, Draft] = {}
+        self._drafts: dict[bytes, AnswerDraft] = {}
         self._refused: list[AskUpdate] = []
 
     @property
@@ -204,7 +204,7 @@ class Generator:
             failed = Failed("too_long", f"{error} Ask it more shortly.", False)
             self._refused.append(AskUpdate(ask.id, failed))
             return
-        draft = Draft(ask.text, evidence, self._tokenizer.decode)
+        draft = AnswerDraft(ask.text, evidence, self._tokenizer.decode)
         self._drafts[ask.id] = draft
         self._scheduler.submit(ask.id, ask.student, prompt, self._prompter.answer_tokens, deadline)
 

@@ -24,7 +24,7 @@ from numpy.typing import NDArray
 from lms_desktop.translation import _
 from lms_desktop.tutor.models import CACHED_SHARE, ModelError, ModelFacts, memory_left
 from lms_desktop.tutor.quantize import EMBEDDING, HEAD, mapped, tensors
-from lms_desktop.tutor.scheduler import SLOTS, OutOfMemory, Pass, Piece
+from lms_desktop.tutor.scheduler import SLOTS, ForwardPass, OutOfMemory, RowInput
 from lms_desktop.tutor.tokenizer import Tokenizer
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ def open_rows(
 
 
 @dataclass(slots=True, eq=False, weakref_slot=True)
-class Row:
+class CacheRow:
     """One answer's place in the cache. `name` stands for the tokens in full blocks, `last` are the others."""
 
     blocks: list[int]
@@ -126,7 +126,8 @@ class PagedBatch:
         self._compiled = Core().compile_model(_Graph(self._weights, config).model(), "CPU", _SETTINGS)
         self._request = self._compiled.create_infer_request()
         self.reserve(BLOCK)
-        self.forward([Piece(self.row(1), [0])])  # the first pass copies the matrices in an order of its own
+        # The first pass copies the matrices in an order of its own.
+        self.forward([RowInput(self.row(1), [0])])
         if sys.platform != "win32":  # there the system takes back by itself what is not read any more
             for file in files:
                 file.madvise(mmap.MADV_DONTNEED)
@@ -154,13 +155,13 @@ class PagedBatch:
                 found.append((each.any_name, shape, each.element_type))
         return found
 
-    def row(self, room: int) -> Row:
+    def row(self, room: int) -> CacheRow:
         """Return an empty row for `room` tokens; it is freed when it is let go. Raises OutOfMemory."""
-        row = Row(self._blocks.take(-(-room // BLOCK)))
+        row = CacheRow(self._blocks.take(-(-room // BLOCK)))
         weakref.finalize(row, self._blocks.leave, row.blocks).atexit = False
         return row
 
-    def skip_known(self, row: Row, tokens: Sequence[int]) -> Sequence[int]:
+    def skip_known(self, row: CacheRow, tokens: Sequence[int]) -> Sequence[int]:
         """As `scheduler.Engine.skip_known`: the row shares the full blocks that hold what it begins with."""
         while len(row.last) + len(tokens) > BLOCK:
             lacking = BLOCK - len(row.last)
@@ -173,9 +174,9 @@ class PagedBatch:
             tokens = tokens[lacking:]
         return tokens
 
-    def forward(self, pieces: Sequence[Piece]) -> list[list[int]]:
+    def forward(self, pieces: Sequence[RowInput]) -> list[list[int]]:
         """As `scheduler.Engine.forward`."""
-        tokens, positions, scored, begins = Pass.of(pieces)
+        tokens, positions, scored, begins = ForwardPass.of(pieces)
         blocks: list[int] = []
         block_begins = [0]
         for piece, end in zip(pieces, begins[1:], strict=True):
@@ -201,7 +202,7 @@ class PagedBatch:
             self._note(piece.row, [*piece.tokens, *answer[:-1]])
         return answers
 
-    def _note(self, row: Row, piece: Sequence[int]) -> None:
+    def _note(self, row: CacheRow, piece: Sequence[int]) -> None:
         """The cache holds this piece of a row now."""
         row.last = [*row.last, *piece]
         row.length += len(piece)

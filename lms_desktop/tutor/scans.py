@@ -9,7 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
-from lms_desktop.tutor.documents import Child, Extracted, TextCache, clean
+from lms_desktop.tutor.documents import Extracted, ExtractorProcess, TextCache, clean
 
 FAILURES: Final = 3  # of Tesseract on one file: then the rest of it is left
 SAVE_S: Final = 60.0
@@ -26,7 +26,7 @@ class Recognition:
         self._pages = dict(found.pages)
         self._pictures = dict(found.pictures)
         self._found = replace(found, pages=self._pages, pictures=self._pictures)
-        self._child: Child | None = None
+        self._child: ExtractorProcess | None = None
         self._failures = 0
         self._is_missing = False
         self._saved = time.monotonic()
@@ -38,7 +38,7 @@ class Recognition:
             return
         if self._child is None:
             known = {*range(1, self._found.count + 1)}.difference(self._found.waiting)
-            self._child = Child(self._path, "tesseract", sorted(known))
+            self._child = ExtractorProcess(self._path, "tesseract", sorted(known))
         for line in self._child.lines(timeout_s):
             self._take(line, self._child)
         if self._child.over:
@@ -53,7 +53,7 @@ class Recognition:
             self._child = None
             self._save()
 
-    def _take(self, line: dict[str, Any], child: Child) -> None:
+    def _take(self, line: dict[str, Any], child: ExtractorProcess) -> None:
         match line:
             case {"problem": "missing"}:
                 self._is_missing = True

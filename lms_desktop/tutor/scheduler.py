@@ -45,7 +45,7 @@ class OutOfMemory(Exception):
     """The engine could not get memory for a step."""
 
 
-class Piece(NamedTuple):
+class RowInput(NamedTuple):
     """Tokens for a row of an engine, and a guess of those that follow them."""
 
     row: Any
@@ -60,9 +60,9 @@ class Piece(NamedTuple):
         return found[: next(wrong, len(self.guess)) + 1]
 
 
-class Pass(NamedTuple):
-    """Pieces end to end: their tokens and guesses, the position of each in its row, the places of those whose
-    successor is wanted, and where each piece begins, with the end of the last."""
+class ForwardPass(NamedTuple):
+    """Inputs end to end: their tokens and guesses, the position of each in its row, the places of those whose
+    successor is wanted, and where each input begins, with the end of the last."""
 
     tokens: list[int]
     positions: list[int]
@@ -70,7 +70,7 @@ class Pass(NamedTuple):
     begins: list[int]
 
     @classmethod
-    def of(cls, pieces: Sequence[Piece]) -> "Pass":
+    def of(cls, pieces: Sequence[RowInput]) -> "ForwardPass":
         """Each row has a `length`: the tokens that it holds."""
         laid = cls([], [], [], [0])
         for row, tokens, guess in pieces:
@@ -92,7 +92,7 @@ class Engine(Protocol):
         """Append what needs no pass, for another row has read it; return the rest, one token at least."""
         ...
 
-    def forward(self, pieces: Sequence[Piece]) -> list[list[int]]:
+    def forward(self, pieces: Sequence[RowInput]) -> list[list[int]]:
         """Return each piece's `answer`, greedily. Its row, which stands in no other piece, has its tokens
         then, and the answer but for its last. Raises OutOfMemory: no row has changed."""
         ...
@@ -300,12 +300,12 @@ class Scheduler:
         are of one size, for an engine prepares itself anew for each."""
         budget = self.step_tokens - sum(bool(ask.made) for ask in self._running)
         guesses = len(self._running) <= GUESSING and all(ask.made for ask in self._running)
-        given: dict[_Ask, Piece] = {}
+        given: dict[_Ask, RowInput] = {}
         for ask in self._running:
             if ask.made:
-                given[ask] = Piece(ask.row, ask.unread, ask.guess() if guesses else ())
+                given[ask] = RowInput(ask.row, ask.unread, ask.guess() if guesses else ())
             elif budget > 0:
-                given[ask] = Piece(ask.row, ask.unread[:budget])
+                given[ask] = RowInput(ask.row, ask.unread[:budget])
                 budget -= len(given[ask].tokens)
         began = self.clock()
         answers = self.engine.forward(list(given.values()))

@@ -19,7 +19,7 @@ from lms_desktop.translation import _
 from lms_desktop.tutor import models
 from lms_desktop.tutor.encoder import stay_offline
 from lms_desktop.tutor.models import ModelError
-from lms_desktop.tutor.scheduler import SLOTS, OutOfMemory, Pass, Piece
+from lms_desktop.tutor.scheduler import SLOTS, ForwardPass, OutOfMemory, RowInput
 from lms_desktop.tutor.tokenizer import Tokenizer
 
 if TYPE_CHECKING:
@@ -77,11 +77,11 @@ class Batch:
         """All tokens: rows share nothing here."""
         return tokens
 
-    def forward(self, pieces: Sequence[Piece]) -> list[list[int]]:
+    def forward(self, pieces: Sequence[RowInput]) -> list[list[int]]:
         """As `scheduler.Engine.forward`."""
         import torch
 
-        tokens, positions, scored, begins = Pass.of(pieces)
+        tokens, positions, scored, begins = ForwardPass.of(pieces)
         spans = [_Span(piece.row, *ends) for piece, ends in zip(pieces, pairwise(begins), strict=True)]
         device = self._model.device
         try:
@@ -262,7 +262,7 @@ def _try_out(facts: models.ModelFacts, model: "PreTrainedModel", tokenizer: Toke
             )
         )
     rows = Batch(model)
-    rows.forward([Piece(rows.row(8), tokenizer.encode("Question: why?")[:8])])
+    rows.forward([RowInput(rows.row(8), tokenizer.encode("Question: why?")[:8])])
     if not all(bool(torch.isfinite(each).all()) for each in model.parameters()):
         raise ModelError(
             _("{name} holds weights that are no numbers: it is damaged. Copy it again.").format(

@@ -60,7 +60,7 @@ class Quote:
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class TrialResult:
     """What the tutor says to a question.
 
     `verdict` is one of `VERDICTS`, `reason` a `RelevanceReason`; score and threshold are in thousandths. What
@@ -213,7 +213,7 @@ class Trial:
         if read is None or not any(passage.page for passage in read.index.passages):
             raise _no_text(self._course.folder)
 
-    def ask(self, question: TrialQuestion) -> Outcome:
+    def ask(self, question: TrialQuestion) -> TrialResult:
         """Return what the tutor says to it. Raises TrialFailed."""
         assignment = _ASSIGNMENT if self._course.documents[0].document == _ASSIGNMENT else 0
         history = ((question.previous, ""),) if question.previous else ()
@@ -243,7 +243,7 @@ class Trial:
                     pass
                 case Finished() | Failed() | Busy() as end:
                     pass
-        return Outcome(
+        return TrialResult(
             question=question.question,
             previous=question.previous,
             verdict=VERDICTS[judged.verdict if isinstance(end, Finished) else Verdict.UNFINISHED],

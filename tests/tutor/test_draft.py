@@ -6,7 +6,7 @@ from collections.abc import Sequence
 import pytest
 
 from lms_desktop.trust.asks import QuotedPassage
-from lms_desktop.tutor.draft import Draft
+from lms_desktop.tutor.draft import AnswerDraft
 from lms_desktop.tutor.encoder import Encoder
 from lms_desktop.tutor.evidence import Evidence
 
@@ -27,11 +27,11 @@ def written(
     question: str = QUESTION,
     sources: Sequence[QuotedPassage] = SOURCES,
     cut: bool = False,
-) -> Draft:
+) -> AnswerDraft:
     """What is shown of a text that comes a few letters at a time; `cut`: the tokens run out at its end."""
     pieces = re.findall(r"(?s).{1,3}", text)
     evidence = Evidence(sources, encoder, {})
-    draft = Draft(question, evidence, lambda tokens: "".join(pieces[token] for token in tokens))
+    draft = AnswerDraft(question, evidence, lambda tokens: "".join(pieces[token] for token in tokens))
     told = [draft.take(number) for number in range(len(pieces)) if not draft.complete]
     told += [] if cut else [draft.end()]
     assert "".join(told) == draft.text, "nothing is taken back"

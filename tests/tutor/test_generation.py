@@ -20,7 +20,7 @@ from lms_desktop.tutor.evidence import Evidence
 from lms_desktop.tutor.generation import SYSTEM, Generator, Prompter, QuestionTooLong
 from lms_desktop.tutor.models import ModelError
 from lms_desktop.tutor.retrieval import extractive_answer
-from lms_desktop.tutor.scheduler import Engine, NextToken, OutOfMemory, Piece, Scheduler
+from lms_desktop.tutor.scheduler import Engine, NextToken, OutOfMemory, RowInput, Scheduler
 from lms_desktop.tutor.tokenizer import Tokenizer
 from lms_desktop.tutor.torch_engine import ATTENTION, Batch, register
 from tests.tutor.model_folders import write_model, write_reciter
@@ -206,9 +206,9 @@ def test_every_kind_of_model_that_is_taken_answers_as_generate_does(architecture
 def guessed(engine: Engine, prompt: list[int], answer: list[int]) -> list[list[int]]:
     """What an engine makes of a guess whose third token is wrong, and then of one that is right."""
     row = engine.row(len(prompt) + 9)
-    first = engine.forward([Piece(row, prompt, [*answer[:2], answer[2] ^ 1, answer[3]])])
+    first = engine.forward([RowInput(row, prompt, [*answer[:2], answer[2] ^ 1, answer[3]])])
     assert row.length == len(prompt) + 2, "what was guessed wrong is forgotten"
-    return first + engine.forward([Piece(row, answer[2:3], answer[3:7])])
+    return first + engine.forward([RowInput(row, answer[2:3], answer[3:7])])
 
 
 @ADDON
@@ -225,18 +225,18 @@ def test_a_lack_of_memory_is_told_as_such_and_changes_no_row() -> None:
     model = made(gpt2)
     batch = batch_of(model)
     row = batch.row(10)
-    ((first,),) = batch.forward([Piece(row, [5, 6, 7])])
+    ((first,),) = batch.forward([RowInput(row, [5, 6, 7])])
 
     def fail(*_: Any) -> None:
         raise torch.OutOfMemoryError
 
     hook = model.transformer.h[1].register_forward_pre_hook(fail)
     with pytest.raises(OutOfMemory):
-        batch.forward([Piece(row, [first])])
+        batch.forward([RowInput(row, [first])])
     hook.remove()
     assert row.length == 3
     whole = batch.row(10)
-    again, afresh = batch.forward([Piece(row, [first]), Piece(whole, [5, 6, 7, first])])
+    again, afresh = batch.forward([RowInput(row, [first]), RowInput(whole, [5, 6, 7, first])])
     assert again == afresh
     with pytest.raises(OutOfMemory):
         batch.row(1 << 50)

@@ -17,7 +17,7 @@ from lms_desktop.tutor.evidence import Evidence
 from lms_desktop.tutor.models import ModelError
 from lms_desktop.tutor.openvino_engine import BLOCK, PagedBatch
 from lms_desktop.tutor.quantize import WEIGHTS, in_whole_numbers, quantize, rotate
-from lms_desktop.tutor.scheduler import OutOfMemory, Piece
+from lms_desktop.tutor.scheduler import OutOfMemory, RowInput
 from tests.tutor.model_folders import write_llama_reciter, write_model
 from tests.tutor.test_generation import SOURCE, asked, guessed, hub_tokenizer, made, scheduled
 
@@ -106,8 +106,8 @@ def test_rows_that_ended_make_room_for_others(tmp_path: Path) -> None:
     with pytest.raises(OutOfMemory):
         batch.row(1)
     del rows[1]
-    (token,) = batch.forward([Piece(batch.row(BLOCK + 1), [5, 6, 7])])
-    assert [token] == batch.forward([Piece(rows[0], [5, 6, 7])])
+    (token,) = batch.forward([RowInput(batch.row(BLOCK + 1), [5, 6, 7])])
+    assert [token] == batch.forward([RowInput(rows[0], [5, 6, 7])])
 
 
 @ADDONS
@@ -117,10 +117,10 @@ def test_rows_that_begin_alike_share_what_was_read(tmp_path: Path) -> None:
     text = [number % 250 for number in range(4 * BLOCK)]
     rows = [batch.row(5 * BLOCK) for _ in range(3)]
     asked = [text, text, [*text[: 2 * BLOCK], 7, *text[2 * BLOCK + 1 :]]]
-    batch.forward([Piece(rows[1], text[:5])])  # a step's budget ended there
+    batch.forward([RowInput(rows[1], text[:5])])  # a step's budget ended there
     asked[1] = text[5:]
     found = [
-        batch.forward([Piece(row, batch.skip_known(row, tokens))])
+        batch.forward([RowInput(row, batch.skip_known(row, tokens))])
         for row, tokens in zip(rows, asked, strict=True)
     ]
     assert found[0] == found[1]

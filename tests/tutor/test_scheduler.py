@@ -20,7 +20,7 @@ from lms_desktop.tutor.scheduler import (
     Event,
     NextToken,
     OutOfMemory,
-    Piece,
+    RowInput,
     Scheduler,
     step_tokens,
 )
@@ -59,7 +59,7 @@ class TinyModel:
         self._read(row, tokens[:known])
         return tokens[known:]
 
-    def forward(self, pieces: Sequence[Piece]) -> list[list[int]]:
+    def forward(self, pieces: Sequence[RowInput]) -> list[list[int]]:
         assert len({id(piece.row) for piece in pieces}) == len(pieces)
         if self.failures:
             self.failures -= 1

@@ -127,7 +127,7 @@ class Sender:
     version: int = PROTOCOLS[0]
 
 
-class Dropped(Counter[str]):
+class DropCounter(Counter[str]):
     """How many messages were dropped, by reason; `senders` are the machines that sent them, where known."""
 
     def __init__(self) -> None:
@@ -145,7 +145,7 @@ class DroppedAlarm:
     """Call `tick` every second: IT is told for ten minutes of messages that no machine in order sends.
     `name_of` gives a machine's name."""
 
-    def __init__(self, dropped: Dropped, alarms: Alarms, name_of: Callable[[int], str]) -> None:
+    def __init__(self, dropped: DropCounter, alarms: Alarms, name_of: Callable[[int], str]) -> None:
         self._dropped = dropped
         self._alarms = alarms
         self._name_of = name_of
@@ -359,7 +359,7 @@ class PeerLinks:
         self._superseded_at: dict[int, float] = {}
         self._served: Counter[bytes] = Counter()
         self._tasks: set[asyncio.Task[None]] = set()
-        self.dropped = Dropped()
+        self.dropped = DropCounter()
         self.costs = Costs()
         self._on_broken = Listeners()
         self._watch = Watch(loop, self._on_broken.tell)
