@@ -319,6 +319,23 @@ class YesOrNo(NamedTuple):
     danger: bool = False
 
 
+class _Confirmation(Dialog):
+    """One sentence, and the work that a yes sets off."""
+
+    def __init__(
+        self,
+        parent: QWidget,
+        object_name: str,
+        question: YesOrNo,
+        messages: Messages,
+        work: Callable[[], Awaitable[Any]],
+    ) -> None:
+        care: Care = "danger" if question.danger else ""
+        super().__init__(parent, object_name, question.title, question.main, messages, care=care, width=440)
+        self.add(label(question.sentence, wrap=True))
+        self.work = work
+
+
 def confirm(
     parent: QWidget,
     object_name: str,
@@ -327,10 +344,7 @@ def confirm(
     work: Callable[[], Awaitable[Any]],
 ) -> Dialog:
     """Ask, and await `work` after a yes."""
-    care: Care = "danger" if question.danger else ""
-    dialog = Dialog(parent, object_name, question.title, question.main, messages, care=care, width=440)
-    dialog.add(label(question.sentence, wrap=True))
-    dialog.work = work
+    dialog = _Confirmation(parent, object_name, question, messages, work)
     dialog.open()
     return dialog
 
