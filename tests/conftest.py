@@ -105,11 +105,11 @@ LONGEST = (
     "packaging/test_package.py",
     "e2e/test_tasks.py",
     "e2e/test_asking.py",
-    "sim/test_seeds",
     "node/tutoring",
     "e2e/test_held_copies.py",
     "node/test_addresses.py",
     "e2e/test_windows.py",
+    "sim/test_seeds",
     "node",
     "e2e",
     "campaign",
@@ -162,7 +162,7 @@ VIEWS_SCHOOL = "the school of the views"
 GIVING_WAY = 5  # nice(2)
 TOGETHER = {
     **{f"tests/e2e/test_{name}.py": "the lab of e2e" for name in ON_ONE_LAB},
-    **{f"tests/sim/test_seeds_{part}.py": "what computes while nodes wait" for part in (1, 2, 3)},
+    **{f"tests/sim/test_seeds_{part}.py": "what computes while nodes wait" for part in (1, 2, 3, 4)},
     **{f"tests/tutor/test_{name}.py": "the encoder" for name in WITH_THE_ENCODER},
     **{f"tests/views/test_{name}.py": VIEWS_SCHOOL for name in ON_THE_VIEWS_SCHOOL},
 }

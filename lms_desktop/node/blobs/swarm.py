@@ -238,8 +238,7 @@ class _Fetch:
         )
         running -= done
         asking -= done
-        for task in done:
-            task.result()
+        await asyncio.gather(*done)  # of several errors none is left unread
 
     def _count(self, manifest: Manifest) -> None:
         self._transfer.done_bytes = manifest.total_size - sum(map(manifest.size_of, self._missing))
