@@ -22,7 +22,6 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from subprocess import PIPE, STDOUT
 
@@ -37,11 +36,13 @@ DISK = {"": 1_700 * MEGABYTE, "dev": 200 * MEGABYTE, "gpu": 6_000 * MEGABYTE, "s
 CHECKS = {
     "style (ruff)": ("ruff", "check", "--output-format", "concise"),
     "layout (ruff format)": ("ruff", "format", "--check", "--output-format", "concise"),
-    "types (mypy)": ("mypy",),
     "layers (import-linter)": ("lint-imports", "--no-logo"),
     "imports of the tests (pytest)": ("pytest", "--collect-only", "-qq", "--no-header"),
 }
 """The last also compiles what four processes of tests would else compile at once, each for itself."""
+TYPES = "types (mypy)"
+"""The longest check runs beside the others and the tests, with what they leave of the processor."""
+LEAST_URGENT = 19  # nice(2)
 SIDE_BY_SIDE = ("-n", "4", "--dist", "loadfile", "--no-loadscope-reorder")
 """How pytest runs: four files at a time, the longest first (`tests/conftest.py`): tests wait as much as they
 work."""
@@ -239,11 +240,17 @@ def test(arguments: list[str], *, tutor: bool, long: bool, windows: bool) -> int
     set_up(frozenset({"dev", "gpu", "served"} if tutor else {"dev"}))
     if run("python", "-m", "lms_desktop.qtcheck", "--offscreen"):
         return 2
-    failed = check_code()
+    types = begin_check("mypy")
+    if hasattr(os, "setpriority"):
+        os.setpriority(os.PRIO_PROCESS, types.pid, LEAST_URGENT)
+    checks = {name: begin_check(*command) for name, command in CHECKS.items()}
+    failed = [name for name, check in checks.items() if not has_passed(name, check)]
     print("\n== tests (pytest)", flush=True)
     chosen = "not windows" if long else "not long and not windows"
     if run("pytest", *SIDE_BY_SIDE, "-m", chosen, *arguments, folder=ROOT):
         failed.append("tests (pytest)")
+    if not has_passed(TYPES, types):
+        failed.append(TYPES)
     if windows:
         print("\n== the program for Windows (Wine)", flush=True)
         tests = ("pytest", "-m", "windows", "tests/windows")
@@ -254,25 +261,18 @@ def test(arguments: list[str], *, tutor: bool, long: bool, windows: bool) -> int
     return 1 if failed else 0
 
 
-def check_code() -> list[str]:
-    """Run what checks the code without running it, side by side, and return the names of what failed."""
+def begin_check(*command: str) -> subprocess.Popen[str]:
+    """Start what checks the code without running it."""
+    return subprocess.Popen(
+        in_venv(*command), cwd=ROOT, env=environment(), stdout=PIPE, stderr=STDOUT, text=True
+    )
 
-    def checked(command: tuple[str, ...]) -> tuple[subprocess.CompletedProcess[str], float]:
-        started = time.monotonic()
-        done = subprocess.run(
-            in_venv(*command), cwd=ROOT, env=environment(), stdout=PIPE, stderr=STDOUT, text=True
-        )
-        return done, time.monotonic() - started
 
-    failed = []
-    with ThreadPoolExecutor() as pool:
-        for name, (done, seconds) in zip(CHECKS, pool.map(checked, CHECKS.values()), strict=True):
-            if done.returncode:
-                failed.append(name)
-                print(f"\n== {name} failed\n{done.stdout}")
-            else:
-                print(f"{name}: passed in {seconds:.0f} s", flush=True)
-    return failed
+def has_passed(name: str, check: subprocess.Popen[str]) -> bool:
+    """Wait for a check, and say how it ended."""
+    said, _ = check.communicate()
+    print(f"\n== {name} failed\n{said}" if check.returncode else f"{name}: passed", flush=True)
+    return not check.returncode
 
 
 def run(program: str, *arguments: str, folder: Path | None = None) -> int:

@@ -15,6 +15,7 @@ import zmq
 from hypothesis import HealthCheck, settings
 
 from lms_desktop import processes
+from lms_desktop.demo import seats
 from lms_desktop.loop import selector_loop
 from lms_desktop.views import load_qt
 from tests.quick_children import Forked
@@ -43,15 +44,6 @@ zmq.Context.__del__ = lambda context: None  # type: ignore[method-assign]
 
 ARGON2 = ("trust", "e2e/test_admin.py", "views/test_lost_work.py", "windows")
 """Where keys are made as in the product, whose own programs open them there; elsewhere it goes quickly."""
-
-STARTED_ANEW = (
-    "client/test_preflight.py",
-    "test_processes.py",
-    "tutor/test_documents.py",
-    "views/test_printing.py",
-    "views/test_walk.py",
-)
-"""Where children that open files are started as in the product; elsewhere Linux forks them."""
 
 LONG = (
     "campaign",
@@ -94,6 +86,9 @@ LONG = (
 )
 """What is marked `long`: plays, failing machines, backups, every screen, damaged PDFs, the tutor's
 verdicts, set-up and packages."""
+
+STARTED_ANEW = (*LONG, "client/test_preflight.py", "test_processes.py")
+"""Where the program's children are started as in the product; elsewhere Linux forks them."""
 
 LONGEST = (
     "node/test_many_disks.py",
@@ -222,7 +217,8 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     """Say how keys are made of passphrases in this file, and how children are started."""
     use(derive_once if _file(item).startswith(ARGON2) else derive_quickly)
     forks = sys.platform == "linux" and not _file(item).startswith(STARTED_ANEW)
-    vars(processes)["Popen"] = Forked if forks else subprocess.Popen
+    for module in (processes, seats):
+        vars(module)["Popen"] = Forked if forks else subprocess.Popen
 
 
 def _file(item: pytest.Item) -> str:

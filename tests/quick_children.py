@@ -1,8 +1,9 @@
-"""Children that open files, forked where the product starts a new Python for each.
+"""Children of the program, forked where the product starts a new Python for each.
 
-The tests start five hundred, and most of a child's life is its imports. So on Linux a fork server has
+The tests start over five hundred, and most of a child's life is its imports. So on Linux a fork server has
 imported what a verb needs, and forks. What comes of it is a child of the test's process as any other, with
-its own pipes, memory and end. Nodes and the tutor's workers are always started anew.
+its own pipes, memory and end. The children of one server hash strings alike: `tests/conftest.py` says where
+they are started anew, as the nodes of `tests/node/processes.py` always are.
 """
 
 import atexit
@@ -15,7 +16,7 @@ import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
@@ -26,6 +27,7 @@ from lms_desktop.processes import child_command, child_environment
 
 _READING = "lms_desktop.views.reading"
 IMPORTS = {
+    "node": ("lms_desktop.node.service",),
     "pdfcheck": ("lms_desktop.client.files.pdfcheck", "pypdf"),
     "makepdf": (f"{_READING}.makepdf", "pypdfium2"),
     "openfile": (*(f"{_READING}.{name}" for name in ("openfile", "decoding", "pictures", "looks")), "pypdf"),
@@ -39,11 +41,11 @@ _one_at_a_time = threading.Lock()
 
 
 class Forked(subprocess.Popen[bytes]):
-    """`Popen` for `processes.start_bounded`; what is no verb of `IMPORTS` is started as ever."""
+    """`Popen` of `processes` and of the seats. What is no verb of `IMPORTS` is started as ever."""
 
-    def _execute_child(self, command: list[str], *options: Any) -> None:
+    def _execute_child(self, command: Sequence[str], *options: Any) -> None:
         words = command[len(_PROGRAM) :]
-        if command[: len(_PROGRAM)] != _PROGRAM or words[0] not in IMPORTS:
+        if list(command[: len(_PROGRAM)]) != _PROGRAM or words[0] not in IMPORTS:
             super()._execute_child(command, *options)  # type: ignore[misc]
             return
         environment, ends = options[5], options[9:15]
@@ -99,7 +101,8 @@ def _serve(verb: str) -> list[str]:
             if child := os.fork():
                 os.write(tell, str(child).encode())
                 os._exit(0)
-            link.close()
+            for end in (link.detach(), told, tell):
+                os.close(end)
             return _become(request, streams)
         os.waitpid(between, 0)  # now the child is an orphan, and adopted
         link.send(os.read(told, _MESSAGE))
@@ -112,7 +115,7 @@ def _become(request: bytes, streams: list[int]) -> list[str]:
     for number, stream in enumerate(streams):
         os.dup2(stream, number)
         os.close(stream)
-    sys.stdin, sys.stdout = open(0, closefd=False), open(1, "w", closefd=False)  # noqa: SIM115
+    sys.stdin, sys.stdout, sys.stderr = (os.fdopen(at, mode, closefd=False) for at, mode in enumerate("rww"))
     words, environment, folder = json.loads(request)
     os.environ.clear()
     os.environ.update(environment)

@@ -86,18 +86,19 @@ def imported_by(module: Path) -> Iterator[str]:
             yield node.module or ""
 
 
-@pytest.mark.parametrize("module", MODULES, ids=path_in_package)
-def test_module_imports_only_what_its_place_allows(module: Path) -> None:
-    path = path_in_package(module)
-    for name in imported_by(module):
-        package = name.partition(".")[0]
-        allowed = {"windows/"} if package.startswith("win32") else ONLY_IMPORTED_BY.get(package, {path})
-        assert any(path.startswith(place) for place in allowed), f"{path} imports {name}"
-        for place, impure in PURE.items():
-            assert not (path.startswith(place) and package in impure), f"{path} imports {name}"
-        if path.startswith("node/raft/") and package == "lms_desktop":
-            allowed = {"lms_desktop.protocol.consensus"}
-            assert name in allowed or name.startswith("lms_desktop.node.raft"), f"{path} imports {name}"
+def test_modules_import_only_what_their_place_allows() -> None:
+    imports = ((path_in_package(module), name) for module in MODULES for name in imported_by(module))
+    assert [f"{path} imports {name}" for path, name in imports if not may_import(path, name)] == []
+
+
+def may_import(path: str, name: str) -> bool:
+    package = name.partition(".")[0]
+    places = {"windows/"} if package.startswith("win32") else ONLY_IMPORTED_BY.get(package, {path})
+    if any(path.startswith(place) and package in impure for place, impure in PURE.items()):
+        return False
+    if path.startswith("node/raft/") and package == "lms_desktop":
+        return name == "lms_desktop.protocol.consensus" or name.startswith("lms_desktop.node.raft")
+    return path.startswith(tuple(places))
 
 
 MOVES = {"unlink", "rmdir", "rmtree", "removedirs", "renames"}

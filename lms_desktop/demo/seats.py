@@ -5,10 +5,10 @@ import atexit
 import contextlib
 import random
 import socket
-import subprocess
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
+from subprocess import PIPE, Popen, TimeoutExpired
 
 from lms_desktop.client.errors import ClientError, NodeUnreachable
 from lms_desktop.client.link import Link
@@ -36,7 +36,7 @@ class Seat:
     port: int
     files_port: int
     command: tuple[str, ...]  # what runs a node, before its arguments
-    process: subprocess.Popen[bytes] | None = None
+    process: Popen[bytes] | None = None
     host: str = HOST
     link: Link = field(init=False)
 
@@ -80,9 +80,9 @@ class Seat:
             *("--files-port", str(self.files_port)),
         )
         with (self.folder / "node.out").open("ab") as output:
-            self.process = subprocess.Popen(
+            self.process = Popen(
                 (*self.command, *arguments),
-                stdin=subprocess.PIPE,
+                stdin=PIPE,
                 stdout=output,
                 stderr=output,
                 env=child_environment(),
@@ -131,7 +131,7 @@ class Seat:
             self.ask_to_stop()
             try:
                 self.process.wait(STOP_S)
-            except subprocess.TimeoutExpired:
+            except TimeoutExpired:
                 self.process.kill()
         self._reap()
 

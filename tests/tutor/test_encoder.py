@@ -20,6 +20,11 @@ from lms_desktop.tutor.encoder import EncoderError, NumpyEncoder, check_weights,
 
 
 @pytest.fixture(scope="module")
+def encoder(published: NumpyEncoder) -> NumpyEncoder:
+    return published
+
+
+@pytest.fixture(scope="module")
 def texts() -> list[str]:
     """200 texts, mostly of 1 to 60 words, from the demo courses, with the odd ones that people type."""
     words = [
