@@ -1,6 +1,6 @@
 """What every test shares: Qt needs no display, people speak English, no example of Hypothesis is judged by
-the clock, a failed test ends, keys are made quickly, the app is patient, the longest files run first, and
-what shares machines runs in one process."""
+the clock, a failed test ends, keys are made and children started quickly, the app is patient, the longest
+files run first, and what shares machines runs in one process."""
 
 import asyncio
 import gc
@@ -161,7 +161,8 @@ TOGETHER = {
     **{f"tests/tutor/test_{name}.py": "the encoder" for name in WITH_THE_ENCODER},
     **{f"tests/views/test_{name}.py": VIEWS_SCHOOL for name in ON_THE_VIEWS_SCHOOL},
 }
-"""What one process runs, file after file, because making its machines costs more than waiting for a turn."""
+"""What one process runs, file after file: because making its machines, or loading its model, costs more than
+waiting for a turn; the seeds, so that they fill the time in which other tests wait."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
