@@ -50,7 +50,7 @@ if TYPE_CHECKING:
 
 LAST_TERM = 1 << 62
 """Half of those that a disk can hold."""
-_LEADER = RaftRole.LEADER  # to look a member up takes as long as a call
+_LEADER = RaftRole.LEADER  # looked up once, not at each step
 
 
 class Checks:

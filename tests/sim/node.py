@@ -54,7 +54,7 @@ FED_AT_ONCE = 24
 STARTED_MS = 1_800_000_000_000  # UTC, when a run begins
 FSYNC = (-3, 6)  # ms; at or below 0: within the step
 _ANSWERS, _OF_A_LEADER = (AppendReply, VoteReply), (AppendEntries, InstallSegments)
-_SUPERSEDED = RunVerdict.SUPERSEDED  # to look a member up takes as long as a call
+_SUPERSEDED = RunVerdict.SUPERSEDED  # looked up once, not at each step
 
 
 class Node:
@@ -163,7 +163,6 @@ class Node:
             world.now + self.ahead,
             world.settings,
         )
-        self._stood = self.raft.role, self.raft.term, self.raft.commit  # before its next step
         world.checks.started(self)
         self.wake()
 
@@ -273,12 +272,11 @@ class Node:
         """One step of the core, its checks, and the duties that it leaves."""
         world = self._world
         raft = self.raft
-        before = self._stood
+        before = (raft.role, raft.term, raft.commit)
         now = world.now + self.ahead
         slept = now - self._stepped > world.settings.election_ms
         self._stepped = now
         update = raft.step(self._judged(events), now)
-        self._stood = update.role, update.term, update.commit
         world.steps += 1
         world.checks.after_step(self, update, before)
         if slept and not any(type(e) is Receive and type(e.message) is TimeoutNow for e in events):

@@ -241,9 +241,8 @@ class FeedServer:
         if host.is_leader and not starved and any(map(self._links.is_online, others)):
             return False
         announces = self._announces and host.leader is not None
-        elects = (
-            host.leader is None and machine in host.voters
-        )  # it may lack what was decided (`RollbackCheck`)
+        # A voter that elects may lack what was decided (`rollback_check`).
+        elects = host.leader is None and machine in host.voters
         if not announces and not elects and self._loop.time() > self._latest_at + CURRENT_S:
             return False
         fed = self.fed

@@ -2,7 +2,7 @@
 
 Nothing here knows a clock, a disk or a socket. Times are integers in milliseconds of any monotonic clock of
 the caller's; `stamp` alone is UTC milliseconds and is only carried. The records are `Struct`s: a step makes
-several, and a frozen dataclass takes ten times as long.
+several, and a frozen dataclass takes longer to make.
 """
 
 from __future__ import annotations

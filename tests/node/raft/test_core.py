@@ -416,13 +416,13 @@ def test_what_was_known_of_voters_that_left_is_forgotten() -> None:
     for newcomer in range(4, 4 + MAX_VOTERS):
         cluster.add(newcomer)
         oldest = leader.configuration.voters[1].machine
-        staying = [s.machine for s in leader.configuration.voters if s.machine != oldest]
+        staying = [machine for machine in leader.voters if machine != oldest]
         for voters in ([*staying, oldest, newcomer], [*staying, newcomer]):
             answer = cluster.step(1, ProposeConfiguration(configuration(voters), 1, 0)).answers[0]
             assert isinstance(answer, Appended)
             cluster.run(250)
         cluster.stop(oldest)
-    voting = [server.machine for server in leader.configuration.voters]
+    voting = list(leader.voters)
     cluster.propose(1, b"x")
     cluster.run(300)
     for machine in voting:
