@@ -14,17 +14,16 @@ import socket
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass
+from itertools import count
 from pathlib import Path
 from typing import Any, TypeVar
 
 import msgspec
 import zmq
-import zmq.asyncio
-from zmq.utils.monitor import parse_monitor_message
 
 from lms_desktop import __version__, files
-from lms_desktop.client.errors import IncompatibleNode, NodeRefused, NodeUnreachable
-from lms_desktop.loop import selector_loop
+from lms_desktop.client.errors import ClientError, IncompatibleNode, NodeRefused, NodeUnreachable
+from lms_desktop.loop import SocketReader, selector_loop
 from lms_desktop.protocol import local
 from lms_desktop.protocol.calls import MAX_MESSAGE, A, Reply, Request, call, read_answer
 from lms_desktop.protocol.local import (
@@ -57,6 +56,7 @@ OPTIONS = (
 """Of the socket, which is closed as soon as its connection ends. Heartbeats, or a RECONNECT_IVL of -1, would
 say more, but with either libzmq 4.3.5 can end the whole app."""
 _HELLO_ID, _SUBSCRIBE_ID, _FIRST_CALL_ID = 1, 2, 3
+_HELLO = Hello(__version__, *PROTOCOLS)
 
 log = logging.getLogger(__name__)
 R = TypeVar("R", bound=Row)
@@ -82,9 +82,78 @@ class _Address:
 
 @dataclass(slots=True)
 class _Call:
+    """A call in flight. `outcome` belongs to the caller's loop; `deadline` is there while the link's thread
+    has the call in hand."""
+
     request: Request[Any]
     frame: bytes
-    reply: asyncio.Future[Any]
+    outcome: asyncio.Future[Any]
+    deadline: asyncio.TimerHandle | None = None
+
+    def end(self, outcome: object) -> None:
+        """Give the caller the answer, or the error to raise; the first counts."""
+        if self.deadline is not None:
+            self.deadline.cancel()
+            self.deadline = None
+        with contextlib.suppress(RuntimeError):  # the caller's loop is closed
+            self.outcome.get_loop().call_soon_threadsafe(self._deliver, outcome)
+
+    def give_up(self) -> None:
+        self.end(_unreachable(type(self.request).__name__))
+
+    def _deliver(self, outcome: object) -> None:
+        if not self.outcome.done():
+            self.outcome.set_result(outcome)
+
+
+class _Connection:
+    """One socket to the node. `ended` is done once the node is gone or cannot be reached, or with what
+    `on_reply` raised."""
+
+    def __init__(
+        self, context: zmq.Context[zmq.Socket[bytes]], on_reply: Callable[["_Connection", Reply], None]
+    ) -> None:
+        loop = asyncio.get_running_loop()
+        self.ended: asyncio.Future[None] = loop.create_future()
+        self._on_reply = on_reply
+        self._socket = context.socket(zmq.DEALER)
+        self._monitor = self._socket.get_monitor_socket(
+            zmq.EVENT_DISCONNECTED | zmq.EVENT_CLOSED | zmq.EVENT_HANDSHAKE_FAILED_AUTH
+        )
+        self._replies = SocketReader(loop, self._socket, self._receive)
+        self._ends = SocketReader(loop, self._monitor, self._gone)
+
+    def open(self, address: _Address) -> None:
+        """Raises ZMQError."""
+        for option, value in OPTIONS:
+            self._socket.setsockopt(option, value)
+        self._socket.curve_publickey, self._socket.curve_secretkey = zmq.curve_keypair()
+        self._socket.curve_serverkey = address.public
+        self._socket.connect(f"tcp://127.0.0.1:{address.port}")
+
+    def send(self, frame: bytes) -> None:
+        """Never waits: what does not go out now goes with the others over the next connection."""
+        with contextlib.suppress(zmq.ZMQError):
+            self._socket.send(frame, zmq.NOBLOCK)
+        self._replies.recheck()
+
+    def close(self) -> None:
+        self._socket.disable_monitor()  # first: libzmq may wait for ever otherwise
+        self._ends.close()
+        self._replies.close()
+
+    def _receive(self) -> None:
+        frame = self._socket.recv(zmq.NOBLOCK)
+        if not self.ended.done():
+            try:
+                self._on_reply(self, _read(frame))
+            except (WireError, NodeRefused) as error:
+                self.ended.set_exception(error)
+
+    def _gone(self) -> None:
+        self._monitor.recv_multipart(zmq.NOBLOCK)
+        if not self.ended.done():
+            self.ended.set_result(None)
 
 
 def read_address(data: Path) -> _Address | None:
@@ -115,9 +184,9 @@ class Link:
         self.data = data
         self.node: NodeInfo | None = None
         self._subscribers: list[Subscriber] = []
-        self._calls: dict[int, _Call] = {}
-        self._next_id = _FIRST_CALL_ID
-        self._socket: zmq.asyncio.Socket | None = None
+        self._calls: dict[int, _Call] = {}  # callers add and remove; the link's thread goes through a copy
+        self._numbers = count(_FIRST_CALL_ID)
+        self._connection: _Connection | None = None  # once the node has said hello
         self._incompatible: IncompatibleNode | None = None
         self._stop = asyncio.Event()
         self._loop = selector_loop()
@@ -126,7 +195,7 @@ class Link:
     @property
     def connected(self) -> bool:
         """True while the node answers."""
-        return self._socket is not None
+        return self._connection is not None
 
     def start(self) -> None:
         """Start the thread; calls made before the node is there wait for it until their deadline."""
@@ -155,8 +224,24 @@ class Link:
         """
         if not self._thread.is_alive():
             raise _unreachable()
-        future = asyncio.run_coroutine_threadsafe(self._call(request, timeout_s), self._loop)
-        return await asyncio.wrap_future(future)
+        if len(self._calls) >= MAX_CALLS_IN_FLIGHT:
+            raise NodeRefused(
+                "busy", _("Too much at once for the node."), next_step=_("Wait a moment and try again.")
+            )
+        number = next(self._numbers)
+        made = _Call(request, VERSION + call(number, request), asyncio.get_running_loop().create_future())
+        self._calls[number] = made
+        try:
+            try:
+                self._loop.call_soon_threadsafe(self._begin, made, timeout_s)
+            except RuntimeError:  # the link was closed just now
+                raise _unreachable() from None
+            outcome: A | ClientError = await made.outcome
+        finally:
+            del self._calls[number]
+        if isinstance(outcome, ClientError):
+            raise outcome
+        return outcome
 
     async def query(self, row: type[R], name: str, *arguments: Arguments) -> list[R]:
         """The rows that a query of `school` gives, all of one state of the ledger; raises as `call`."""
@@ -177,44 +262,28 @@ class Link:
 
     async def hello(self, *, timeout_s: float = 10.0) -> NodeInfo:
         """Ask the node who it is, afresh: the school may have been founded or joined since."""
-        self.node = await self.call(Hello(__version__, *PROTOCOLS), timeout_s=timeout_s)
+        self.node = await self.call(_HELLO, timeout_s=timeout_s)
         return self.node
 
     # The rest runs on the link's own thread.
 
     def _run(self) -> None:
-        asyncio.set_event_loop(self._loop)
         try:
             self._loop.run_until_complete(self._serve())
         finally:
             self._loop.close()
+            self._fail_all(_unreachable())
 
-    async def _call(self, request: Request[A], timeout_s: float) -> A:
+    def _begin(self, made: _Call, timeout_s: float) -> None:
         if self._incompatible is not None:
-            raise self._incompatible
-        if len(self._calls) >= MAX_CALLS_IN_FLIGHT:
-            raise NodeRefused(
-                "busy", _("Too much at once for the node."), next_step=_("Wait a moment and try again.")
-            )
-        number = self._next_id
-        self._next_id += 1
-        made = _Call(request, VERSION + call(number, request), self._loop.create_future())
-        self._calls[number] = made
-        try:
-            async with asyncio.timeout(timeout_s):
-                if self._socket is not None:
-                    # Never waits: what does not go out now goes with the others over the next connection.
-                    with contextlib.suppress(zmq.ZMQError):
-                        await self._socket.send(made.frame, zmq.NOBLOCK)
-                answer: A = await made.reply
-                return answer
-        except TimeoutError:
-            raise _unreachable(type(request).__name__) from None
-        finally:
-            del self._calls[number]
+            made.end(self._incompatible)
+            return
+        made.deadline = self._loop.call_later(timeout_s, made.give_up)
+        if self._connection is not None:
+            self._connection.send(made.frame)
 
     async def _serve(self) -> None:
-        context = zmq.asyncio.Context()
+        context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         stopping = asyncio.create_task(self._stop.wait())
         connecting = asyncio.create_task(self._keep_connected(context))
         try:
@@ -225,92 +294,61 @@ class Link:
             for task in (stopping, connecting):
                 task.cancel()
             await asyncio.gather(stopping, connecting, return_exceptions=True)
-            self._fail_all(_unreachable())
-            await asyncio.sleep(0)  # lets the callers take their exception before the loop ends
             context.destroy(linger=0)
 
-    async def _keep_connected(self, context: zmq.asyncio.Context) -> None:
+    async def _keep_connected(self, context: zmq.Context[zmq.Socket[bytes]]) -> None:
         while True:
             address = read_address(self.data)
             if address is not None:
                 try:
-                    await self._connection(context, address)
+                    await self._talk(context, address)
                 except (WireError, NodeRefused, zmq.ZMQError, TimeoutError) as error:
                     log.warning("local link: %s", str(error) or "the node does not say hello")
             await asyncio.sleep(RETRY_S)
 
-    async def _connection(self, context: zmq.asyncio.Context, address: _Address) -> None:
-        """One socket's life: connect, hello, subscribe, resend, receive until the node goes away."""
+    async def _talk(self, context: zmq.Context[zmq.Socket[bytes]], address: _Address) -> None:
+        """One connection's life: it says hello, and lasts until the node goes away."""
         if not overlap(PROTOCOLS, address.protocols):
             self._incompatible = _cannot_work_with(address.protocols)
             self._fail_all(self._incompatible)
             return
         self._incompatible = None
-        socket = context.socket(zmq.DEALER)
-        public, secret = zmq.curve_keypair()
-        for option, value in OPTIONS:
-            socket.setsockopt(option, value)
-        socket.curve_publickey, socket.curve_secretkey, socket.curve_serverkey = (
-            public,
-            secret,
-            address.public,
-        )
-        monitor = socket.get_monitor_socket(
-            zmq.EVENT_DISCONNECTED | zmq.EVENT_CLOSED | zmq.EVENT_HANDSHAKE_FAILED_AUTH
-        )
-        gone = asyncio.create_task(_wait_gone(monitor))
-        talking = asyncio.create_task(self._talk(socket, address))
+        connection = _Connection(context, self._receive)
         try:
-            await asyncio.wait({gone, talking}, return_when=asyncio.FIRST_COMPLETED)
-            if talking.done():
-                talking.result()
+            connection.open(address)
+            connection.send(VERSION + call(_HELLO_ID, _HELLO))
+            await asyncio.wait({connection.ended}, timeout=HELLO_DEADLINE_S)
+            if not self.connected and not connection.ended.done():
+                raise TimeoutError
+            await connection.ended
         finally:
-            was_connected, self._socket = self._socket is not None, None
-            for task in (gone, talking):
-                task.cancel()
-            await asyncio.gather(gone, talking, return_exceptions=True)
-            socket.disable_monitor()
-            monitor.close(linger=0)
-            socket.close(linger=0)
+            was_connected, self._connection = self.connected, None
+            connection.close()
             if was_connected:
                 self._emit(LinkChanged(connected=False))
 
-    async def _talk(self, socket: zmq.asyncio.Socket, address: _Address) -> None:
-        socket.connect(f"tcp://127.0.0.1:{address.port}")
-        hello = Hello(__version__, *PROTOCOLS)
-        await socket.send(VERSION + call(_HELLO_ID, hello))
-        async with asyncio.timeout(HELLO_DEADLINE_S):
-            reply = _read(await socket.recv())
+    def _receive(self, connection: _Connection, reply: Reply) -> None:
+        if connection is not self._connection:
+            self._greeted(connection, reply)
+        elif reply.number == 0:
+            self._hear(reply.answer)
+        elif (waiting := self._calls.get(reply.number)) is not None:
+            waiting.end(_outcome(waiting.request, reply))
+
+    def _greeted(self, connection: _Connection, reply: Reply) -> None:
+        """Subscribe, and send what waits. Raises NodeRefused, WireError."""
         if reply.number != _HELLO_ID or reply.refusal is not None:
             raise NodeRefused(
                 "bad_reply", _("The node refused this app."), next_step=_("Update LMS Desktop.")
             )
-        self.node = read_answer(hello, reply.answer)
-        await socket.send(VERSION + call(_SUBSCRIBE_ID, Subscribe()))
-        for waiting in list(self._calls.values()):
-            await socket.send(waiting.frame)
-        self._socket = socket
+        self.node = read_answer(_HELLO, reply.answer)
+        connection.send(VERSION + call(_SUBSCRIBE_ID, Subscribe()))
+        for waiting in self._calls.copy().values():
+            if waiting.deadline is not None:
+                connection.send(waiting.frame)
+        self._connection = connection
         self._emit(LinkChanged(connected=True))
         self._emit(Changed(EVERYTHING, 0))
-        while True:
-            self._receive(await socket.recv())
-
-    def _receive(self, frame: bytes) -> None:
-        reply = _read(frame)
-        if reply.number == 0:
-            self._hear(reply.answer)
-            return
-        waiting = self._calls.get(reply.number)
-        if waiting is None or waiting.reply.done():
-            return
-        if reply.refusal is not None:
-            waiting.reply.set_exception(NodeRefused(reply.refusal.code, overheard(reply.refusal.words)))
-            return
-        try:
-            waiting.reply.set_result(read_answer(waiting.request, reply.answer))
-        except WireError as error:
-            log.warning("local link: %s", error)
-            waiting.reply.set_exception(_bad_reply(type(waiting.request).__name__))
 
     def _hear(self, news: msgspec.Raw) -> None:
         try:
@@ -327,9 +365,8 @@ class Link:
                 log.warning("local link: the node did not understand: %s", event)
 
     def _fail_all(self, error: IncompatibleNode | NodeUnreachable) -> None:
-        for waiting in self._calls.values():
-            if not waiting.reply.done():
-                waiting.reply.set_exception(error)
+        for waiting in self._calls.copy().values():
+            waiting.end(error)
 
     def _emit(self, event: Event) -> None:
         for subscriber in list(self._subscribers):
@@ -339,12 +376,15 @@ class Link:
                 log.exception("a subscriber of the local link failed")
 
 
-async def _wait_gone(monitor: zmq.asyncio.Socket) -> None:
-    """Return at the first event that says that the connection ended or could not be made."""
-    while True:
-        message = parse_monitor_message(await monitor.recv_multipart())
-        log.debug("local link: %s", message["event"])
-        return
+def _outcome(request: Request[Any], reply: Reply) -> object:
+    """The answer to a request, or the error to raise."""
+    if reply.refusal is not None:
+        return NodeRefused(reply.refusal.code, overheard(reply.refusal.words))
+    try:
+        return read_answer(request, reply.answer)
+    except WireError as error:
+        log.warning("local link: %s", error)
+        return _bad_reply(type(request).__name__)
 
 
 def _read(frame: bytes) -> Reply:

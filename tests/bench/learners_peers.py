@@ -19,10 +19,11 @@ import psutil
 import zmq
 
 from lms_desktop import __version__
+from lms_desktop.loop import SocketReader
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.feed import gossip
 from lms_desktop.node.links.admission import FILES_DOMAIN, PEER_DOMAIN, Admission, AllowList
-from lms_desktop.node.links.sockets import SocketReader, dialer, listener, send
+from lms_desktop.node.links.sockets import dialer, listener, send
 from lms_desktop.node.links.transport import Caller
 from lms_desktop.node.machine.loop import SYSTEM
 from lms_desktop.protocol.calls import Call, reply

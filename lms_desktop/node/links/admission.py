@@ -16,7 +16,8 @@ from types import MappingProxyType
 import zmq
 from msgspec.structs import replace
 
-from lms_desktop.node.links.sockets import Context, SocketReader, send
+from lms_desktop.loop import SocketReader
+from lms_desktop.node.links.sockets import Context, send
 from lms_desktop.node.machine.loop import Listeners
 from lms_desktop.protocol.peers import Attempt
 

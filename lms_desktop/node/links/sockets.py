@@ -1,80 +1,23 @@
-"""ZeroMQ sockets on an asyncio selector loop, without zmq.asyncio, which halves throughput: how they are made
-and read, how to listen with one, and how to notice a broken connection.
-
-A socket's FD is edge-triggered: it becomes readable once for many messages, and sending may swallow the edge.
-So a reader drains with NOBLOCK until nothing is left, and looks at EVENTS again after sending.
-"""
+"""The node's ZeroMQ sockets: how they are made, how to listen with one, and how to notice a broken
+connection."""
 
 import asyncio
-import logging
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import cast
 
 import zmq
 
+from lms_desktop.loop import SocketReader
 from lms_desktop.node.errors import PeerError, PortInUse
 from lms_desktop.protocol.calls import MAX_MESSAGE
 from lms_desktop.trust.primitives import CurveKeys
 
-DRAIN_LIMIT = 256
-"""Messages, or frames of long ones, that one socket may deliver before the others get their turn."""
-
 MAX_FRAMES = 3
 """Of a message between machines: its sender's route, a header and a body."""
 NOBLOCK = int(zmq.NOBLOCK)  # as plain numbers: combining flags of pyzmq's enum costs microseconds
-POLLIN = int(zmq.POLLIN)
 SNDMORE = int(zmq.SNDMORE) | NOBLOCK
 Context = zmq.Context[zmq.Socket[bytes]]
-_log = logging.getLogger(__name__)
-
-
-class SocketReader:
-    """Calls `receive()` for each waiting message; `receive` raises zmq.Again when there is none.
-
-    Whatever else it raises goes to the log, and the next message is read: no edge would tell of it.
-    """
-
-    def __init__(
-        self, loop: asyncio.AbstractEventLoop, socket: zmq.Socket[bytes], receive: Callable[[], None]
-    ) -> None:
-        self._loop = loop
-        self._socket = socket
-        self._receive = receive
-        self._planned = False
-        self._closed = False
-        self._descriptor = cast(int, socket.getsockopt(zmq.FD))
-        loop.add_reader(self._descriptor, self._drain)
-        self.recheck()
-
-    def recheck(self) -> None:
-        """To be called after sending on the socket."""
-        if not self._planned and not self._closed and events(self._socket) & POLLIN:
-            self._planned = True
-            self._loop.call_soon(self._drain)
-
-    def close(self) -> None:
-        """Stop reading and close the socket."""
-        if not self._closed:
-            self._closed = True
-            self._loop.remove_reader(self._descriptor)
-            self._socket.close(linger=0)
-
-    def _drain(self) -> None:
-        self._planned = False
-        try:
-            for _ in range(DRAIN_LIMIT):
-                if self._closed:
-                    return
-                self._receive()
-        except zmq.Again:
-            return
-        except Exception:
-            if self._socket.closed:
-                raise
-            _log.exception("a message could not be handled")
-        self._planned = True
-        self._loop.call_soon(self._drain)
 
 
 def listener(
@@ -157,11 +100,6 @@ def _bound(socket: zmq.Socket[bytes], high_water: int) -> None:
     socket.setsockopt(zmq.TCP_KEEPALIVE_INTVL, 2)
     socket.setsockopt(zmq.TCP_KEEPALIVE_CNT, 2)
     socket.setsockopt(zmq.TCP_MAXRT, 6_000)
-
-
-def events(socket: zmq.Socket[bytes]) -> int:
-    """POLLIN and POLLOUT as they are now; a dialer has POLLOUT only while it is connected."""
-    return cast(int, socket.getsockopt(zmq.EVENTS))
 
 
 def receive_two(socket: zmq.Socket[bytes]) -> tuple[bytes, bytes] | None:

@@ -22,10 +22,11 @@ import zmq
 from msgspec import Raw
 from msgspec.structs import replace
 
+from lms_desktop.loop import SocketReader, events
 from lms_desktop.node.errors import PeerError, RequestRefused
 from lms_desktop.node.links.admission import FILES_DOMAIN, PEER_DOMAIN, Admission
 from lms_desktop.node.links.costs import Costs
-from lms_desktop.node.links.sockets import Context, Listener, SocketReader, Watch, dialer, events, send
+from lms_desktop.node.links.sockets import Context, Listener, Watch, dialer, send
 from lms_desktop.node.machine.alarms import Alarms
 from lms_desktop.node.machine.identity import Identity
 from lms_desktop.node.machine.loop import Listeners

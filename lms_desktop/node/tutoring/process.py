@@ -16,8 +16,9 @@ from pathlib import Path
 import msgspec
 import zmq
 
+from lms_desktop.loop import SocketReader
 from lms_desktop.node.links.admission import WORKER_DOMAIN, Admission
-from lms_desktop.node.links.sockets import Context, SocketReader, listener, receive_two, send
+from lms_desktop.node.links.sockets import Context, listener, receive_two, send
 from lms_desktop.processes import NO_WINDOW, child_command, child_environment
 from lms_desktop.protocol.tutor import MAX_FRAME, Order, Report, WorkerLink
 from lms_desktop.trust.primitives import CurveKeys

@@ -11,8 +11,9 @@ import pytest
 import zmq
 from zmq.utils.monitor import parse_monitor_message
 
+from lms_desktop.loop import SocketReader, events
 from lms_desktop.node.links.admission import LOCAL_DOMAIN, PEER_DOMAIN, Admission, AllowList
-from lms_desktop.node.links.sockets import NOBLOCK, Context, SocketReader, dialer, events, listener, send
+from lms_desktop.node.links.sockets import NOBLOCK, Context, dialer, listener, send
 from lms_desktop.trust.primitives import CurveKeys
 from tests.node.stations import LOCAL, now_ms, until
 

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 import zmq
 
-from lms_desktop.node.links.sockets import SocketReader, Watch
+from lms_desktop.loop import SocketReader
+from lms_desktop.node.links.sockets import Watch
 from lms_desktop.protocol.consensus import TimeoutNow
 from tests.node.stations import Station, acquaint, until
 
