@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QDialog, QWidget
 from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.screen.page import Place
 from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.theme import theme
 from tests.views.school import SIZE, quiet, settled
 
 
@@ -47,6 +48,7 @@ class Camera:
         """Show a view by itself and write it."""
         if view not in self._views:
             self._views.append(view)  # until `put_down`: it may be shown again
+        theme.dress(view)
         view.resize(*self.size)
         view.show()
         await quiet(view.isVisible)

@@ -7,8 +7,9 @@ from collections.abc import Awaitable, Callable, Iterator
 from typing import TypeVar
 
 import pytest
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QApplication, QWidget
 from pytestqt import plugin
+from pytestqt.qtbot import QtBot
 
 from lms_desktop.demo import school as demo
 from lms_desktop.demo.school import DemoSchool
@@ -34,6 +35,20 @@ def dressed(qapp: QApplication) -> QApplication:
     """The application in the light theme."""
     theme.apply("light")
     return qapp
+
+
+@pytest.fixture
+def qtbot(qtbot: QtBot, monkeypatch: pytest.MonkeyPatch) -> QtBot:
+    """pytest-qt's; a part that a test shows by itself looks as it would in the app's window."""
+    add = qtbot.addWidget
+
+    def add_dressed(widget: QWidget) -> None:
+        if not widget.styleSheet():
+            theme.dress(widget)
+        add(widget)
+
+    monkeypatch.setattr(qtbot, "addWidget", add_dressed)
+    return qtbot
 
 
 class _Loop(Loop):

@@ -64,8 +64,10 @@ async def quiet(condition: Callable[[], bool], *, timeout_s: float = 60.0) -> No
     """Wait until `condition()` holds at three looks in a row, so that late refreshes are in."""
     seen = 0
     async with asyncio.timeout(timeout_s):
-        while seen < 3:
+        while True:
             seen = seen + 1 if condition() else 0
+            if seen == 3:
+                return
             await asyncio.sleep(0.05)
 
 

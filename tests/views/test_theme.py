@@ -1,14 +1,31 @@
 """The look: readable in both schemes, complete, and changed at once."""
 
 import re
+from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QSize, Qt
+from PySide6.QtCore import QPoint, QSize, Qt
 from PySide6.QtGui import QAccessibilityHints, QColor, QFont
-from PySide6.QtWidgets import QApplication, QComboBox, QListWidget, QMenu, QPushButton, QSpinBox, QWidget
+from PySide6.QtWidgets import (
+    QApplication,
+    QComboBox,
+    QLineEdit,
+    QListWidget,
+    QMenu,
+    QPushButton,
+    QSpinBox,
+    QToolTip,
+    QWidget,
+)
 
+from lms_desktop.demo.school import DemoSchool
 from lms_desktop.resources import resource
+from lms_desktop.views.frame.crash import fault_dialog
+from lms_desktop.views.frame.window import AppWindow
+from lms_desktop.views.machines.chooser import ChooserWindow
+from lms_desktop.views.widgets.fields import suggestions
 from lms_desktop.views.widgets.icons import icon
+from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.theme import (
     DARK,
     FONTS,
@@ -18,7 +35,7 @@ from lms_desktop.views.widgets.theme import (
     style_sheet,
     theme,
 )
-from lms_desktop.views.widgets.widgets import row
+from lms_desktop.views.widgets.widgets import label, row
 from tests.views.contrast import MIN_CONTRAST, READABLE, contrast
 
 
@@ -50,7 +67,9 @@ def test_lists_and_menus_keep_the_apps_font(dressed, kind: type[QWidget]) -> Non
     """Windows gives these kinds a font of its own, each time that its colours change."""
     QApplication.setFont(QFont("Tahoma", 5), kind.__name__)
     try:
-        widget = kind()
+        window = QWidget()
+        theme.dress(window)
+        widget = kind(window)
         widget.ensurePolished()
         assert widget.font().families() == list(FONTS)
         assert widget.font().pointSizeF() == POINT_SIZE
@@ -108,6 +127,42 @@ def test_a_change_of_scheme_reaches_everything_and_icons_follow(dressed: QApplic
     finally:
         theme.apply("light")
     assert not seen["dark"] & seen["light"]
+
+
+def test_each_window_without_a_parent_has_the_scheme_and_follows_it(dressed, loop, tmp_path: Path) -> None:
+    field = QLineEdit()
+    completer = suggestions(["Mia"], field)
+    windows = (
+        AppWindow(tmp_path, Preferences(tmp_path), known=True),
+        ChooserWindow(DemoSchool(tmp_path, ("A",))),
+        fault_dialog(None, ValueError()),
+        completer.popup(),
+    )
+    hints = [label("A hint", "muted") for _window in windows]
+    try:
+        for window, hint in zip(windows, hints, strict=True):
+            hint.setParent(window)
+            hint.ensurePolished()
+        for scheme in ("dark", "light"):
+            theme.apply(scheme)
+            inks = [hint.palette().windowText().color().name() for hint in hints]
+            assert inks == [PALETTES[scheme].muted] * len(windows)
+    finally:
+        theme.apply("light")
+        for window in (*windows[:-1], field):
+            window.deleteLater()
+
+
+def test_a_tip_has_the_look_of_its_window(dressed: QApplication, qtbot) -> None:
+    window = QWidget()
+    qtbot.addWidget(window)
+    window.show()
+    QToolTip.showText(QPoint(), "A tip", QPushButton(window))
+    (tip,) = (each for each in dressed.topLevelWidgets() if each.inherits("QTipLabel"))
+    try:
+        assert tip.grab().toImage().pixelColor(2, 2).name() == theme.palette.text
+    finally:
+        tip.close()
 
 
 def test_high_contrast_is_followed_unless_a_scheme_was_chosen(dressed: QApplication, monkeypatch) -> None:

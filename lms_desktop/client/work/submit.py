@@ -219,9 +219,10 @@ async def unfinished(session: Session) -> tuple[Unfinished, ...]:
     """Hand-ins that were cut off before they were saved; asked at sign-in, so that the work goes on. Not
     those after which the student handed in other work, here or elsewhere: the older would cover it.
     """
-    saved = {item.lane for item in await session.outbox()}
+    names = await asyncio.to_thread(lambda: list(session.drafts.names(_UNFINISHED)))
+    saved = {item.lane for item in await session.outbox()} if names else set()
     found = []
-    for name in await asyncio.to_thread(lambda: list(session.drafts.names(_UNFINISHED))):
+    for name in names:
         begun = await asyncio.to_thread(session.drafts.load, name, Unfinished)
         if begun is None:
             continue

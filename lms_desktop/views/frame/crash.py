@@ -25,6 +25,7 @@ from lms_desktop import __version__, files
 from lms_desktop.translation import _
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.messages import Messages
+from lms_desktop.views.widgets.theme import theme
 from lms_desktop.views.widgets.widgets import button, label, named, row
 
 log = logging.getLogger(__name__)
@@ -46,6 +47,8 @@ class CrashDialog(Dialog):
 
     def __init__(self, parent: QWidget | None, title: str, words: str, details: str) -> None:
         super().__init__(parent, "crash", title, _("&Close"), Messages(parent), width=560)
+        if parent is None:
+            theme.dress(self)
         self.cancel.hide()
         details = f"LMS Desktop {__version__}\n{details}"
         text = named(QPlainTextEdit(details), "crash.details", _("Details"))

@@ -163,7 +163,7 @@ class Shell(QWidget):
         self.inbox_badge = badge(0)
         self.inbox_button = icon_button("inbox", "header.inbox", _("Inbox"), self.show_inbox)
         self.inbox_button.setFixedWidth(INBOX_WIDTH)
-        self.inbox_button.setStyleSheet("text-align: left; padding-left: 8px;")
+        self.inbox_button.setProperty("role", "badged")
         self.inbox_button.setLayout(row(None, self.inbox_badge, margins=(0, 0, 4, 0)))
         line = row(
             self._menu,

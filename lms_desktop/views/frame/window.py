@@ -25,6 +25,7 @@ from lms_desktop.views.widgets.keep_on import KeepOn
 from lms_desktop.views.widgets.messages import Messages, Toasts
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.tasks import Tasks
+from lms_desktop.views.widgets.theme import theme
 from lms_desktop.views.widgets.widgets import EmptyState, button, column, named
 
 if TYPE_CHECKING:
@@ -87,6 +88,7 @@ class AppWindow(QWidget):
         self._offered_pin = False
         if not known:
             self.show_view(EmptyState("clock", _("Starting ...")))
+        theme.dress(self)
 
     def paintEvent(self, event: QPaintEvent) -> None:
         super().paintEvent(event)

@@ -16,6 +16,7 @@ from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.messages import Messages, Toasts
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.tasks import Tasks
+from lms_desktop.views.widgets.theme import theme
 from lms_desktop.views.widgets.widgets import Banner, Card, button, column, label, pill, relabel, restyle, row
 
 if TYPE_CHECKING:
@@ -211,6 +212,7 @@ class ChooserWindow(QWidget):
         )
         self.toasts = Toasts(self, self.messages)
         self.layout().addWidget(self.toasts)
+        theme.dress(self)
         self._timer = QTimer(self, interval=ASK_MS)
         self._timer.timeout.connect(self._ask)
         self._timer.start()

@@ -62,6 +62,8 @@ class CellsView(QTableView):
     def setFont(self, font: QFont | str | Sequence[str]) -> None:
         """Lines and columns follow the letters."""
         super().setFont(font)
+        # The window's style sheet gives all lists their font, and only another one outweighs it.
+        self.setStyleSheet(f"QTableView {{ font-size: {QFont(font).pointSizeF()}pt; }}")
         self.verticalHeader().setDefaultSectionSize(self.fontMetrics().height() + 10)
         for column in range(min(self.model().columnCount(), MEASURED_COLUMNS)):
             self.resizeColumnToContents(column)

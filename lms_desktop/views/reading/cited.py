@@ -146,7 +146,6 @@ class Beside(QSplitter):
             self.addWidget(part)
         self.setHandleWidth(12)
         self.setChildrenCollapsible(False)
-        self.setStyleSheet("QSplitter::handle { background: transparent; }")
         self._cited = cited
         self._gives_way = gives_way
         if gives_way is not None:

@@ -25,7 +25,7 @@ from lms_desktop.views.widgets.formats import now_ms
 from lms_desktop.views.widgets.messages import Messages, explain
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.tasks import Afresh, Tasks, Until
-from lms_desktop.views.widgets.widgets import EmptyState, boxed, button, column, label, row
+from lms_desktop.views.widgets.widgets import EmptyState, boxed, button, clear, column, label, row
 
 LOADING_SHOWN_AFTER_MS = 300
 SETTLE_MS = 60
@@ -87,21 +87,12 @@ class Page(QWidget):
         self.tasks = Tasks(context.messages)
         self._loaded = False
         self._stack = QStackedLayout(self)
-        self._stack.addWidget(QWidget())
-        bar = QProgressBar()
-        bar.setRange(0, 0)
-        bar.setTextVisible(False)
-        bar.setFixedWidth(200)
-        loading = boxed(
-            column(None, row(None, label(_("Loading ..."), "muted"), None), row(None, bar, None), None)
-        )
-        self._stack.addWidget(loading)
-        self._retry = button(_("&Try again"), "page.retry", on_click=self.refresh)
-        self._failed = EmptyState("alert", _("This cannot be shown now"), " ", self._retry)
-        self._stack.addWidget(self._failed)
+        self._instead = column()
+        """What stands in the content's place until that is loaded."""
+        self._stack.addWidget(boxed(self._instead))
         self._content: QWidget | None = None
         self._late = QTimer(self, singleShot=True, interval=LOADING_SHOWN_AFTER_MS)
-        self._late.timeout.connect(lambda: self._stack.setCurrentIndex(1))
+        self._late.timeout.connect(lambda: self._show_instead(_loading()))
         self._afresh = Afresh(self, self.tasks, "load", self.refresh, SETTLE_MS)
         self._until = Until(self, self._afresh.soon)
 
@@ -163,15 +154,27 @@ class Page(QWidget):
             if self._loaded:
                 raise
             message = explain(error)
-            self._failed.title.setText(message.text)
-            self._failed.sentence.setText(message.hint)
-            self._stack.setCurrentWidget(self._failed)
+            retry = button(_("&Try again"), "page.retry", on_click=self.refresh)
+            self._show_instead(EmptyState("alert", message.text, message.hint, retry))
             return
         self._late.stop()
         self._loaded = True
         if self._content is not None:
             self._stack.setCurrentWidget(self._content)
             QTimer.singleShot(0, self, lambda: go_on(self.window()))  # what was lost may have come only now
+        clear(self._instead)
+
+    def _show_instead(self, what: QWidget) -> None:
+        clear(self._instead)
+        self._instead.addWidget(what)
+
+
+def _loading() -> QWidget:
+    bar = QProgressBar()
+    bar.setRange(0, 0)
+    bar.setTextVisible(False)
+    bar.setFixedWidth(200)
+    return boxed(column(None, row(None, label(_("Loading ..."), "muted"), None), row(None, bar, None), None))
 
 
 class Presence:

@@ -13,6 +13,7 @@ from lms_desktop.school import deadlines
 from lms_desktop.translation import N_, _
 from lms_desktop.views.widgets.dialogs import open_file, open_files
 from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.theme import theme
 from lms_desktop.views.widgets.widgets import button, column, label, named, restyle, row
 
 LINES = (2, 7)  # at least and at most this tall
@@ -111,6 +112,7 @@ def suggestions(entries: Sequence[str], parent: QWidget) -> QCompleter:
     completer.setCaseSensitivity(Qt.CaseSensitivity.CaseInsensitive)
     popup = completer.popup()
     popup.setProperty("role", "suggestions")
+    theme.dress(popup)  # Qt gives it no parent
     longest = popup.fontMetrics().horizontalAdvance(max(entries, key=len, default=""))
     popup.setMinimumWidth(longest + popup.verticalScrollBar().sizeHint().width() + 3 * AROUND)
     return completer

@@ -3,16 +3,20 @@
 A `Palette` names colours by what they are for, never by what they look like. `apply` gives them to Qt twice:
 as a QPalette for what Fusion draws itself and as `resources/theme.qss`, a template over the same names, for
 the rest.
+
+The style sheet is each window's own (`dress`). Under one of the application, Qt styles a widget anew each
+time that it, or anything around it, is put into another; so it does once, when the widget joins its window.
 """
 
 from __future__ import annotations
 
 from dataclasses import asdict, dataclass
+from functools import lru_cache
 from string import Template
 
 from PySide6.QtCore import QObject, Qt, Signal
 from PySide6.QtGui import QColor, QFont, QFontDatabase, QPalette
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QApplication, QWidget
 
 from lms_desktop.resources import resource
 
@@ -115,10 +119,18 @@ class Theme(QObject):
         app.styleHints().setColorScheme(
             SCHEMES.get(choice, Qt.ColorScheme.Unknown)
         )  # title bars, file dialogs
+        before = style_sheet(self.palette)
         self.palette = PALETTES.get(choice) or _system_palette(app)
         app.setPalette(_qt_palette(self.palette))
-        app.setStyleSheet(style_sheet(self.palette))
+        for window in app.topLevelWidgets():
+            if window.styleSheet() == before:
+                self.dress(window)
         self.changed.emit()
+
+    def dress(self, window: QWidget) -> None:
+        """Give a window without a parent the style sheet, of this scheme and of later ones. What lies in it
+        or opens over it has that too."""
+        window.setStyleSheet(style_sheet(self.palette))
 
     def follow_system(self) -> None:
         """Change with the desktop for as long as the choice is "system"."""
@@ -152,6 +164,7 @@ def make_application() -> QApplication:
     return app
 
 
+@lru_cache(1)
 def style_sheet(palette: Palette) -> str:
     """Return `resources/theme.qss` filled in with the palette's colours and its own small pictures."""
     names = {

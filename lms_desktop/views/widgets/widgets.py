@@ -250,7 +250,6 @@ def split(object_name: str, accessible: str, *parts: QWidget, sizes: Sequence[in
     box.setSizes(sizes)
     box.setHandleWidth(gap)
     box.setChildrenCollapsible(False)
-    box.setStyleSheet("QSplitter::handle { background: transparent; }")
     return box
 
 
