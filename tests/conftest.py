@@ -21,6 +21,7 @@ from lms_desktop.views import load_qt
 from tests.quick_children import Forked
 from tests.quick_keys import derive_once, derive_quickly, use
 
+gc.set_threshold(50_000)  # imports make much, and little of it is garbage
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 load_qt()
 for _products in ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS"):
@@ -200,7 +201,6 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 def pytest_collection_finish() -> None:
     """Let the app wait as long as a busy machine takes, and the collector pass over what stays anyhow."""
     gc.freeze()
-    gc.set_threshold(20_000)
     from tests.patience import be_patient  # by now the tests have loaded what they need of the app
 
     be_patient()
