@@ -393,8 +393,8 @@ def _with_audit(changes: Changes) -> Changes:
 
 def _audited(ctx: CommandContext, kind: int, code: int, done: Done) -> AuditEntry:
     subject = EMPTIED_LINE if ctx.erased and done.quoted == ctx.index else done.subject
-    what = (done.course, done.person, done.count, subject, done.quoted)
-    return ctx.index, ctx.stamp, ctx.author, kind, code, *what
+    course, person, count = done.course, done.person, done.count
+    return ctx.index, ctx.stamp, ctx.author, kind, code, course, person, count, subject, done.quoted
 
 
 def foresee(db: Database, kind: int, body: bytes, ctx: CommandContext) -> int:

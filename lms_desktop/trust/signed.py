@@ -40,7 +40,8 @@ class Signed(Record, dict=True):
 
     def verify(self, scope: bytes, public: bytes) -> bool:
         """Whether the holder of this key signed exactly these bytes, for this scope."""
-        return verify(public, self.TAG + scope + self.raw[SIGNATURE_BYTES:], self.signature)
+        raw = self.raw
+        return verify(public, self.TAG + scope + raw[SIGNATURE_BYTES:], raw[:SIGNATURE_BYTES])
 
     @property
     def raw(self) -> bytes:

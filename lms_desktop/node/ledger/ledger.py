@@ -247,7 +247,8 @@ class Ledger(LedgerView):
         if head != entry.head:
             self.halt_altered(entry.index)
             return None
-        self.stamp = max(self.stamp, entry.stamp)
+        if entry.stamp > self.stamp:
+            self.stamp = entry.stamp
         if entry.index == 1:
             result = self._apply_genesis(entry)
         elif checked is not None:
@@ -321,7 +322,8 @@ class Ledger(LedgerView):
         author = self._authors.find(envelope.author)
         if author is None or author.public is None:
             return self._refuse(entry, checked, Code.UNKNOWN_AUTHOR)
-        if not self._signatures.is_signed(self._school(), checked, author.public):
+        cluster_id = self._school()
+        if not self._signatures.is_signed(cluster_id, checked, author.public):
             return self._refuse(entry, checked, Code.BAD_SIGNATURE)
         judged = self._lanes.judge(envelope, checked.envelope_hash)
         if isinstance(judged, Settled):
@@ -329,7 +331,20 @@ class Ledger(LedgerView):
             return self._record(entry, Ruling(judged.code), checked)
         if judged is not None:
             return self._refuse(entry, checked, judged)
-        context = self._context(entry, envelope, checked, author)
+        context = rulebook.CommandContext(
+            entry.index,
+            self.stamp,
+            envelope.author,
+            envelope.lane,
+            envelope.seq,
+            cluster_id,
+            valid_times(self._db, cluster_id, checked.envelope_hash, checked.tickets)
+            if checked.tickets
+            else (),
+            len(self.voters),
+            author,
+            self._past,
+        )
         if not guarded:
             return self._apply_rules(entry, checked, envelope, context)
         return self._apply_guarded(entry, checked, envelope, context)
@@ -371,24 +386,6 @@ class Ledger(LedgerView):
         if envelope.kind == Purge.KIND and not verdict.code:
             self._erase(entry.index)
         return self._record(entry, verdict, checked, effects, takes_place=True)
-
-    def _context(
-        self, entry: Entry, envelope: Envelope, checked: Checked, signer: rulebook.Principal
-    ) -> rulebook.CommandContext:
-        return rulebook.CommandContext(
-            entry.index,
-            self.stamp,
-            envelope.author,
-            envelope.lane,
-            envelope.seq,
-            self._school(),
-            valid_times(self._db, self._school(), checked.envelope_hash, checked.tickets)
-            if checked.tickets
-            else (),
-            len(self.voters),
-            signer,
-            self._past,
-        )
 
     def _erase(self, purge: int) -> None:
         """Erase in the log what the purge at this index erased in the tables."""

@@ -9,8 +9,11 @@ checks again by itself when the author turns out to have another key at that ind
 only ever a hint.
 """
 
+import contextlib
 import logging
+import os
 import sqlite3
+import sys
 import threading
 from collections.abc import Iterable, Sequence
 from queue import SimpleQueue
@@ -48,9 +51,9 @@ class Checked:
     """A command's payload taken apart; `envelope` is None for bytes that are no whole command,
     `erased` what is left of an erased one.
 
-    `place` is as claimed, and `NO_PLACE` for what is no command. `key` is the key tried (empty: none was
-    known) and `signed` whether its signature is right, once `busy`, which the helper holds while it checks,
-    is free; it is None before the payload is prepared.
+    `place` is as claimed, and `NO_PLACE` for what is no command. `tried` is the key that was tried last
+    (empty: none) and whether the signature is its. The helper holds `busy` while it checks; that is None
+    before the payload is prepared.
     """
 
     __slots__ = (
@@ -60,16 +63,14 @@ class Checked:
         "envelope",
         "envelope_hash",
         "erased",
-        "key",
         "payload_hash",
         "place",
-        "signed",
         "tickets",
+        "tried",
     )
 
     def __init__(self, payload: bytes) -> None:
-        self.key = b""
-        self.signed = False
+        self.tried = b"", False
         self.busy: threading.Lock | None = None
         self._follows: tuple[bytes, int, int, int] | None = None
         self.envelope: Envelope | None
@@ -98,8 +99,7 @@ class Checked:
 
     def try_key(self, cluster_id: bytes, key: bytes) -> None:
         """Find out whether the holder of this key signed it; not while the helper does."""
-        self.signed = self.envelope is not None and self.envelope.verify(cluster_id, key)
-        self.key = key
+        self.tried = key, self.envelope is not None and self.envelope.verify(cluster_id, key)
 
 
 _Job = tuple[bytes, list[tuple[Checked, bytes]], threading.Lock]
@@ -157,7 +157,7 @@ class SignatureChecker:
                 continue
             checked.busy = busy
             key = self._keys.get(checked.place[0], b"")
-            if key != checked.key:  # none is known, or it was tried on arrival
+            if key != checked.tried[0]:  # none is known, or it was tried on arrival
                 batch.append((checked, key))
                 if len(batch) == JOB:
                     self._give(cluster_id, batch, busy)
@@ -171,23 +171,30 @@ class SignatureChecker:
 
     def take(self, payload: bytes) -> Checked:
         """The payload taken apart, which is asked for no more."""
-        checked = self.take_apart(payload)
-        del self._kept[payload]
+        checked = self._kept.pop(payload, None)
+        if checked is None:
+            return Checked(payload)
         self._bytes -= len(payload)
         return checked
 
     def is_signed(self, cluster_id: bytes, checked: Checked, public: bytes) -> bool:
         """Whether the author, who has this key now, signed it. Waits for the helper where it is at it; checks
         here and now where that tried another key."""
+        key, signed = checked.tried
+        if key == public:
+            return signed
         if checked.busy is not None:
             with checked.busy:
                 pass
-        if checked.key != public:
+        if checked.tried[0] != public:
             self.learn(checked.place[0], public)
             checked.try_key(cluster_id, public)
-        return checked.signed
+        return checked.tried[1]
 
     def _help(self) -> None:
+        if sys.platform == "linux":  # woken after each signature, it would else push the node's loop aside
+            with contextlib.suppress(OSError):
+                os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
         while (job := self._jobs.get()) is not None:
             cluster_id, batch, busy = job
             try:

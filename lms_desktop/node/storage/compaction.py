@@ -46,8 +46,8 @@ def _make(storage: Storage, configuration_of: Callable[[Entry], Configuration]) 
         while first <= last:
             if storage.base != base:  # a fetch was faster
                 return
-            entries = storage.entries(first, min(first + READ_ROWS, last + 1), layout.PIECE_BYTES)
-            sealing.add(entries, storage.payload_hashes(first, first + len(entries)))
+            entries, hashes = storage.with_hashes(first, min(first + READ_ROWS, last + 1), layout.PIECE_BYTES)
+            sealing.add(entries, hashes)
             yield partial(draft.add, [entry.payload for entry in entries])
             history += configurations(entries, configuration_of)
             first += len(entries)

@@ -4,7 +4,7 @@ piece by piece, so that few payloads lie in memory."""
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from itertools import count
+from itertools import accumulate, count
 from pathlib import Path
 from typing import Final, Protocol
 
@@ -131,8 +131,7 @@ class SegmentDraft:
         if self._draft is None:
             self._draft = self._files.draft(self._name)
         place = layout.payloads_start(self._size) + self._offsets[-1]
-        for payload in payloads:
-            self._offsets.append(self._offsets[-1] + len(payload))
+        self._offsets += accumulate(map(len, payloads), initial=self._offsets.pop())
         self._files.write(self._draft, place, b"".join(payloads))
 
     def keep(self) -> None:

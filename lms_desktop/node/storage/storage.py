@@ -303,10 +303,18 @@ class Storage:
         SegmentDamaged."""
         return self._tiers.entries(lo, hi, max_bytes)
 
-    def payload_hashes(self, lo: int, hi: int) -> Sequence[bytes]:
-        """H(payload) of entries lo .. hi - 1, which lie in rows, as it was when they came."""
-        rows = self.db.execute("SELECT hash FROM raft_log WHERE idx >= ? AND idx < ? ORDER BY idx", (lo, hi))
-        return [hashed for (hashed,) in rows]
+    def with_hashes(self, lo: int, hi: int, max_bytes: int) -> tuple[list[Entry], list[bytes]]:
+        """As `entries`, of those that lie in rows; and H(payload) of each, as it was when they came."""
+        entries, hashes = [], []
+        for index, term, type_, stamp, payload, head, hashed in self.db.execute(
+            f"SELECT {ENTRY}, hash FROM raft_log WHERE idx >= ? AND idx < ? ORDER BY idx", (lo, hi)
+        ):
+            entries.append(Entry(index, term, type_, stamp, payload, head))
+            hashes.append(hashed)
+            max_bytes -= len(payload)
+            if max_bytes <= 0:
+                break
+        return entries, hashes
 
     def of_types(self, *types: int) -> Sequence[Entry]:
         """All entries of these types above the base, ascending."""

@@ -52,7 +52,7 @@ def test_nothing_is_believed_of_an_author_whose_key_is_not_known(checker: Signat
     payload = command(SigningKey.generate())
     checker.prepare(SCHOOL, [payload])
     checked = checker.take(payload)
-    assert (checked.key, checked.signed) == (b"", False)
+    assert checked.tried == (b"", False)
 
 
 @pytest.mark.parametrize("tickets", [(), (b"t" * 100,)])
