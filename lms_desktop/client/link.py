@@ -22,7 +22,7 @@ import msgspec
 import zmq
 
 from lms_desktop import __version__, files
-from lms_desktop.client.errors import ClientError, IncompatibleNode, NodeRefused, NodeUnreachable
+from lms_desktop.client.errors import IncompatibleNode, NodeRefused, NodeUnreachable
 from lms_desktop.loop import SocketReader, selector_loop
 from lms_desktop.protocol import local
 from lms_desktop.protocol.calls import MAX_MESSAGE, A, Reply, Request, call, read_answer
@@ -152,6 +152,9 @@ class _Connection:
 
     def _gone(self) -> None:
         self._monitor.recv_multipart(zmq.NOBLOCK)
+        with contextlib.suppress(zmq.Again):
+            while True:  # a node answers what it can before it goes
+                self._receive()
         if not self.ended.done():
             self.ended.set_result(None)
 
@@ -236,10 +239,14 @@ class Link:
                 self._loop.call_soon_threadsafe(self._begin, made, timeout_s)
             except RuntimeError:  # the link was closed just now
                 raise _unreachable() from None
-            outcome: A | ClientError = await made.outcome
+            outcome: A | Exception = await made.outcome
+        except asyncio.CancelledError:
+            with contextlib.suppress(RuntimeError):
+                self._loop.call_soon_threadsafe(made.give_up)  # its deadline would keep its bytes
+            raise
         finally:
             del self._calls[number]
-        if isinstance(outcome, ClientError):
+        if isinstance(outcome, Exception):
             raise outcome
         return outcome
 
@@ -385,6 +392,8 @@ def _outcome(request: Request[Any], reply: Reply) -> object:
     except WireError as error:
         log.warning("local link: %s", error)
         return _bad_reply(type(request).__name__)
+    except Exception as fault:  # of ours: the caller tells it
+        return fault
 
 
 def _read(frame: bytes) -> Reply:

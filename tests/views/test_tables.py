@@ -5,8 +5,10 @@ from dataclasses import dataclass
 import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QWidget
 
 from lms_desktop.views.widgets.tables import MEASURED_ROWS, TONE, Column, RowsModel, Table
+from lms_desktop.views.widgets.widgets import column
 
 
 @dataclass(frozen=True)
@@ -149,3 +151,16 @@ def test_a_wide_table_asks_its_cells_for_what_is_seen_of_them(dressed, qtbot, mo
     table.resize(320, 200)
     table.grab()
     assert 0 < len(asked) < MEASURED_ROWS * len(columns)
+
+
+def test_a_table_that_was_fitted_before_it_had_a_window_shows_its_rows_whole(dressed, qtbot) -> None:
+    window = QWidget()
+    qtbot.addWidget(window)
+    table: Table[Pupil] = Table("test.pupils", "Pupils", COLUMNS[1:], identity=lambda pupil: pupil.number)
+    table.show_rows(PUPILS)
+    table.fit()
+    window.setLayout(column(table, None))
+    window.resize(700, 500)
+    with qtbot.waitExposed(window):
+        window.show()
+    assert table.viewport().rect().contains(table.visualRect(table.rows.index(len(PUPILS) - 1, 0)))

@@ -167,6 +167,7 @@ class Page(QWidget):
     def _show_instead(self, what: QWidget) -> None:
         clear(self._instead)
         self._instead.addWidget(what)
+        QTimer.singleShot(0, self, lambda: go_on(self.window()))  # back to "Try again"
 
 
 def _loading() -> QWidget:

@@ -19,7 +19,7 @@ from PySide6.QtCore import (
     Qt,
     Signal,
 )
-from PySide6.QtGui import QColor, QFont, QFontMetrics, QKeyEvent, QPainter, QResizeEvent
+from PySide6.QtGui import QColor, QFont, QFontMetrics, QKeyEvent, QPainter, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import (
     QAbstractItemView,
     QHeaderView,
@@ -269,6 +269,10 @@ class Table(QTableView, Generic[Row]):
             self.picked.emit(None)
         self._widen()
         self.updateGeometry()
+
+    def showEvent(self, event: QShowEvent) -> None:
+        self._fit()  # its heading has its height only in a window
+        super().showEvent(event)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         self._widen()
