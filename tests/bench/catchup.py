@@ -1,8 +1,10 @@
 """Three node processes, CURVE and fsync on, whose ledger has 100,000 signed commands; one comes up behind.
 
-`wiped_s`: from the start of a node process with an empty folder to all of it verified and applied there.
-`behind_s`: likewise of one that lacks 1,000, from when its links are up. `*_lag_ms`: how late its loop was at
-worst meanwhile; `leader_lag_ms`: the leader's.
+`wiped_s`: from the start of a node process that has the school's first entries alone (who lacks these
+hears no leader) to all of it verified and applied there.
+`fetched_s`: of that, until all segments are on its disk; it applies the first meanwhile.
+`behind_s`: as `wiped_s`, of one that lacks 1,000, from when its links are up.
+`*_lag_ms`: how late its loop was at worst meanwhile; `leader_lag_ms`: the leader's.
 """
 
 import shutil
@@ -46,6 +48,7 @@ def _measure(folder: Path, count: int) -> Mapping[str, float]:
     storage = Storage.open(Path(second.folder))
     storage.adopt(bytes.fromhex(second.incarnation))
     storage.close()
+    cluster.write(school.entries, [away])
     try:
         for machine in (first, second):
             cluster.start(machine.number)
@@ -54,6 +57,7 @@ def _measure(folder: Path, count: int) -> Mapping[str, float]:
         cluster.start(away.number)
         client = cluster.client(away.number)
         _progress(leader)
+        figures["fetched_s"] = _fetched(Path(away.folder), Path(first.folder), began)
         figures["wiped_s"], figures["wiped_lag_ms"] = _caught_up(client, leader, began)
         _, figures["leader_lag_ms"] = _progress(leader)
         client.close()
@@ -70,6 +74,16 @@ def _measure(folder: Path, count: int) -> Mapping[str, float]:
         return figures
     finally:
         cluster.close()
+
+
+def _fetched(folder: Path, source: Path, began: float) -> float:
+    """Seconds since `began` until the one folder has the segments of the other."""
+    wanted = [folder / file.relative_to(source) for file in source.glob("segments/*.bodies")]
+    while not all(file.exists() for file in wanted):
+        if time.perf_counter() - began > WAIT_S:
+            raise RuntimeError("the machine did not fetch its segments")
+        time.sleep(0.02)
+    return time.perf_counter() - began
 
 
 def _caught_up(client: Client, leader: Client, began: float) -> tuple[float, float]:

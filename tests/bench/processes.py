@@ -126,9 +126,9 @@ class Cluster:
         servers = [Server(each.number, bytes.fromhex(each.incarnation)) for each in self.plan.machines]
         return encode_configuration(Configuration.of(servers), admitted)
 
-    def write(self, entries: Sequence[Entry]) -> None:
-        """Give every node this log, committed."""
-        for machine in self.plan.machines:
+    def write(self, entries: Sequence[Entry], machines: Sequence[Machine] = ()) -> None:
+        """Give these nodes, or all, this log, committed."""
+        for machine in machines or self.plan.machines:
             storage = Storage.open(Path(machine.folder))
             storage.adopt(bytes.fromhex(machine.incarnation))
             storage.write(HardState(term=1, commit=len(entries)), None, entries)
