@@ -44,8 +44,7 @@ from lms_desktop.views.frame.loop import Loop
 from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.machines.chooser import ChooserWindow
 from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
-from lms_desktop.views.people.people import AddDialog
-from lms_desktop.views.people.people_import import ImportDialog
+from lms_desktop.views.people.people import AddDialog, ImportDialog
 from lms_desktop.views.people.slips import SlipsDialog
 from lms_desktop.views.questions.reply import PagePickerDialog
 from lms_desktop.views.questions.trying import TryingDialog

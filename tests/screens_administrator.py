@@ -17,7 +17,7 @@ from lms_desktop.views.frame.doctor import DoctorDialog
 from lms_desktop.views.frame.settings import SchoolDialog
 from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.machines.machine_dialogs import FilesDialog, RenameDialog, RestartDialog, RoomDialog
-from lms_desktop.views.machines.tutors import SampleDialog
+from lms_desktop.views.machines.machines import SampleDialog
 from lms_desktop.views.people.erasing import EraseEntryDialog, ErasePersonDialog
 from lms_desktop.views.people.people import EditDialog
 from lms_desktop.views.screen.page import Context, Place

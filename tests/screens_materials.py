@@ -18,9 +18,9 @@ from lms_desktop.views.courses.material_dialogs import (
     ChangeFilesDialog,
     LinkDialog,
     MaterialFilesDialog,
+    PageDialog,
     SectionDialog,
 )
-from lms_desktop.views.courses.page_dialog import PageDialog
 from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.screen.page import Place
 from tests.views.camera import Camera

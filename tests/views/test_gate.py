@@ -31,9 +31,9 @@ from lms_desktop.views.courses.material_dialogs import (
     ChangeFilesDialog,
     LinkDialog,
     MaterialFilesDialog,
+    PageDialog,
     SectionDialog,
 )
-from lms_desktop.views.courses.page_dialog import PageDialog
 from lms_desktop.views.courses.publishing import LaterDialog
 from lms_desktop.views.courses.roll import DueDialog, ExcuseDialog, ExtendDialog
 from lms_desktop.views.courses.versions import VersionsDialog

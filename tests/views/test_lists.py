@@ -17,7 +17,7 @@ from lms_desktop.school.materials import Material, MaterialRow
 from lms_desktop.school.standings import StandingRow, ToGradeRow
 from lms_desktop.views.courses.announcements import AnnouncementCard, AnnouncementList
 from lms_desktop.views.home import today
-from lms_desktop.views.home.home import BESIDE
+from lms_desktop.views.home.today import BESIDE
 from lms_desktop.views.screen.page import Place
 from lms_desktop.views.widgets.flow import Columns
 from lms_desktop.views.widgets.focus import tab_order
@@ -112,7 +112,7 @@ def test_today_stays_as_it_is_while_only_others_have_news(context, qtbot, run, m
         return found
 
     monkeypatch.setattr(today.api, "student_today", look)
-    monkeypatch.setattr("lms_desktop.views.home.home.now_ms", lambda: NOW)
+    monkeypatch.setattr("lms_desktop.views.home.today.now_ms", lambda: NOW)
     page = today.StudentToday(context, Place("student"))
     qtbot.addWidget(page)
     run(page.load())

@@ -32,9 +32,9 @@ from lms_desktop.views.courses.material_dialogs import (
     ChangeFilesDialog,
     LinkDialog,
     MaterialFilesDialog,
+    PageDialog,
     SectionDialog,
 )
-from lms_desktop.views.courses.page_dialog import PageDialog
 from lms_desktop.views.courses.parts import Actions, CoursePart, files_text, more_menu, taken_back, with_menu
 from lms_desktop.views.courses.publishing import DraftsCard
 from lms_desktop.views.courses.versions import VersionsDialog

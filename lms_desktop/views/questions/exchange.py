@@ -10,10 +10,10 @@ from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QFrame, QPushButton
 
 from lms_desktop.client.courses.sources import Source
-from lms_desktop.client.questions.exchanges import Verdict
-from lms_desktop.translation import _, ngettext
+from lms_desktop.client.questions.exchanges import Exchange, Verdict
+from lms_desktop.client.questions.records import Opens
+from lms_desktop.translation import N_, _, ngettext
 from lms_desktop.views.questions.care import CareCard
-from lms_desktop.views.questions.records import RecordsCard
 from lms_desktop.views.reading.generated import GeneratedText
 from lms_desktop.views.screen.page import Place
 from lms_desktop.views.screen.talk import BUSY, AskState, check_text, progress_text
@@ -32,9 +32,19 @@ from lms_desktop.views.widgets.widgets import (
     label,
     pill,
     plain_tip,
+    relabel,
     row,
 )
 
+_SCREENS = {
+    Opens.ASSIGNMENT: ("assignment", N_("Open the assignment")),
+    Opens.GRADE: ("assignment", N_("Open the grade")),
+    Opens.FEEDBACK: ("assignment", N_("Open the feedback")),
+    Opens.GRADING: ("grading", N_("Open the assignment")),
+    Opens.COURSE: ("course", N_("Open the course")),
+    Opens.WORK: ("mywork", N_("Open my work")),
+    Opens.GRADES: ("grades", N_("Open my grades")),
+}
 SHOWN_HEIGHT = 110  # pixels of what was shown with a question: the rest scrolls
 FRAME_MS = 60  # at most so often a streaming answer is laid out
 CHECK_TONES = {
@@ -42,6 +52,44 @@ CHECK_TONES = {
     Verdict.BORDERLINE: ("info", "warning"),
     Verdict.DECLINED: ("alert", "warning"),
 }
+
+
+class RecordsCard(Card):
+    """Part of an exchange; hidden where the tutor answered. Whoever else reads it sees what it was about."""
+
+    def __init__(self, name: str, zone: str, go: Callable[[Place], Any] | None) -> None:
+        super().__init__(gap=10)
+        self._zone = zone
+        self._go = go
+        self._place: Place | None = None
+        self._at = label("", "small")
+        self._text = label("", wrap=True, selectable=True)
+        self._open = button("", f"{name}.open", symbol="open", on_click=self._on_open)
+        heading = label(_("From the school's records"), "strong")
+        self.body.addLayout(row(IconLabel("school", "accent", 18), heading, None, self._at))
+        self.body.addWidget(self._text)
+        self.body.addLayout(row(self._open, None))
+        self.hide()
+
+    def show_exchange(self, exchange: Exchange | None) -> None:
+        """Show what the records answer to it, if they do."""
+        self.setVisible(exchange is not None and exchange.by_records)
+        if exchange is None or not exchange.by_records:
+            return
+        found = exchange.records
+        self._text.setText(exchange.reason if found is None else "\n".join(found.lines))
+        known_at = found.at if found is not None else 0
+        self._at.setText(_("As of {when}").format(when=when(known_at, self._zone, now_ms())))
+        self._at.setVisible(known_at > 0)
+        self._open.setVisible(self._go is not None and found is not None and found.opens is not None)
+        if found is not None and found.opens is not None:
+            screen, words = _SCREENS[found.opens]
+            self._place = Place(screen, found.number, found.title)
+            relabel(self._open, _(words))
+
+    def _on_open(self) -> None:
+        if self._go is not None and self._place is not None:
+            self._go(self._place)
 
 
 @dataclass(frozen=True, slots=True)

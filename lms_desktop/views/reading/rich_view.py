@@ -20,8 +20,8 @@ from PySide6.QtWidgets import QTextBrowser
 
 from lms_desktop.translation import _
 from lms_desktop.views.reading.browser import ask_to_open
-from lms_desktop.views.reading.code_text import dress, selected
 from lms_desktop.views.reading.decoded import Drawing, Markup, Output, PlainText, RichText
+from lms_desktop.views.reading.text_view import dress, selected
 from lms_desktop.views.widgets.theme import CODE_FONTS, theme
 from lms_desktop.views.widgets.widgets import named
 

@@ -1,20 +1,39 @@
-"""Shows text and code with the numbers of its lines."""
+"""Shows text and code with the numbers of its lines, in the colours of both schemes."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
 from PySide6.QtCore import QMimeData, QRect, Qt
-from PySide6.QtGui import QColor, QFont, QPainter, QPaintEvent, QResizeEvent, QTextBlock
+from PySide6.QtGui import (
+    QColor,
+    QFont,
+    QPainter,
+    QPaintEvent,
+    QResizeEvent,
+    QTextBlock,
+    QTextCharFormat,
+    QTextCursor,
+    QTextLayout,
+)
 from PySide6.QtWidgets import QPlainTextEdit, QWidget
 
 from lms_desktop.translation import _
-from lms_desktop.views.reading.code_text import dress, selected
-from lms_desktop.views.reading.decoded import PlainText
+from lms_desktop.views.reading.decoded import COLOURS, PlainText
 from lms_desktop.views.widgets.theme import CODE_FONTS, theme
 from lms_desktop.views.widgets.widgets import named
 
 TAB = 4
+_ROLES = {
+    "comment": "muted",
+    "keyword": "accent",
+    "string": "success",
+    "number": "warning",
+    "name": "text",
+    "removed": "danger",
+    "added": "success",
+}
+"""By what a piece of code is: the colour of the theme."""
 
 
 class TextView(QPlainTextEdit):
@@ -94,3 +113,26 @@ class _LineNumbers(QWidget):
         painter = QPainter(self)
         self._view.paint_numbers(painter, self.width())
         painter.end()
+
+
+def dress(block: QTextBlock, places: Sequence[int]) -> None:
+    """Give the places of a line their colours, as `PlainText` has them; its text stays plain."""
+    ranges = []
+    for start, length, colour in zip(places[::3], places[1::3], places[2::3], strict=True):
+        what = COLOURS[colour]
+        look = QTextCharFormat()
+        look.setForeground(QColor(getattr(theme.palette, _ROLES[what])))
+        if what == "name":
+            look.setFontWeight(QFont.Weight.Bold)
+        piece = QTextLayout.FormatRange()
+        piece.start, piece.length, piece.format = start, length, look
+        ranges.append(piece)
+    block.layout().setFormats(ranges)
+    block.document().markContentsDirty(block.position(), block.length())
+
+
+def selected(cursor: QTextCursor) -> QMimeData:
+    """What a text gives to the clipboard: plain, whatever it looks like."""
+    data = QMimeData()
+    data.setText(cursor.selection().toPlainText())
+    return data

@@ -23,7 +23,7 @@ FILES = N_(
     "Documents, pictures, text (*.pdf *.png *.jpg *.jpeg *.tif *.tiff *.gif *.bmp *.webp *.txt *.md *.py "
     "*.java *.c *.h *.cpp *.js *.html *.css *.sql *.r *.csv)"
 )
-LIST_ROWS, TEXT_HEIGHT = 8, 300
+TEXT_HEIGHT = 300
 
 Taken = Callable[[api.Made], Any]
 
