@@ -37,14 +37,15 @@ CHECKS = {
     "style (ruff)": ("ruff", "check", "--output-format", "concise"),
     "layout (ruff format)": ("ruff", "format", "--check", "--output-format", "concise"),
     "layers (import-linter)": ("lint-imports", "--no-logo"),
-    "imports of the tests (pytest)": ("pytest", "--collect-only", "-qq", "--no-header"),
 }
-"""The last also compiles what four processes of tests would else compile at once, each for itself."""
+IMPORTS = "imports of the tests (pytest)"
+"""This check also compiles what the processes of tests would else compile at once, each for itself."""
 TYPES = "types (mypy)"
 """The longest check runs beside the others and the tests, with what they leave of the processor."""
 LEAST_URGENT = 19  # nice(2)
-SIDE_BY_SIDE = ("-n", "4", "--dist", "loadfile", "--no-loadscope-reorder")
-"""How pytest runs: four files at a time, the longest first (`tests/conftest.py`): tests wait as much as they
+SIDE_BY_SIDE = ("--dist", "loadfile", "--no-loadscope-reorder")
+AT_ONCE, AT_ONCE_LONG = 5, 4
+"""How many files pytest runs at a time, the longest first (`tests/conftest.py`): tests wait as much as they
 work."""
 
 # What pip's output shows, and what that means for a person. First match wins.
@@ -243,11 +244,13 @@ def test(arguments: list[str], *, tutor: bool, long: bool, windows: bool) -> int
     types = begin_check("mypy")
     if hasattr(os, "setpriority"):
         os.setpriority(os.PRIO_PROCESS, types.pid, LEAST_URGENT)
+    chosen = "not windows" if long else "not long and not windows"
     checks = {name: begin_check(*command) for name, command in CHECKS.items()}
+    checks[IMPORTS] = begin_check("pytest", "--collect-only", "-qq", "--no-header", "-m", chosen)
     failed = [name for name, check in checks.items() if not has_passed(name, check)]
     print("\n== tests (pytest)", flush=True)
-    chosen = "not windows" if long else "not long and not windows"
-    if run("pytest", *SIDE_BY_SIDE, "-m", chosen, *arguments, folder=ROOT):
+    at_once = AT_ONCE_LONG if long else AT_ONCE
+    if run("pytest", "-n", str(at_once), *SIDE_BY_SIDE, "-m", chosen, *arguments, folder=ROOT):
         failed.append("tests (pytest)")
     if not has_passed(TYPES, types):
         failed.append(TYPES)

@@ -8,6 +8,7 @@ import os
 import signal
 import subprocess
 import sys
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -43,6 +44,7 @@ settings.load_profile("lms")
 # finalizer then waits for them for ever. Such a context ends with the process instead.
 zmq.Context.__del__ = lambda context: None  # type: ignore[method-assign]
 
+HERE = Path(__file__).parent
 ARGON2 = ("trust", "e2e/test_admin.py", "views/test_lost_work.py", "windows")
 """Where keys are made as in the product, whose own programs open them there; elsewhere it goes quickly."""
 
@@ -185,6 +187,15 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> object:
 def _unit(nodeid: str) -> str:
     file = nodeid.split("::", 1)[0]
     return TOGETHER.get(file, file)
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Do not even import long tests that are left out; but those of the views, which mypy does not read."""
+    if config.getoption("markexpr").startswith("not long") and collection_path.is_relative_to(HERE):
+        file = collection_path.relative_to(HERE).as_posix()
+        if file.startswith(LONG) and not file.startswith("views/"):
+            return True
+    return None
 
 
 @pytest.hookimpl(tryfirst=True)

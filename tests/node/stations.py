@@ -85,10 +85,11 @@ def acquaint(all_: list[Station]) -> None:
 
 async def until(condition: Callable[[], object], seconds: float = 90.0) -> None:
     """Wait for a condition, with a deadline."""
-    deadline = time.monotonic() + seconds
+    began = time.monotonic()
     while not condition():
-        assert time.monotonic() < deadline, "the condition did not come true in time"
-        await asyncio.sleep(0.005)
+        waited = time.monotonic() - began
+        assert waited < seconds, "the condition did not come true in time"
+        await asyncio.sleep(0.005 if waited < 0.2 else 0.02)
 
 
 def stops(error: Exception) -> None:
