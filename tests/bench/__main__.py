@@ -18,7 +18,7 @@ from pathlib import Path
 import psutil
 import zmq
 
-from tests.bench.against import PAIRS, PAIRS_QUICK, NotMeasured, compare, shown, take_turns
+from tests.bench.against import PAIRS, PAIRS_QUICK, NotMeasured, compare, shown
 
 NAMES = (
     "app",
@@ -61,23 +61,17 @@ def main() -> int:
     parser.add_argument("--against", metavar="COMMIT", help="measure that build too, in turns with this one")
     parser.add_argument("--pairs", type=int, help=f"turns of --against: {PAIRS}, with --quick {PAIRS_QUICK}")
     parser.add_argument("--json", type=Path, metavar="FILE", help="write the figures as one flat JSON object")
-    parser.add_argument("--turns", action="store_true", help=argparse.SUPPRESS)  # how --against starts it
     arguments = parser.parse_args()
     module = importlib.import_module(
         f"tests.bench.{arguments.name}" + "_" * keyword.iskeyword(arguments.name)
     )
-    if arguments.turns:
-        take_turns(module.turns(arguments.quick))
-        return 0
     started = time.monotonic()
     document = {"bench": arguments.name, "machine": machine(), "quick": arguments.quick}
     if arguments.against is not None:
         options = [f"--{name}" for name in ("quick", "long") if getattr(arguments, name)]
         pairs = arguments.pairs or (PAIRS_QUICK if arguments.quick else PAIRS)
         try:
-            compared = compare(
-                arguments.name, arguments.against, *options, pairs=pairs, has_turns=hasattr(module, "turns")
-            )
+            compared = compare(arguments.name, arguments.against, *options, pairs=pairs)
         except NotMeasured as error:
             print(error, file=sys.stderr)
             return 1

@@ -1,8 +1,8 @@
 """Two builds measured in turns on this machine, so that what disturbs it disturbs both.
 
 The other build is a commit in a git worktree of its own. This build's benchmark drives both; where it cannot
-drive the other, that one's own does. A benchmark that has `turns` stays up in both builds, which take many
-short ones, so that a few per cent can be told.
+drive the other, that one's own does. A benchmark with a file `NAME_turns.py` stays up in both builds, which
+take many short turns, so that a few per cent can be told.
 """
 
 import contextlib
@@ -108,10 +108,10 @@ def shown(value: float) -> str:
     return f"{value:,.0f}" if abs(value) >= 100 else f"{value:,.3f}"
 
 
-def compare(name: str, commit: str, *options: str, pairs: int, has_turns: bool = False) -> Comparison:
+def compare(name: str, commit: str, *options: str, pairs: int) -> Comparison:
     """Run a benchmark on this build and on the commit's, so many times each. Raises NotMeasured."""
     with beside(commit) as other:
-        pair = _turns if has_turns else _runs
+        pair = _turns if _turns_of(name).exists() else _runs
         done: list[Pair] = []
         for number in range(1, pairs + 1):
             try:
@@ -122,7 +122,6 @@ def compare(name: str, commit: str, *options: str, pairs: int, has_turns: bool =
                 print(f"{commit} is measured by its own benchmark, which may differ", flush=True)
                 shutil.rmtree(other / "tests")
                 _git(other, "checkout", "--", "tests")
-                pair = _runs
                 done += pair(other, name, options)
             print(f"pair {number} of {pairs} is done", flush=True)
     return Comparison.of(done)
@@ -136,7 +135,7 @@ def _runs(other: Path, name: str, options: Sequence[str]) -> list[Pair]:
 
 def _turns(other: Path, name: str, options: Sequence[str]) -> list[Pair]:
     """All turns of both builds; chance says which of two is first. Raises NotMeasured."""
-    command = (sys.executable, "-m", "tests.bench", name, *options, "--turns")
+    command = (sys.executable, "-P", str(_turns_of(name)), *options)
     with contextlib.ExitStack() as stack:
         running = {
             build: stack.enter_context(
@@ -165,10 +164,8 @@ def _turn(build: Path, running: subprocess.Popen[bytes]) -> dict[str, float] | N
     return None if line is None else dict(json.loads(line))
 
 
-def take_turns(turns: Iterator[Mapping[str, float]]) -> None:
-    """The other end of `_turn`: one turn for each line that comes in."""
-    for _, figures in zip(sys.stdin, turns, strict=False):
-        print(json.dumps(figures), flush=True)
+def _turns_of(name: str) -> Path:
+    return ROOT / "tests" / "bench" / f"{name}_turns.py"
 
 
 @contextlib.contextmanager

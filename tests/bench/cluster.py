@@ -42,7 +42,6 @@ VOTERS = (2, 4, 6)
 LANES = 64
 UNDER_WAY = (1, 64, 256)
 TRIES = 5
-TURNS, TURN_S = 12, 0.5
 CHECKS = 5_000
 MOST_PER_S = 12_000
 """Commands signed ahead for each second."""
@@ -55,12 +54,16 @@ def measure(quick: bool) -> Mapping[str, float]:
     found: Figures = defaultdict(list)
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        raw, signed, school = _clusters(stack, folder)
+        raw = stack.enter_context(closing(_raw(_folder(folder, "raw"))))
+        signed, school = _signed(_folder(folder, "signed"))
+        stack.callback(signed.close)
         reason = missing()
         etcd = None if reason else stack.enter_context(closing(Etcd(_folder(folder, "etcd"))))
         if reason:
             print(f"etcd is left out: {reason}")
         changes = partial(_changes, school)
+        _load(raw, _opaque, 64, span / 2)  # warm up
+        _load(signed, changes, 64, span / 2)
         for _ in range(rounds):
             for count in UNDER_WAY:
                 _note(found, "commit", count, _load(raw, _opaque, count, span))
@@ -69,34 +72,8 @@ def measure(quick: bool) -> Mapping[str, float]:
                 _note(found, "signed", count, _load(signed, changes, count, span))
         figures = {name: statistics.median(values) for name, values in found.items()}
         figures["check_cpu_us"] = _check_us(school)
-        figures |= _memory(raw, signed)
+        figures |= {"node_rss_mb": raw.memory_mb(), "signed_node_rss_mb": signed.memory_mb()}
     return {**figures, **(_ratios(figures) if etcd else {})}
-
-
-def turns(quick: bool) -> Iterator[Mapping[str, float]]:
-    """Our own figures in short turns, for `--against`: on a shared machine they differ by a third from one
-    minute to the next."""
-    with ExitStack() as stack:
-        raw, signed, school = _clusters(stack, Path(stack.enter_context(tempfile.TemporaryDirectory())))
-        yield {}  # they are up
-        for count in UNDER_WAY * (1 if quick else TURNS):
-            yield _named("commit", count, _load(raw, _opaque, count, TURN_S))
-            yield _named("signed", count, _load(signed, partial(_changes, school), count, TURN_S))
-        yield _memory(raw, signed)
-
-
-def _clusters(stack: ExitStack, folder: Path) -> tuple[Cluster, Cluster, Classroom]:
-    """The opaque one, the signed one and its school; both have worked already."""
-    raw = stack.enter_context(closing(_raw(_folder(folder, "raw"))))
-    signed, school = _signed(_folder(folder, "signed"))
-    stack.callback(signed.close)
-    _load(raw, _opaque, 64, TURN_S)
-    _load(signed, partial(_changes, school), 64, TURN_S)
-    return raw, signed, school
-
-
-def _memory(raw: Cluster, signed: Cluster) -> dict[str, float]:
-    return {"node_rss_mb": raw.memory_mb(), "signed_node_rss_mb": signed.memory_mb()}
 
 
 def _folder(parent: Path, name: str) -> Path:
@@ -120,15 +97,11 @@ def _load(cluster: Cluster, commands: Callable[[int], Iterator[bytes]], count: i
 
 
 def _note(found: Figures, name: str, count: int, sample: Sample) -> None:
-    for figure, value in _named(name, count, sample).items():
-        found[figure].append(value)
-
-
-def _named(name: str, count: int, sample: Sample) -> dict[str, float]:
-    cpu = {f"{name}_cpu_us_{count}": sample.cpu_us}
     if count == 1:
-        return {f"{name}_p50_ms_1": sample.p50_ms, **cpu}
-    return {f"{name.replace('commit', 'commits')}_per_s_{count}": sample.per_s, **cpu}
+        found[f"{name}_p50_ms_1"].append(sample.p50_ms)
+    else:
+        found[f"{name.replace('commit', 'commits')}_per_s_{count}"].append(sample.per_s)
+    found[f"{name}_cpu_us_{count}"].append(sample.cpu_us)
 
 
 def _ratios(figures: Mapping[str, float]) -> dict[str, float]:

@@ -15,15 +15,20 @@ from lms_desktop import SECONDS
 json.dump({{"bench": "x", "quick": True, "start_s": SECONDS, "{key}": 1.0}}, open(sys.argv[-1], "w"))
 """
 TURNS = """
-from tests.bench.against import take_turns
-sys.exit(take_turns(iter([{"start_s": SECONDS}, {"start_s": 2 * SECONDS}, {"memory_mb": 50}])))
+import json, sys
+from lms_desktop import SECONDS
+from tests.bench.x import TIMES
+for _, figures in zip(sys.stdin, [{"start_s": TIMES * SECONDS}, {"start_s": 2 * SECONDS}, {"memory_mb": 50}]):
+    print(json.dumps(figures), flush=True)
 """
 
 
 def _build(root: Path, *, seconds: float, key: str, more: str = "") -> None:
     for name, text in (
         ("lms_desktop/__init__.py", f"SECONDS = {seconds}"),
+        ("tests/__init__.py", ""),
         ("tests/bench/__main__.py", BENCH.format(key=key, more=more)),
+        ("tests/bench/x.py", f"from lms_desktop import SECONDS\n{more}\nTIMES = 1"),
     ):
         file = root / name
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -66,11 +71,11 @@ def test_a_commit_that_it_cannot_drive_is_measured_by_its_own(
     assert "HEAD lacks new_s" in capsys.readouterr().out
 
 
-def test_both_builds_stay_up_and_take_turns(repository: Path) -> None:
-    _build(repository, seconds=1.0, key="new_s", more=TURNS)
-    shutil.copy(against.__file__, repository / "tests/bench")
-    (repository / "tests/__init__.py").touch()
-    compared = against.compare("x", "HEAD", pairs=2, has_turns=True)
+@pytest.mark.parametrize("more", ["", "assert SECONDS < 2"], ids=["by this benchmark", "by its own"])
+def test_both_builds_stay_up_and_take_turns(repository: Path, more: str) -> None:
+    _build(repository, seconds=1.0, key="new_s", more=more)
+    (repository / "tests/bench/x_turns.py").write_text(TURNS, "ascii")
+    compared = against.compare("x", "HEAD", pairs=2)
     assert {name: each.ratios for name, each in compared.figures.items()} == {
         "start_s": (0.25,) * 4,
         "memory_mb": (1.0,) * 2,
