@@ -81,6 +81,7 @@ def at_work(
         run(hand_in(student, assignment, path))
     instructor.window.shell.go(Place("grading", assignment))
     instructor.settle()
+    instructor.window.toasts.clear()  # those of the test before stand for some seconds
     yield instructor
     instructor.settle()
     assert not [said.text for said in instructor.window.messages.history if said.tone == "danger"]
