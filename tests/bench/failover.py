@@ -213,21 +213,6 @@ def measure(quick: bool) -> Mapping[str, float]:
     return asyncio.run(_measure(QUICK_TIMES if quick else TIMES))
 
 
-def turns(quick: bool) -> Iterator[Mapping[str, float]]:
-    """Our own figures, for `--against`: the builds suffer each fault in turn, and the last turn has all."""
-    spans: dict[str, list[float]] = {fault: [] for fault in FAULTS}
-    with asyncio.Runner() as runner:
-        stack = contextlib.AsyncExitStack()
-        try:
-            ours = runner.run(stack.enter_async_context(_ours()))
-            for fault in FAULTS * (QUICK_TIMES if quick else TIMES):
-                yield {}
-                spans[fault].append(runner.run(ours.suffer(fault)))
-        finally:
-            runner.run(stack.aclose())
-    yield _figures(spans)
-
-
 def measure_long() -> Mapping[str, float]:
     """Ten minutes with every core busy and a light load."""
     return asyncio.run(_endure(LONG_S))
