@@ -186,7 +186,8 @@ def test_a_part_that_was_damaged_meanwhile_is_written_again(tmp_path: Path) -> N
     school = filled()
     first = back_up(tmp_path, school)
     victim = next(iter(parts_in(tmp_path)))
-    victim.write_bytes(victim.read_bytes()[:-1] + b"?")
+    data = victim.read_bytes()
+    victim.write_bytes(data[:-1] + bytes([data[-1] ^ 1]))
     with pytest.raises(Damaged, match="damaged"):
         folders.check(first.path, quiet)
     school.next_day()

@@ -96,7 +96,8 @@ def newer(share: Path, _key: RecoveryKey) -> None:
 
 def damaged(share: Path, _key: RecoveryKey) -> None:
     victim = next(share.glob("*/parts/*/*"))
-    victim.write_bytes(victim.read_bytes()[:-1] + b"?")
+    data = victim.read_bytes()
+    victim.write_bytes(data[:-1] + bytes([data[-1] ^ 1]))
 
 
 def lacking(share: Path, _key: RecoveryKey) -> None:
@@ -129,7 +130,7 @@ def altered(share: Path, key: RecoveryKey) -> None:
     def change(backup: BackupList, content: bytes) -> bytes:
         found = layout.decode_entries(content)
         *rows, last = found.entries
-        other = replace(last, payload=last.payload[:-1] + b"\0")
+        other = replace(last, payload=last.payload[:-1] + bytes([last.payload[-1] ^ 1]))
         return encode(replace(found, entries=(*rows, other)))
 
     rewrite(share, key, change, STRANGER)

@@ -118,7 +118,7 @@ def test_each_altered_field_makes_a_statement_false() -> None:
     lies = {
         "school": altered(cluster_id=bytes(32)),
         "voter": altered(stamp=receipt.stamp - 3_600_000),
-        "author": altered(envelope=receipt.envelope[:-1] + b"\0"),
+        "author": altered(envelope=receipt.envelope[:-1] + bytes([receipt.envelope[-1] ^ 1])),
         "tickets": altered(tickets=(b"garbage",)),
         "ledger": altered(head=bytes(32)),
     }

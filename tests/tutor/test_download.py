@@ -198,7 +198,7 @@ def test_a_file_that_is_not_what_was_published_is_deleted(mirror: Mirror, tmp_pa
     model, tutor = published(mirror), tmp_path / "tutor"
     path = mirror.folder / "model.safetensors"
     right = path.read_bytes()
-    path.write_bytes(right[:-1] + b"\x01")
+    path.write_bytes(right[:-1] + bytes([right[-1] ^ 1]))
     with pytest.raises(ModelError, match="not the file that was published"):
         get(model, tutor, address=mirror.address)
     assert models.active(tutor) is None

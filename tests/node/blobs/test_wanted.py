@@ -51,7 +51,8 @@ def test_named_files_arrive_and_lost_ones_are_repaired(tmp_path: Path) -> None:
             path = tmp_path / "lost" / (digits := sent.hashes[0].hex())[:2] / digits[2:4] / digits
             damaged = tmp_path / "2/blobs/chunks" / digits[:2] / digits[2:4]
             damaged.mkdir(parents=True)
-            (damaged / digits).write_bytes(path.read_bytes()[:-1] + b"!")
+            whole = path.read_bytes()
+            (damaged / digits).write_bytes(whole[:-1] + bytes([whole[-1] ^ 1]))
             assert store.chunk(sent.hashes[0]) is None, "the damage is found by whoever reads"
             keeper.poke()
             await until(lambda: store.missing(sent) == [])
