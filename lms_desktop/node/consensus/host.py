@@ -4,8 +4,8 @@ Everything runs on the node's one thread, in *turns*. What arrives (messages, pr
 turn steps the core once with all of it and does what the core wants, in the order that makes a batch cost one
 fsync:
 
-    send what may leave before the fsync  ->  write log, term and vote into the open transaction
-    ->  start checking the new entries' signatures in a helper thread  ->  commit: the fsync
+    start checking the new entries' signatures in a helper thread, which takes longest  ->  send what may
+    leave before the fsync  ->  write log, term and vote into the open transaction  ->  commit: the fsync
     ->  send what had to wait for it  ->  apply what is decided into the next, still open transaction  ->
     answer
 
@@ -348,6 +348,8 @@ class Host:
 
     def _carry_out(self, update: Update) -> Persisted | None:
         """Do what a step wants done, but for applying; what to report if something became durable."""
+        if update.entries:
+            self._ahead.came(update.entries, self.ledger.applied)
         for machine, message in update.send:
             self.links.send(machine, message)
         self._note(update)
@@ -355,8 +357,6 @@ class Host:
         if update.seq:
             self._unwritten = update
             self._write(update, update.hard_state)
-            if update.entries:
-                self._ahead.came(update.entries, self.ledger.applied)
             self._commit()
             self._unwritten = None
             persisted = Persisted(update.seq)
