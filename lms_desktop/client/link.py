@@ -146,7 +146,8 @@ class _Connection:
         frame = self._socket.recv(zmq.NOBLOCK)
         if not self.ended.done():
             try:
-                self._on_reply(self, _read(frame))
+                for reply in local.replies_in(frame):
+                    self._on_reply(self, reply)
             except (WireError, NodeRefused) as error:
                 self.ended.set_exception(error)
 
@@ -394,12 +395,6 @@ def _outcome(request: Request[Any], reply: Reply) -> object:
         return _bad_reply(type(request).__name__)
     except Exception as fault:  # of ours: the caller tells it
         return fault
-
-
-def _read(frame: bytes) -> Reply:
-    if frame[:1] != VERSION:
-        raise WireError("the node speaks another version of the local protocol")
-    return decode(Reply, frame[1:], limit=MAX_MESSAGE)
 
 
 def _bad_reply(asked: str) -> NodeRefused:

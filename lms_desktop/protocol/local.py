@@ -1,18 +1,19 @@
 """What an app and the node of its machine say to each other.
 
-A frame is the version byte, and then one of
+A frame is the version byte, and then an app's call, or an array of the node's replies and events:
 
     call    [number, [name, field...]]          `calls.Call`, numbered from 1: a request below
     reply   [number, refusal or nil, answer]    `calls.Reply`, in the form that the request names
     event   [0, nil, [name, field...]]          one of `Event`, for whoever has subscribed
 
-A message holds one frame or more, at most 256 and 2 MiB: what came about together travels together. Every
-request may be repeated: after a node's restart the app sends what was under way again, byte for byte.
+What came about together in the node travels in one frame, of 2 MiB at most. Every request may be repeated:
+after a node's restart the app sends what was under way again, byte for byte.
 
 Times are ms UTC. A command is named by its author, the lane of that person in which it stands, and its place
 there (`seq`). What is called an envelope is the signed bytes of a command (`trust.envelope`).
 """
 
+from collections.abc import Iterable
 from enum import StrEnum
 from types import GenericAlias
 from typing import Annotated, Final, TypeVar
@@ -21,26 +22,42 @@ import msgspec
 from msgspec import Meta
 
 from lms_desktop.protocol.alarms import COMPARED, Alarm
-from lms_desktop.protocol.calls import MAX_MESSAGE, MAX_WAIT_MS, OfCommand, Request
+from lms_desktop.protocol.calls import MAX_MESSAGE, MAX_WAIT_MS, OfCommand, Reply, Request
 from lms_desktop.protocol.peers import MAX_LABEL, Attempt, Sighting
 from lms_desktop.protocol.tutor import AskId, Update
 from lms_desktop.translation import _, overheard
 from lms_desktop.trust.genesis import FirstMachine
 from lms_desktop.trust.signed import Order
-from lms_desktop.trust.wire import MAX_ITEMS, Count, Hash, Number, Record, decode
+from lms_desktop.trust.wire import MAX_ITEMS, Count, Hash, Number, Record, WireError, decode, encode
 
 R = TypeVar("R")
 
 PROTOCOLS: Final = (1, 1)
 """The lowest and the highest version of this protocol that the program speaks."""
 VERSION: Final = b"\x01"
-MAX_FRAMES: Final = 256
-"""Of one message."""
+MAX_REPLIES: Final = 256
+"""Of one frame."""
+REPLY_BYTES: Final = MAX_MESSAGE - 4
+"""Of these together: the version and the array's head take the rest."""
 EVERYTHING: Final = (1 << 63) - 1
 """The flags of a change of all that there is."""
 
 Machines = Annotated[tuple[int, ...], Meta(max_length=MAX_ITEMS)]
 Chunks = Annotated[tuple[Hash, ...], Meta(max_length=1 << 16)]
+_Replies = Annotated[tuple[Reply, ...], Meta(max_length=MAX_REPLIES)]
+
+
+def frame_of(replies: Iterable[bytes]) -> bytes:
+    """The frame that carries these replies and events."""
+    return VERSION + encode([msgspec.Raw(each) for each in replies])
+
+
+def replies_in(frame: bytes) -> tuple[Reply, ...]:
+    """What a node's frame carries. Raises WireError."""
+    if frame[:1] != VERSION:
+        raise WireError("the node speaks another version of the local protocol")
+    replies: tuple[Reply, ...] = decode(_Replies, frame[1:], limit=MAX_MESSAGE)
+    return replies
 
 
 class Extensible(Record, forbid_unknown_fields=False):

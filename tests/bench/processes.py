@@ -15,7 +15,7 @@ import zmq
 from lms_desktop.demo.seats import free_ports
 from lms_desktop.node.machine import identity as identities
 from lms_desktop.node.storage.storage import Storage
-from lms_desktop.protocol.calls import MAX_MESSAGE, A, Reply, Request, call, read_answer
+from lms_desktop.protocol.calls import A, Request, call, read_answer
 from lms_desktop.protocol.consensus import (
     Configuration,
     Entry,
@@ -23,9 +23,9 @@ from lms_desktop.protocol.consensus import (
     Server,
     encode_configuration,
 )
-from lms_desktop.protocol.local import VERSION
+from lms_desktop.protocol.local import VERSION, replies_in
 from lms_desktop.trust.primitives import CurveKeys
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.trust.wire import encode
 from tests.bench.plan import GetLeader, Machine, Plan, Propose
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -65,7 +65,7 @@ class Client:
         self._socket.send(VERSION + call(self._number, request))
         if not self._socket.poll(int(timeout_s * 1000)):
             return None
-        reply = decode(Reply, self._socket.recv()[1:], limit=MAX_MESSAGE)
+        (reply,) = replies_in(self._socket.recv())
         assert (reply.number, reply.refusal) == (self._number, None)
         return read_answer(request, reply.answer)
 
@@ -90,10 +90,10 @@ class Client:
                 raise RuntimeError("a command was not answered")
             with contextlib.suppress(zmq.Again):
                 while True:
-                    reply = decode(Reply, socket_.recv(zmq.NOBLOCK)[1:])
-                    if bytes(reply.answer) != ACCEPTED:
-                        raise NotAccepted(f"a command was not accepted: {reply}")
-                    latencies.append(clock() - sent.popleft())
+                    for reply in replies_in(socket_.recv(zmq.NOBLOCK)):
+                        if bytes(reply.answer) != ACCEPTED:
+                            raise NotAccepted(f"a command was not accepted: {reply}")
+                        latencies.append(clock() - sent.popleft())
             return len(latencies) - before
 
         send(outstanding)

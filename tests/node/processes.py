@@ -18,7 +18,7 @@ from lms_desktop import files
 from lms_desktop.client.link import R
 from lms_desktop.config import Provisioning, Seed
 from lms_desktop.demo.seats import free_ports, give_back
-from lms_desktop.protocol.calls import MAX_MESSAGE, A, Reply, Request, read_answer
+from lms_desktop.protocol.calls import A, Request, read_answer
 from lms_desktop.protocol.local import (
     VERSION,
     CarryOut,
@@ -32,6 +32,7 @@ from lms_desktop.protocol.local import (
     RunQuery,
     Status,
     Submit,
+    replies_in,
 )
 from lms_desktop.school.machines import TokenAdd
 from lms_desktop.school.people import PersonAdd, PersonRename, Role, WrappedKeysSet
@@ -43,7 +44,7 @@ from lms_desktop.trust.genesis import FirstAdministrator, Genesis
 from lms_desktop.trust.keyring import PersonKeys, token_keys
 from lms_desktop.trust.primitives import CurveKeys, SealingKey, SigningKey, random_bytes
 from lms_desktop.trust.signed import Order
-from lms_desktop.trust.wire import decode, encode
+from lms_desktop.trust.wire import encode
 
 WAIT_S = 90.0
 LOOK_MS = 200
@@ -155,11 +156,11 @@ class Process:
             while not self._listens_anew() and time.monotonic() < deadline:
                 if not socket.poll(LOOK_MS):
                     continue
-                reply = decode(Reply, socket.recv()[1:], limit=MAX_MESSAGE)
-                if reply.number == number:
-                    if reply.refusal is not None:
-                        raise Refused(reply.refusal.code, reply.refusal.words)
-                    return reply.answer
+                for reply in replies_in(socket.recv()):
+                    if reply.number == number:
+                        if reply.refusal is not None:
+                            raise Refused(reply.refusal.code, reply.refusal.words)
+                        return reply.answer
         raise TimeoutError(f"{self.name} did not answer {request}")
 
     def rows(self, row: type[R], name: str, *arguments: Arguments) -> list[R]:

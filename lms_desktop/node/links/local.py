@@ -34,8 +34,9 @@ from lms_desktop.protocol.calls import (
     reply,
 )
 from lms_desktop.protocol.local import (
-    MAX_FRAMES,
+    MAX_REPLIES,
     PROTOCOLS,
+    REPLY_BYTES,
     VERSION,
     Event,
     Malformed,
@@ -43,6 +44,7 @@ from lms_desktop.protocol.local import (
     Resync,
     Subscribe,
     Unsupported,
+    frame_of,
 )
 from lms_desktop.school.schema import CommandError
 from lms_desktop.translation import N_
@@ -55,7 +57,7 @@ QUEUE = 2_000
 WAITING = 4_000
 TASKS: Final = 1_024
 FLUSH_S: Final = 0.02
-RESYNC: Final = VERSION + reply(0, Resync())
+RESYNC: Final = reply(0, Resync())
 _log = logging.getLogger(__name__)
 
 
@@ -108,9 +110,9 @@ class LocalServer:
     def publish(self, event: Event) -> None:
         """Tell every subscribed app. Who does not read loses events, and is told so by `Resync`."""
         if self._subscribers:
-            frame = VERSION + reply(0, event)
+            encoded = reply(0, event)
             for route in list(self._subscribers):
-                self._send(route, frame, is_event=True)
+                self._send(route, encoded, is_event=True)
 
     async def rebind(self) -> None:
         """Drop every app's connection and what waits for it; apps come back and ask again by themselves."""
@@ -143,13 +145,13 @@ class LocalServer:
     def _handle(self, route: bytes, frame: bytes) -> None:
         if frame[:1] != VERSION:
             self.dropped["of an unknown version"] += 1
-            self._send(route, VERSION + reply(0, Unsupported(*PROTOCOLS)))
+            self._send(route, reply(0, Unsupported(*PROTOCOLS)))
             return
         try:
             call = decode(Call, frame[1:], limit=MAX_MESSAGE)
         except WireError as error:
             self.dropped["malformed"] += 1
-            self._send(route, VERSION + reply(0, Malformed(str(error))))
+            self._send(route, reply(0, Malformed(str(error))))
             return
         try:
             request, handler = self._requests.read(call.request)
@@ -169,7 +171,7 @@ class LocalServer:
             if isinstance(answer, Coroutine):
                 answer.close()
             words = N_("The node does as much at once as it can. Try again in a moment.")
-            self._send(route, VERSION + refuse(call.number, "busy", words))
+            self._send(route, refuse(call.number, "busy", words))
 
     def _answered(self, route: bytes, number: int, task: asyncio.Future[Any]) -> None:
         self._tasks.discard(task)
@@ -182,11 +184,11 @@ class LocalServer:
             self._refuse(route, number, error)
 
     def _reply(self, route: bytes, number: int, answer: object) -> None:
-        frame = VERSION + reply(number, answer)
-        if len(frame) > MAX_MESSAGE:
+        encoded = reply(number, answer)
+        if len(encoded) > REPLY_BYTES:
             words = N_("The answer is larger than one message may be. Ask for less at once.")
-            frame = VERSION + refuse(number, "too_large", words)
-        self._send(route, frame)
+            encoded = refuse(number, "too_large", words)
+        self._send(route, encoded)
 
     def _refuse(self, route: bytes, number: int, error: BaseException) -> None:
         """Answer with what went wrong; what nobody foresaw goes to the log, not to people."""
@@ -200,18 +202,18 @@ class LocalServer:
             case _:
                 _log.error("a request of an app failed", exc_info=error)
                 code, words = "failed", N_("The node could not do this; its log says why.")
-        self._send(route, VERSION + refuse(number, code, words))
+        self._send(route, refuse(number, code, words))
 
     # --- sending ---
 
-    def _send(self, route: bytes, frame: bytes, *, is_event: bool = False) -> None:
-        """Queue a frame for an app; all that this turn of the loop brings about leaves together after it."""
+    def _send(self, route: bytes, encoded: bytes, *, is_event: bool = False) -> None:
+        """Queue a reply or an event; all that this turn of the loop brings about leaves together after it."""
         queue = self._waiting.get(route)
         if queue is None:
             queue = self._waiting[route] = _Queue()
-        elif len(queue.frames) >= WAITING:
+        elif len(queue.replies) >= WAITING:
             self._push(route, queue)
-        if not queue.add(frame, is_event):
+        if not queue.add(encoded, is_event):
             self._forget(route)
         elif not self._planned:
             self._planned = True
@@ -234,15 +236,13 @@ class LocalServer:
         self._flush()
 
     def _push(self, route: bytes, queue: "_Queue") -> bool:
-        """Hand an app's frames to ZeroMQ; False where that has no room. An app that is gone is forgotten."""
+        """Hand an app's replies to ZeroMQ; False where that has no room. An app that is gone is forgotten."""
         socket = self._listener.socket
-        while queue.frames:
-            frames = queue.batch()
+        while queue.replies:
+            replies = queue.batch()
             try:
                 socket.send(route, SNDMORE)
-                for frame in frames[:-1]:
-                    socket.send(frame, SNDMORE)
-                socket.send(frames[-1], NOBLOCK)
+                socket.send(frame_of(replies), NOBLOCK)
             except zmq.Again:
                 return False
             except zmq.ZMQError as error:
@@ -250,7 +250,7 @@ class LocalServer:
                     raise
                 self._forget(route)
                 return True
-            queue.drop(len(frames))
+            queue.drop(len(replies))
         return True
 
     def _forget(self, route: bytes) -> None:
@@ -259,33 +259,33 @@ class LocalServer:
 
 
 class _Queue:
-    """Frames on their way to an app: (frame, whether it is an event)."""
+    """Replies on their way to an app: (bytes, whether it is an event)."""
 
-    __slots__ = ("frames",)
+    __slots__ = ("replies",)
 
     def __init__(self) -> None:
-        self.frames: deque[tuple[bytes, bool]] = deque()
+        self.replies: deque[tuple[bytes, bool]] = deque()
 
-    def add(self, frame: bytes, is_event: bool) -> bool:
+    def add(self, encoded: bytes, is_event: bool) -> bool:
         """Queue one more. Too many events become one `Resync`; False when too many replies wait."""
-        self.frames.append((frame, is_event))
-        if len(self.frames) > WAITING:
-            self.frames = deque(entry for entry in self.frames if not entry[1])
-            self.frames.append((RESYNC, True))
-        return len(self.frames) <= WAITING
+        self.replies.append((encoded, is_event))
+        if len(self.replies) > WAITING:
+            self.replies = deque(entry for entry in self.replies if not entry[1])
+            self.replies.append((RESYNC, True))
+        return len(self.replies) <= WAITING
 
     def batch(self) -> list[bytes]:
-        """The frames of the next message: the first, and those after it that fit in with it."""
-        frames: list[bytes] = []
+        """The replies of the next frame: the first, and those after it that fit in with it."""
+        replies: list[bytes] = []
         size = 0
-        for frame, _ in self.frames:
-            size += len(frame)
-            if frames and (len(frames) == MAX_FRAMES or size > MAX_MESSAGE):
+        for encoded, _ in self.replies:
+            size += len(encoded)
+            if replies and (len(replies) == MAX_REPLIES or size > REPLY_BYTES):
                 break
-            frames.append(frame)
-        return frames
+            replies.append(encoded)
+        return replies
 
     def drop(self, count: int) -> None:
-        """The first frames have left."""
+        """The first replies have left."""
         for _ in range(count):
-            self.frames.popleft()
+            self.replies.popleft()

@@ -18,9 +18,11 @@ from lms_desktop.node.errors import DiskFull, RequestRefused
 from lms_desktop.node.links import local
 from lms_desktop.node.links.admission import Admission
 from lms_desktop.node.links.local import LocalServer
-from lms_desktop.protocol.calls import A, Refusal, Reply, Request, call, read_answer
+from lms_desktop.protocol.calls import MAX_MESSAGE, A, Refusal, Reply, Request, call, read_answer
+from lms_desktop.protocol.calls import reply as reply_of
 from lms_desktop.protocol.local import (
-    MAX_FRAMES,
+    MAX_REPLIES,
+    REPLY_BYTES,
     VERSION,
     Changed,
     Event,
@@ -29,6 +31,7 @@ from lms_desktop.protocol.local import (
     StopNode,
     Subscribe,
     Unsupported,
+    replies_in,
 )
 from lms_desktop.trust.primitives import CurveKeys
 from lms_desktop.trust.wire import decode, encode
@@ -48,6 +51,7 @@ class App:
 
     def __init__(self, folder: Path) -> None:
         found = json.loads((folder / "link.json").read_bytes())
+        self._unread: list[Reply] = []
         self._context = zmq.asyncio.Context()
         self.socket = self._context.socket(zmq.DEALER)
         self.socket.linger = 0
@@ -60,12 +64,12 @@ class App:
         await self.socket.send(VERSION + call(number, request))
 
     async def receive(self) -> Reply:
-        frame = await self.socket.recv()
-        assert frame[:1] == VERSION
-        return decode(Reply, frame[1:], limit=1 << 22)
+        if not self._unread:
+            self._unread += replies_in(await self.socket.recv())
+        return self._unread.pop(0)
 
     async def hear(self) -> Event:
-        """The next frame, which is an event."""
+        """What comes next, which is an event."""
         reply = await self.receive()
         assert reply.number == 0
         event: Event = decode(Event, bytes(reply.answer), limit=1 << 22)
@@ -247,7 +251,7 @@ def test_frames_of_one_message_are_asked_and_answered_one_by_one(tmp_path: Path)
     async def story() -> None:
         async with serving(tmp_path) as (server, app):
             server.on(Echo, echo)
-            numbers = range(1, MAX_FRAMES + 3)
+            numbers = range(1, MAX_REPLIES + 3)
             asked = [VERSION + call(number, Echo(str(number))) for number in numbers]
             await app.socket.send_multipart([*asked, b"\xffgarbage"])
             for number in numbers:
@@ -263,6 +267,23 @@ def test_an_answer_too_large_for_a_frame_is_an_error(tmp_path: Path) -> None:
         async with serving(tmp_path) as (server, app):
             server.on(Much, lambda _: bytes(3 << 20))
             assert (await app.refused(Much())).code == "too_large"
+
+    run(story())
+
+
+def test_what_a_turn_answers_leaves_together_in_frames_that_keep_the_limits(tmp_path: Path) -> None:
+    around = len(reply_of(0, Malformed("x" * 100_000))) - 100_000
+    filling = Malformed("x" * (REPLY_BYTES - around - 20 * len(reply_of(0, Resync()))))
+
+    async def story() -> None:
+        async with serving(tmp_path) as (server, app):
+            await app.ask(Subscribe())
+            server.publish(filling)
+            for _ in range(20 + MAX_REPLIES + 1):
+                server.publish(Resync())
+            frames = [await app.socket.recv() for _ in range(3)]
+            assert [len(replies_in(frame)) for frame in frames] == [21, MAX_REPLIES, 1]
+            assert len(frames[0]) == MAX_MESSAGE
 
     run(story())
 
@@ -297,7 +318,7 @@ def test_an_app_that_does_not_read_bounds_its_queue_and_is_told_to_ask_anew(
                     sent += 1
                 await asyncio.sleep(0)
             (queue,) = server._waiting.values()
-            assert len(queue.frames) <= 51
+            assert len(queue.replies) <= 51
             await app.send(9, Echo("alive"))
             seen: list[type[Event]] = []
             while (reply := await app.receive()).number != 9:
