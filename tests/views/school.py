@@ -8,6 +8,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from PySide6.QtWidgets import QAbstractButton
+
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.reading.pdf_pages import PdfPages
@@ -55,6 +57,8 @@ def settled(window: AppWindow) -> bool:
     """True once the screen is loaded and nothing more is under way in the window."""
     if window.tasks.running or window.shell is None:
         return False
+    if any(button.isDown() for button in window.findChildren(QAbstractButton)):
+        return False  # Alt and its letter click it a tenth of a second later
     page = page_of(window)
     drawn = all(view.drawn for view in window.findChildren(PdfPages) if view.isVisible())
     return drawn and page.loaded and not page.tasks.running and not window.shell.tasks.running
