@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from PySide6.QtWidgets import QAbstractButton
+from PySide6.QtWidgets import QAbstractButton, QFileDialog
 
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.frame.window import AppWindow
@@ -55,13 +55,17 @@ def page_of(window: AppWindow) -> Page:
 
 def settled(window: AppWindow) -> bool:
     """True once the screen is loaded and nothing more is under way in the window."""
-    if window.tasks.running or window.shell is None:
+    if window.tasks.running or window.shell is None or _click_is_due(window):
         return False
-    if any(button.isDown() for button in window.findChildren(QAbstractButton)):
-        return False  # Alt and its letter click it a tenth of a second later
     page = page_of(window)
     drawn = all(view.drawn for view in window.findChildren(PdfPages) if view.isVisible())
     return drawn and page.loaded and not page.tasks.running and not window.shell.tasks.running
+
+
+def _click_is_due(window: AppWindow) -> bool:
+    """Alt and its letter hold a button down for 100 ms, then click it. A file dialog has one always down."""
+    buttons = window.findChildren(QAbstractButton)
+    return any(button.isDown() and not isinstance(button.window(), QFileDialog) for button in buttons)
 
 
 async def quiet(condition: Callable[[], bool], *, timeout_s: float = 60.0) -> None:
