@@ -32,9 +32,7 @@ class Wanted:
 class Replicator:
     """Keeps this machine whole. `wanted(after)` says what it must hold, `sources()` who may have it, and
     `referenced()` all manifests that the ledger or the outbox name, which are never dropped; None while
-    the ledger's tables are behind.
-
-    `trouble` is why something is missing, empty when nothing is.
+    the ledger's tables are behind. Why a file cannot be fetched goes to the log, once.
     """
 
     def __init__(
@@ -59,7 +57,6 @@ class Replicator:
         self._weighed = -1, -1  # the same, when what is missing was last held against what is named
         self._news = asyncio.Event()
         self._tasks: list[asyncio.Task[None]] = []
-        self.trouble = ""
 
     def start(self) -> None:
         """Begin; `close` ends it."""
@@ -81,8 +78,6 @@ class Replicator:
             self._whole.discard(name)
             self._lacking.pop(name, None)
             self._tried.pop(name, None)
-        if not self._lacking:
-            self.trouble = ""
 
     def holds(self, name: bytes) -> bool:
         """Whether all of the file of that manifest hash is known to be on this disk."""
@@ -150,14 +145,13 @@ class Replicator:
         try:
             await self._swarm.fetch(name, self._sources)
         except NodeError as error:
-            self.trouble = str(error)
+            if name not in self._tried:
+                _log.info("file %s is missing here: %s", name.hex()[:16], error)
             self._tried[name] = time.monotonic()
         else:
             self._whole.add(name)
             self._tried.pop(name, None)
             self._lacking.pop(name, None)
-            if not self._lacking:
-                self.trouble = ""
 
     async def _drop(self) -> None:
         while True:

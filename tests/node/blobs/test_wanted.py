@@ -1,5 +1,6 @@
 """Ahead of need: what the ledger names arrives by itself, is repaired, and is known to be held."""
 
+import logging
 import random
 import time
 from pathlib import Path
@@ -16,7 +17,11 @@ from tests.node.lab import lab
 from tests.node.stations import until
 
 
-def test_named_files_arrive_and_lost_ones_are_repaired(tmp_path: Path) -> None:
+def test_named_files_arrive_and_lost_ones_are_repaired(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.INFO, wanted.__name__)
+
     async def story() -> None:
         async with lab(tmp_path, 2) as machines:
             swarms = [Swarm(machine.store, machine.links) for machine in machines]
@@ -40,7 +45,7 @@ def test_named_files_arrive_and_lost_ones_are_repaired(tmp_path: Path) -> None:
             keeper.poke()
             await until(lambda: keeper.holds(submission))
             assert keeper.held_up_to(41) == 6, "what comes before is not held"
-            assert "Switch on" in keeper.trouble
+            assert "Switch on" in caplog.text
             late, _ = store_whole(source, b"late", 1_000)
             named.append((late, 12))
             keeper.poke()
@@ -64,8 +69,11 @@ def test_named_files_arrive_and_lost_ones_are_repaired(tmp_path: Path) -> None:
     run(story())
 
 
-def test_what_is_named_no_more_is_missed_no_more(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_what_is_named_no_more_is_missed_no_more(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
     """Else a keeper that catches up misses the files of drafts that are long gone, and never gets a vote."""
+    caplog.set_level(logging.INFO, wanted.__name__)
     monkeypatch.setattr(wanted, "RETRY_S", 0.05)
 
     async def story() -> None:
@@ -80,11 +88,10 @@ def test_what_is_named_no_more_is_missed_no_more(tmp_path: Path, monkeypatch: py
                 lambda: [1],
             )
             keeper.start()
-            await until(lambda: bool(keeper.trouble))
+            await until(lambda: "is missing here" in caplog.text)
             assert keeper.held_up_to(40) == 6
             named.clear()
             await until(lambda: keeper.held_up_to(41) == 41)
-            assert not keeper.trouble
             await keeper.close()
             await swarm.close()
 
