@@ -1,6 +1,7 @@
 """IT at a seat, by the keyboard: machines, provisioning files, people, the audit, the doctor, keep it on."""
 
 import zipfile
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from lms_desktop.client.home import today
 from lms_desktop.client.people import people
 from lms_desktop.client.work.assignment import assignment_page
 from lms_desktop.config import Provisioning
+from lms_desktop.school.people import AccountRow
 from lms_desktop.school.school import CARE
 from lms_desktop.views.machines.machines import presence
 from tests.views.actor import Actor
@@ -97,11 +99,20 @@ def test_a_rooms_file_is_made_listed_and_ended(ines: Actor, tmp_path: Path) -> N
     ines.closed("provisioning_files")
 
 
-def test_a_person_is_edited_and_their_history_read_and_saved(ines: Actor, tmp_path: Path) -> None:
+@pytest.fixture
+def zofia(ines: Actor) -> Iterator[AccountRow]:
+    """Her row. She gets her name and login back whatever the test does: later tests sign her in."""
+    session = ines.window.session
+    row = next(row for row in ines.run(people.people(session)) if row.login == "zofia")
+    yield row
+    ines.run(people.rename(session, person=row.person, name=row.name, login=row.login))
+
+
+def test_a_person_is_edited_and_their_history_read_and_saved(
+    ines: Actor, zofia: AccountRow, tmp_path: Path
+) -> None:
     ines.press("nav.people")
-    table = ines.page.table
-    zofia = next(row for row in table.rows.rows if row.login == "zofia")
-    table.select(zofia.person)
+    ines.page.table.select(zofia.person)
     ines.keys("Alt+E")
     ines.type("edit_person.name", "Zofia N. Nowak")
     ines.type("edit_person.login", "mia")
@@ -147,7 +158,6 @@ def test_a_person_is_edited_and_their_history_read_and_saved(ines: Actor, tmp_pa
     ines.choose_file(tmp_path / "audit.csv")
     ines.waits((tmp_path / "audit.csv").exists)
     assert "Omar Haddad" in (tmp_path / "audit.csv").read_text("utf-8-sig")
-    ines.run(people.rename(ines.window.session, person=zofia.person, name="Zofia Nowak", login="zofia"))
 
 
 def test_the_school_gets_another_name_and_zone_and_its_due_times_stay(ines: Actor, seat) -> None:
