@@ -25,7 +25,7 @@ from lms_desktop import __version__, files
 from lms_desktop.client.errors import IncompatibleNode, NodeRefused, NodeUnreachable
 from lms_desktop.loop import SocketReader, selector_loop
 from lms_desktop.protocol import local
-from lms_desktop.protocol.calls import MAX_MESSAGE, A, Reply, Request, call, read_answer
+from lms_desktop.protocol.calls import MAX_ENCRYPTED, MAX_MESSAGE, A, Reply, Request, call, read_answer
 from lms_desktop.protocol.local import (
     EVERYTHING,
     PROTOCOLS,
@@ -49,7 +49,7 @@ RETRY_S = 0.1
 LISTENS_S = 0.3
 OPTIONS = (
     (zmq.LINGER, 0),
-    (zmq.MAXMSGSIZE, MAX_MESSAGE),
+    (zmq.MAXMSGSIZE, MAX_ENCRYPTED),
     (zmq.HANDSHAKE_IVL, 5_000),
     (zmq.RECONNECT_IVL, 60_000),
 )

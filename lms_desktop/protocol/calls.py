@@ -21,6 +21,8 @@ A = TypeVar("A")
 
 MAX_MESSAGE = 2 << 20
 """Bytes of one message; ZeroMQ ends the connection of a longer one."""
+MAX_ENCRYPTED = MAX_MESSAGE + 33
+"""What a socket's MAXMSGSIZE must be for that: libzmq 4.3.5 counts the bytes that CURVE adds."""
 
 MAX_WAIT_MS = 10_000
 """How long an answer may be waited for that comes once there is news."""

@@ -1,6 +1,7 @@
 """The app's end of the local link, against the node's own in a process that is killed and restarted."""
 
 import asyncio
+import gc
 import json
 import subprocess
 import sys
@@ -15,9 +16,11 @@ import zmq
 from lms_desktop.client import link as link_module
 from lms_desktop.client.errors import IncompatibleNode, NodeRefused, NodeUnreachable
 from lms_desktop.client.link import Event, Link, LinkChanged
-from lms_desktop.protocol.local import Changed, Status
+from lms_desktop.protocol.calls import MAX_MESSAGE, reply
+from lms_desktop.protocol.calls import call as call_of
+from lms_desktop.protocol.local import REPLY_BYTES, VERSION, Changed, Status
 from lms_desktop.school.outcomes import Changes
-from tests.client.link_server import Echo, Refuse, Tell, Wait
+from tests.client.link_server import Echo, Leave, Refuse, Tell, Wait, Zeros
 
 ROOT = Path(__file__).parents[2]
 DEADLINE_S = 60.0
@@ -80,6 +83,27 @@ def test_calls_events_and_refusals(tmp_path: Path) -> None:
         end(server)
 
 
+def test_the_largest_call_and_the_largest_answer_arrive(tmp_path: Path) -> None:
+    some = bytes(100_000)
+    asked = bytes(MAX_MESSAGE - len(VERSION + call_of(9, Echo(some))) + len(some))
+    answered = REPLY_BYTES - len(reply(9, some)) + len(some)
+
+    async def run() -> None:
+        async with linked(tmp_path) as (link, events):
+            assert await link.call(Echo(asked), timeout_s=DEADLINE_S) == asked
+            assert await link.call(Zeros(answered), timeout_s=DEADLINE_S) == bytes(answered)
+            with pytest.raises(NodeRefused) as caught:
+                await link.call(Zeros(answered + 1), timeout_s=DEADLINE_S)
+            assert caught.value.code == "too_large"
+            assert LinkChanged(connected=False) not in events
+
+    server = start(tmp_path)
+    try:
+        asyncio.run(run())
+    finally:
+        end(server)
+
+
 def test_a_call_in_flight_survives_a_node_that_is_killed_and_started_again(tmp_path: Path) -> None:
     async def run(server: subprocess.Popen[bytes]) -> subprocess.Popen[bytes]:
         async with linked(tmp_path) as (link, events):
@@ -128,6 +152,57 @@ def test_calls_made_at_the_very_moment_of_a_kill_are_answered_by_the_next_node(t
         asyncio.run(run())
     finally:
         end(servers[-1])
+
+
+def test_what_a_node_answered_before_it_went_reaches_an_app_that_was_busy(tmp_path: Path) -> None:
+    def busy_until_it_is_gone(event: Event) -> None:
+        if event == Changed(Changes.MATERIALS, 17):
+            server.wait(DEADLINE_S)
+
+    async def run() -> None:
+        async with linked(tmp_path) as (link, _):
+            link.subscribe(busy_until_it_is_gone)
+            assert await link.call(Leave(), timeout_s=DEADLINE_S) == "gone"
+
+    server = start(tmp_path)
+    try:
+        asyncio.run(run())
+    finally:
+        end(server)
+
+
+def test_a_fault_in_reading_an_answer_reaches_who_asked(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def run() -> None:
+        async with linked(tmp_path) as (link, _):
+            await link.hello(timeout_s=DEADLINE_S)
+            monkeypatch.setattr(link_module, "read_answer", lambda request, answer: 1 // 0)
+            with pytest.raises(ZeroDivisionError):
+                await link.call(Echo())
+
+    server = start(tmp_path)
+    try:
+        asyncio.run(run())
+    finally:
+        end(server)
+
+
+def test_a_cancelled_call_is_let_go_before_its_deadline(tmp_path: Path) -> None:
+    request = Echo(b"a part of a large file")
+    holders = sys.getrefcount(request)
+
+    def is_let_go() -> bool:
+        gc.collect()
+        return sys.getrefcount(request) == holders
+
+    async def run() -> None:
+        async with linked(tmp_path) as (link, _):
+            with pytest.raises(TimeoutError):
+                await asyncio.wait_for(link.call(request, timeout_s=10 * DEADLINE_S), 0.01)
+            await until(is_let_go)
+
+    asyncio.run(run())
 
 
 def test_a_node_that_is_not_there_is_said_so_within_the_deadline(tmp_path: Path) -> None:

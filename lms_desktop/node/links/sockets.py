@@ -10,7 +10,7 @@ import zmq
 
 from lms_desktop.loop import SocketReader
 from lms_desktop.node.errors import PeerError, PortInUse
-from lms_desktop.protocol.calls import MAX_MESSAGE
+from lms_desktop.protocol.calls import MAX_ENCRYPTED
 from lms_desktop.trust.primitives import CurveKeys
 
 MAX_FRAMES = 3
@@ -91,7 +91,7 @@ def _bound(socket: zmq.Socket[bytes], high_water: int) -> None:
     assertion of libzmq 4.3.5).
     """
     socket.setsockopt(zmq.LINGER, 0)
-    socket.setsockopt(zmq.MAXMSGSIZE, MAX_MESSAGE)
+    socket.setsockopt(zmq.MAXMSGSIZE, MAX_ENCRYPTED)
     socket.setsockopt(zmq.SNDHWM, high_water)
     socket.setsockopt(zmq.RCVHWM, high_water)
     socket.setsockopt(zmq.HANDSHAKE_IVL, 5_000)

@@ -14,6 +14,7 @@ import pytest
 import zmq
 import zmq.asyncio
 
+from lms_desktop.client.link import OPTIONS
 from lms_desktop.node.errors import DiskFull, RequestRefused
 from lms_desktop.node.links import local
 from lms_desktop.node.links.admission import Admission
@@ -56,6 +57,7 @@ class App:
         self.socket = self._context.socket(zmq.DEALER)
         self.socket.linger = 0
         self.socket.rcvhwm = 10
+        self.socket.maxmsgsize = dict(OPTIONS)[zmq.MAXMSGSIZE]
         self.socket.curve_publickey, self.socket.curve_secretkey = zmq.curve_keypair()
         self.socket.curve_serverkey = bytes.fromhex(found["public"])
         self.socket.connect(f"tcp://127.0.0.1:{found['port']}")
