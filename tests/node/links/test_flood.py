@@ -2,8 +2,9 @@
 libzmq's place, and lets go when the right ones are dropped."""
 
 import asyncio
+import gc
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager, closing, suppress
 from pathlib import Path
 
 import pytest
@@ -106,6 +107,8 @@ def test_memory_without_measure_goes_with_the_connections_that_it_is_held_for(
     door: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(flood, "ROOM", ROOM)
+    gc.collect()
+    flood._give_back()  # what earlier tests left in this process would be room to grow in, unseen
 
     async def story() -> None:
         held: list[bytes] = []
@@ -113,19 +116,17 @@ def test_memory_without_measure_goes_with_the_connections_that_it_is_held_for(
             heard: list[int] = []
             one.links.on(TimeoutNow, lambda sender, _: heard.append(sender.machine))
             await until(lambda: two.links.send(1, TimeoutNow(1)) and heard)
-            app = App(tmp_path)
-            assert await app.ask(Echo("1")) == "1"
-            held.append(b"x" * (2 * ROOM))
-            dropped = server.dropped if door == "local" else one.links.dropped
-            await until(lambda: dropped[ENDLESS])
+            with closing(App(tmp_path)) as app:
+                assert await app.ask(Echo("1")) == "1"
+                held.append(b"x" * (2 * ROOM))
+                dropped = server.dropped if door == "local" else one.links.dropped
+                await until(lambda: dropped[ENDLESS])
             assert not held
             heard.clear()
             if door != "consensus":
                 assert two.links.send(1, TimeoutNow(1)), "its connection is the same"
             await until(lambda: two.links.send(1, TimeoutNow(1)) and heard)
-            app.close()
-            app = App(tmp_path)
-            assert await app.ask(Echo("2")) == "2"
-            app.close()
+            with closing(App(tmp_path)) as app:
+                assert await app.ask(Echo("2")) == "2"
 
     asyncio.run(story())
