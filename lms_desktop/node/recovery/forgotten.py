@@ -186,6 +186,7 @@ class Forgotten:
 
     def _note(self, holder: RecordsHolder | None) -> None:
         self.holder = holder
+        self._tell()
         try:
             if holder is None:
                 files.remove(self._path, missing_ok=True)

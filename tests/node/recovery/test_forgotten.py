@@ -120,6 +120,12 @@ def test_whom_a_voter_names_is_named_at_once(tmp_path: Path, school: Class) -> N
     assert node.after_a_while(looks=1) == LostRecords("PC-8", 19, False)
 
 
+def test_the_alarm_that_forbids_a_rebuild_does_not_wait_for_a_tick(tmp_path: Path, school: Class) -> None:
+    node = Node(tmp_path, school, 12, OTHER)
+    node.looks.hear(RecordsHolder(PUPILS, school.announce(19)))
+    assert Alarm.LOST_RECORDS in node.host.alarms
+
+
 def test_it_stays_known_while_the_tables_are_made_anew(tmp_path: Path, school: Class) -> None:
     Node(tmp_path, school, 12, OTHER).looks.hear(RecordsHolder(PUPILS, school.announce(19)))
     school.ledger.rebuild()
