@@ -5,7 +5,7 @@ import gc
 import json
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
@@ -58,6 +58,15 @@ def end(server: subprocess.Popen[bytes]) -> None:
     server.wait()
 
 
+@pytest.fixture
+def server(tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]:
+    """The server's process, until the test ends."""
+    started = start(tmp_path)
+    yield started
+    end(started)
+
+
+@pytest.mark.usefixtures("server")
 def test_calls_events_and_refusals(tmp_path: Path) -> None:
     async def run() -> None:
         async with linked(tmp_path) as (link, events):
@@ -76,13 +85,10 @@ def test_calls_events_and_refusals(tmp_path: Path) -> None:
             await until(lambda: Changed(Changes.MATERIALS, 17) in events)
             assert events[0] == LinkChanged(connected=True)
 
-    server = start(tmp_path)
-    try:
-        asyncio.run(run())
-    finally:
-        end(server)
+    asyncio.run(run())
 
 
+@pytest.mark.usefixtures("server")
 def test_the_largest_call_and_the_largest_answer_arrive(tmp_path: Path) -> None:
     some = bytes(100_000)
     asked = bytes(MAX_MESSAGE - len(VERSION + call_of(9, Echo(some))) + len(some))
@@ -97,11 +103,7 @@ def test_the_largest_call_and_the_largest_answer_arrive(tmp_path: Path) -> None:
             assert caught.value.code == "too_large"
             assert LinkChanged(connected=False) not in events
 
-    server = start(tmp_path)
-    try:
-        asyncio.run(run())
-    finally:
-        end(server)
+    asyncio.run(run())
 
 
 def test_a_call_in_flight_survives_a_node_that_is_killed_and_started_again(tmp_path: Path) -> None:
@@ -154,7 +156,9 @@ def test_calls_made_at_the_very_moment_of_a_kill_are_answered_by_the_next_node(t
         end(servers[-1])
 
 
-def test_what_a_node_answered_before_it_went_reaches_an_app_that_was_busy(tmp_path: Path) -> None:
+def test_what_a_node_answered_before_it_went_reaches_an_app_that_was_busy(
+    tmp_path: Path, server: subprocess.Popen[bytes]
+) -> None:
     def busy_until_it_is_gone(event: Event) -> None:
         if event == Changed(Changes.MATERIALS, 17):
             server.wait(DEADLINE_S)
@@ -164,13 +168,10 @@ def test_what_a_node_answered_before_it_went_reaches_an_app_that_was_busy(tmp_pa
             link.subscribe(busy_until_it_is_gone)
             assert await link.call(Leave(), timeout_s=DEADLINE_S) == "gone"
 
-    server = start(tmp_path)
-    try:
-        asyncio.run(run())
-    finally:
-        end(server)
+    asyncio.run(run())
 
 
+@pytest.mark.usefixtures("server")
 def test_a_fault_in_reading_an_answer_reaches_who_asked(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -181,11 +182,7 @@ def test_a_fault_in_reading_an_answer_reaches_who_asked(
             with pytest.raises(ZeroDivisionError):
                 await link.call(Echo())
 
-    server = start(tmp_path)
-    try:
-        asyncio.run(run())
-    finally:
-        end(server)
+    asyncio.run(run())
 
 
 def test_a_cancelled_call_is_let_go_before_its_deadline(tmp_path: Path) -> None:
@@ -235,10 +232,9 @@ def test_a_link_file_of_a_node_that_died_is_not_believed(tmp_path: Path) -> None
 
 
 def test_a_node_that_hangs_is_tried_again_until_it_answers(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, server: subprocess.Popen[bytes]
 ) -> None:
     monkeypatch.setattr(link_module, "HELLO_DEADLINE_S", 0.1)
-    server = start(tmp_path)
     hanging = psutil.Process(server.pid)
 
     async def run() -> None:
@@ -251,10 +247,7 @@ def test_a_node_that_hangs_is_tried_again_until_it_answers(
             hanging.resume()
             assert await link.call(Echo(b"1"), timeout_s=DEADLINE_S) == b"1"
 
-    try:
-        asyncio.run(run())
-    finally:
-        end(server)
+    asyncio.run(run())
 
 
 def test_no_setting_of_the_socket_can_end_the_app() -> None:
