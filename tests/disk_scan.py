@@ -2,19 +2,17 @@
 
 import base64
 import contextlib
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 
 def found(folder: Path, secrets: Mapping[str, bytes]) -> set[str]:
     """The names of the secrets that some file under the folder shows, raw, in hex or in base64.
 
-    Keep secrets short (some 30 bytes): a database breaks long values over its pages.
+    Keep secrets short (some 30 bytes): a database breaks long values over its pages. Raises OSError
+    where the folder is not there, or something in it cannot be read.
     """
-    files = []
-    for path in sorted(filter(Path.is_file, folder.rglob("*"))):
-        with contextlib.suppress(FileNotFoundError):  # a running node deletes files
-            files.append(path.read_bytes())
+    files = list(_contents(folder))
     return {
         name
         for name, secret in secrets.items()
@@ -28,6 +26,15 @@ def samples(name: str, content: bytes, count: int = 12, size: int = 32) -> dict[
     return {
         f"{name} from {place}": content[place : place + size] for place in range(0, len(content) - size, step)
     }
+
+
+def _contents(folder: Path) -> Iterator[bytes]:
+    for path in folder.iterdir():
+        with contextlib.suppress(FileNotFoundError):  # a running node deletes files and folders
+            if path.is_file():
+                yield path.read_bytes()
+            elif path.is_dir() and not path.is_symlink():
+                yield from _contents(path)
 
 
 def _forms(secret: bytes) -> tuple[bytes, ...]:

@@ -27,7 +27,7 @@ class Typing(AppWindow):
     def __init__(self, user_data: Path, preferences: Preferences, *, known: bool) -> None:
         super().__init__(user_data, preferences, known=known)
         self._inputs = [line.strip() for line in sys.stdin]
-        self._folder = user_data
+        self._drafts = user_data / "drafts"
         self._step = 0
         self._look = QTimer(self, interval=LOOK_MS)
         self._look.timeout.connect(self._act)
@@ -48,7 +48,7 @@ class Typing(AppWindow):
             dialog.open()
             QTest.keyClicks(dialog.text, self._inputs[3])
             print("typed", flush=True)
-        elif self._step == 2 and list(self._folder.rglob("*.draft")):
+        elif self._step == 2 and list(self._drafts.rglob("*.draft")):
             self._look.stop()
             print("kept", flush=True)
 

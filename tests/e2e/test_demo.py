@@ -38,7 +38,7 @@ def test_the_machines_end_with_the_demo_however_it_ends(tmp_path: Path, number: 
     environment = child_environment() | {"TMPDIR": str(tmp_path), "QT_QPA_PLATFORM": "offscreen"}
     with subprocess.Popen(child_command("demo"), env=environment) as demo:
         deadline = time.monotonic() + 180
-        while len(list(tmp_path.rglob("link.json"))) < 3 and time.monotonic() < deadline:
+        while len(list(tmp_path.glob("lms-demo-*/*/machine/link.json"))) < 3 and time.monotonic() < deadline:
             assert demo.poll() is None
             time.sleep(0.05)
         nodes = psutil.Process(demo.pid).children(recursive=True)

@@ -17,6 +17,7 @@ from lms_desktop.school.school import Void
 from lms_desktop.trust.envelope import MAX_TICKET, MAX_TICKETS, Envelope, envelope_hash
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.trust.wire import WireError, decode, encode
+from tests import disk_scan
 from tests.node.classroom import Classroom, Nodes, classroom
 from tests.node.ledger_kit import Author
 from tests.node.stations import until
@@ -157,7 +158,7 @@ def test_what_is_held_leaves_the_disk_when_it_has_its_outcome(
             envelope = school.sign(school.lane(school.alice), WrappedKeysSet(secret))
             assert await hold(nodes, envelope)
             folder = holder.folder / holding.FOLDER
-            assert secret in b"".join(path.read_bytes() for path in folder.iterdir())
+            assert disk_scan.found(folder, {"the command": secret})
             giver = nodes.start(GIVER)
             nodes.start(6)
             await nodes.leader()
@@ -165,7 +166,7 @@ def test_what_is_held_leaves_the_disk_when_it_has_its_outcome(
             await until(
                 lambda: holder.ledger.outcome(envelope.author, envelope.lane, envelope.seq) is not None
             )
-            await until(lambda: secret not in b"".join(path.read_bytes() for path in folder.iterdir()))
+            await until(lambda: not disk_scan.found(folder, {"the command": secret}))
             assert not held(nodes)
 
     run(story())
