@@ -63,8 +63,8 @@ class LedgerSource:
                 where=str(data),
                 next_step="Run this as an administrator of this computer.",
             ) from error
-        self._segments = data / FOLDER
-        self._log = StoredLog(self._db, Segments(self._db, FolderFiles(self._segments), segment_size))
+        self._segments = FolderFiles(data / FOLDER)
+        self._log = StoredLog(self._db, Segments(self._db, self._segments, segment_size))
         try:
             self._read_state(data, now_ms)
         except BaseException:
@@ -130,7 +130,7 @@ class LedgerSource:
         (rows,) = self._db.execute(
             "SELECT sum(length(payload) + 24) FROM raft_log WHERE idx <= ?", (self.header.index,)
         ).fetchone()
-        return int(rows or 0) + sum(path.stat().st_size for path in self._segments.glob("*.*"))
+        return int(rows or 0) + self._segments.kept_bytes()
 
     def entries(self) -> Iterator[bytes]:
         """The contents of the parts with the ledger's entries. Decided entries never change, so that all but

@@ -90,6 +90,12 @@ class FolderFiles:
         for path in self._folder.glob(f"*{_DRAFT}*"):
             files.remove(path)
 
+    def kept_bytes(self) -> int:
+        """The size of its files, without drafts and what was set aside: a running node renames and deletes
+        those. Raises OSError."""
+        kept = (path for path in self._folder.glob("*") if not path.suffix.startswith((_DRAFT, _DAMAGED)))
+        return sum(path.stat().st_size for path in kept)
+
     def zero(self, name: str, ranges: Sequence[tuple[int, int]]) -> None:
         with files.patiently((self._folder / name).open, "r+b") as file:
             for start, length in ranges:

@@ -12,6 +12,7 @@ from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine import identity
 from lms_desktop.node.storage import storage
 from lms_desktop.node.storage.compaction import compact, due
+from lms_desktop.node.storage.segment_files import FolderFiles
 from lms_desktop.node.storage.storage import Storage
 from lms_desktop.protocol.consensus import HardState
 from lms_desktop.school.machines import MachineSet
@@ -67,7 +68,11 @@ def test_a_log_in_two_tiers_is_backed_up_whole(tmp_path: Path) -> None:
         assert found == [
             BackedUpEntry(each.term, each.type, each.stamp, each.payload) for each in school.entries
         ]
-        assert source.entries_bytes() > sum(len(each.payload) for each in school.entries)
+        size = source.entries_bytes()
+        assert size > sum(len(each.payload) for each in school.entries)
+        folder = FolderFiles(tmp_path / "segments")
+        folder.write(folder.draft("000009.bodies"), 0, bytes(100))
+        assert source.entries_bytes() == size, "a draft is not looked at: the node may rename it meanwhile"
         (tmp_path / "segments" / "000001.bodies").unlink()
         with pytest.raises(BackupError, match="Segment 1"):
             list(source.entries())
