@@ -37,10 +37,10 @@ from lms_desktop.resources import resource
 from lms_desktop.school.questions import QuestionState
 from lms_desktop.school.tutor import TutorMode, TutorStateRow
 from lms_desktop.views.courses.dialogs import AssignmentDialog, CourseDialog
-from lms_desktop.views.entry.pin import PinDialog
 from lms_desktop.views.entry.signin import LockView, PassphraseView
 from lms_desktop.views.entry.welcome import KitView, WelcomeView
 from lms_desktop.views.frame.loop import Loop
+from lms_desktop.views.frame.settings import PinDialog
 from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.machines.chooser import ChooserWindow
 from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog

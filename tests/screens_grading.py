@@ -11,8 +11,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.files.files import WorkFile
 from lms_desktop.client.grading import bank, bulk, grade_sheets, grading
-from lms_desktop.client.grading.alike import SameFile
-from lms_desktop.client.grading.grading import Clash
+from lms_desktop.client.grading.grading import Clash, SameFile
 from lms_desktop.client.sealed import GradeContent, Returned
 from lms_desktop.school.grades import GradeRow
 from lms_desktop.views.frame.window import AppWindow

@@ -16,8 +16,8 @@ from lms_desktop.client.sealed import Returned
 from lms_desktop.client.work import submit
 from lms_desktop.resources import resource
 from lms_desktop.views.frame.window import AppWindow
-from lms_desktop.views.reading.preview import PreviewDialog
 from lms_desktop.views.screen.page import Place
+from lms_desktop.views.work.handin import PreviewDialog
 from lms_desktop.views.work.parts import PartsDialog, TextDialog
 from tests.views.camera import Camera
 from tests.views.school import page_of, quiet, settled

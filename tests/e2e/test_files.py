@@ -10,7 +10,7 @@ from lms_desktop import verify
 from lms_desktop.client.errors import BadInput
 from lms_desktop.client.files.files import StoredFiles
 from lms_desktop.client.grading import bulk, grading, returns
-from lms_desktop.client.grading.alike import SameFiles
+from lms_desktop.client.grading.grading import SameFiles
 from lms_desktop.client.session import Session
 from lms_desktop.client.work import receipts, submit
 from lms_desktop.client.work.assignment import assignment_page

@@ -11,8 +11,8 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QDialog, QFileDialog, QLabel, QLineEdit, QPlainTextEdit, QWidget
 
 from lms_desktop.demo.school import DemoSchool
-from lms_desktop.views.entry.pin import PinDialog
 from lms_desktop.views.entry.signin import LockView
+from lms_desktop.views.frame.settings import PinDialog
 from lms_desktop.views.frame.window import AppWindow
 from tests.views.runner import Runner
 from tests.views.school import open_window, page_of, person, quiet, settled

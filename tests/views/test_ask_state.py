@@ -7,11 +7,11 @@ from msgspec import structs
 from PySide6.QtWidgets import QLabel, QPushButton
 
 from lms_desktop.client.questions import tutor as api
+from lms_desktop.client.questions.questions import similar
 from lms_desktop.protocol.local import TutorState
 from lms_desktop.school.school import CARE
 from lms_desktop.trust.asks import Verdict
 from lms_desktop.views.questions.exchange import Acts, ExchangeCard
-from lms_desktop.views.questions.similar import similar
 from lms_desktop.views.screen.talk import (
     AskState,
     Phase,

@@ -11,9 +11,9 @@ from PySide6.QtWidgets import QLineEdit
 from lms_desktop.client import session as session_module
 from lms_desktop.client.courses.course import courses
 from lms_desktop.client.people.people import edit_school
-from lms_desktop.views.entry.pin import PinDialog
 from lms_desktop.views.entry.signin import LockView
 from lms_desktop.views.frame import idle
+from lms_desktop.views.frame.settings import PinDialog
 from lms_desktop.views.screen.page import Place
 from tests.views.actor import Actor
 from tests.views.school import person

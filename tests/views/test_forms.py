@@ -21,8 +21,8 @@ from lms_desktop.views.widgets.fields import DropZone
 from lms_desktop.views.widgets.formats import size_text
 from lms_desktop.views.widgets.messages import Messages
 from lms_desktop.views.widgets.preferences import Preferences
-from lms_desktop.views.widgets.progress import StageProgress
 from lms_desktop.views.widgets.widgets import Banner, Scroll, button, label, named, relabel
+from lms_desktop.views.work.waiting import StageProgress
 from tests.views.gate import faults
 from tests.views.runner import Runner, find
 

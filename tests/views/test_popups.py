@@ -13,7 +13,7 @@ from PySide6.QtWidgets import QApplication, QCalendarWidget, QLineEdit, QListVie
 import lms_desktop.views
 from lms_desktop.views.widgets.due_edit import DueEdit
 from lms_desktop.views.widgets.fields import DropDown, suggestions, zone_box
-from lms_desktop.views.widgets.menus import menu_button
+from lms_desktop.views.widgets.widgets import menu_button
 
 VIEWS = Path(lms_desktop.views.__file__).parent
 LONG = "Introduction to Algorithms and Data Structures, the second half of the year"

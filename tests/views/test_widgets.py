@@ -10,9 +10,9 @@ from PySide6.QtGui import QTextDocument
 
 from lms_desktop.client.work.submit import Copy, HandInStep
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.views.widgets.progress import StageProgress
 from lms_desktop.views.widgets.tables import Column, RowsModel
 from lms_desktop.views.widgets.widgets import Elided, icon_button, plain_tip
+from lms_desktop.views.work.waiting import StageProgress
 
 NAMES = [
     '<img src="//server/share/picture.png"> Week 1',

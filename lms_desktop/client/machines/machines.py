@@ -18,26 +18,33 @@ from lms_desktop.client.link import Link
 from lms_desktop.client.session import Sent, Session
 from lms_desktop.config import MAX_SEEDS, Provisioning, Seed
 from lms_desktop.protocol.local import (
+    AskTutor,
     ListMachines,
     ListTutors,
     MachineSeen,
     NodeStatus,
+    ReadAnswer,
     Rebuild,
     StopNode,
     TutorState,
 )
 from lms_desktop.protocol.peers import Attempt
+from lms_desktop.protocol.tutor import SAMPLE_COURSE, Answered, Busy, Failed, Token
 from lms_desktop.school import limits
 from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, clock_text, span
 from lms_desktop.school.machines import MachineRow, MachineSet, RoomTokenAdd, TokenAdd, TokenRevoke, TokenRow
 from lms_desktop.school.schema import Command
 from lms_desktop.school.school import ClockRow, RulesRaise, SchoolRow
-from lms_desktop.translation import _, ngettext, overheard
+from lms_desktop.translation import N_, _, ngettext, overheard
+from lms_desktop.trust.asks import ID_BYTES, Answer, Ask
 from lms_desktop.trust.keyring import new_token, token_keys
+from lms_desktop.trust.primitives import random_bytes
 
 TUTOR_S = 5.0
 VOTERS = ("leader", "voter")
 DAY_MS = 24 * 60 * 60 * 1000
+SAMPLE_QUESTION = N_("Where does a river begin?")
+SAMPLE_WAIT_MS = 2_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -342,3 +349,42 @@ async def school_clock(link: Link, status: NodeStatus) -> SchoolClock:
             time=clock_text(last.stamp, zone),
         )
     )
+
+
+@dataclass(frozen=True, slots=True)
+class SampleAnswer:
+    """What the tutor wrote or quoted; the seconds until its first words, and until the end."""
+
+    text: str
+    first_s: float
+    whole_s: float
+
+
+async def ask_sample(session: Session, *, machine: int) -> SampleAnswer:
+    """Ask that machine's tutor about a text that every tutor brings along; nothing is kept.
+
+    Raises NodeRefused where it does not answer, NodeUnreachable.
+    """
+    ask = Ask(
+        author=session.person.number,
+        course=SAMPLE_COURSE,
+        assignment=0,
+        ask_id=random_bytes(ID_BYTES),
+        time_ms=await session.now_ms(),
+        text=_(SAMPLE_QUESTION),
+    ).sign(session.cluster_id, session.keys.signing)
+    began = time.monotonic()
+    await session.link.call(AskTutor(ask.raw, machine))
+    first_s, after = 0.0, 0
+    while True:
+        for update in await session.link.call(ReadAnswer(ask.ask_id, after, SAMPLE_WAIT_MS)):
+            after, now = after + 1, time.monotonic() - began
+            match update:
+                case Token():
+                    first_s = first_s or now
+                case Answered(answer=raw):
+                    return SampleAnswer(Answer.parse(raw).text, first_s or now, now)
+                case Failed(words=words):
+                    raise NodeRefused("no_tutor", overheard(words))
+                case Busy():
+                    raise NodeRefused("busy", _("Too many questions wait for the tutor"))

@@ -31,6 +31,11 @@ from lms_desktop.trust.keyring import invitation_key, new_invitation
 HANDED_OVER_AT_ONCE = 64
 LOOK_AGAIN_S = 0.2
 LOGIN_TAKEN = N_("Another person already has this login. Choose another.")
+ROLES = {
+    Role.STUDENT: N_("Student"),
+    Role.INSTRUCTOR: N_("Instructor"),
+    Role.ADMINISTRATOR: N_("Administrator"),
+}
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,6 +4,7 @@ What is sealed (context types `question` and `post`) is [text, [[document, page,
 """
 
 import asyncio
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
@@ -39,6 +40,20 @@ from lms_desktop.school.tutor import DocumentRow
 from lms_desktop.translation import _, whole
 
 BEGINNING = 200  # characters of a question in a list
+SIMILAR_MOST = 3
+_LEAST_WORDS = 2
+_LEAST_SHARE = 0.4
+_STEM = 5  # letters by which two words are held to be the same: search, searches, searching
+_COMMON = frozenset(
+    re.findall(
+        r"\w+",
+        """
+    a about an and are as at be by can could did do does for from had has have how i if in into is it its me
+    must my no not of on one or our should so some than that the their them then there these they this to up
+    use used was we were what when where which who why will with would you your
+    """,
+    )
+)
 
 
 class QuestionCard(QuestionRow):
@@ -377,3 +392,25 @@ def _spoken(post: Post, zone: str) -> documents.Spoken:
     note = _("See {places}").format(places="; ".join(page.place for page in places)) if places else ""
     quoted = quotes([page for page in post.pages if page.quote])
     return documents.Spoken(heading, post.problem or post.text, quoted, note)
+
+
+def _stems(text: str) -> frozenset[str]:
+    """Return the words of a text that carry its meaning, cut to their stems."""
+    return frozenset(
+        word[:_STEM] for word in re.findall(r"\w+", text.casefold()) if word not in _COMMON and len(word) > 1
+    )
+
+
+def similar(typed: str, answers: Sequence[PublishedAnswer]) -> tuple[PublishedAnswer, ...]:
+    """Return the few class answers whose question has most words in common with `typed`, nearest first."""
+    wanted = _stems(typed)
+    if len(wanted) < _LEAST_WORDS:
+        return ()
+    scored = []
+    for answer in answers:
+        title, text = _stems(answer.title), _stems(answer.text)
+        common = len(wanted & title) + 0.5 * len(wanted & (text - title))
+        if common / len(wanted) >= _LEAST_SHARE:
+            scored.append((common, answer))
+    scored.sort(key=lambda item: (-item[0], -item[1].stamp))
+    return tuple(answer for _, answer in scored[:SIMILAR_MOST])

@@ -1,10 +1,17 @@
-"""An assignment as its student sees it: the time that counts and why, the versions, the grade."""
+"""An assignment as its student sees it: the time that counts and why, a copy of its files to work on, the
+versions, the grade."""
 
+import asyncio
+import contextlib
+import os
 from dataclasses import dataclass
+from pathlib import Path
 
-from lms_desktop.client.courses.course import assignment_row
+from lms_desktop.client.courses.course import assignment_row, open_assignment
 from lms_desktop.client.courses.overrides import overrides, own_permit
-from lms_desktop.client.errors import BadInput, Refused
+from lms_desktop.client.errors import BadInput, DocumentFailed, Refused
+from lms_desktop.client.files.copies import save_all
+from lms_desktop.client.files.file_names import portable
 from lms_desktop.client.sealed import GradeContent
 from lms_desktop.client.session import Sent, Session
 from lms_desktop.client.work.lateness import Timetable
@@ -18,7 +25,7 @@ from lms_desktop.school.standings import StandingRow
 from lms_desktop.school.submissions import Submission, SubmissionRow, SubmissionWithdraw
 from lms_desktop.translation import _
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.wire import decode
+from lms_desktop.trust.wire import Record, decode
 
 _GRADE_REPLACED = (Outcome.UNKNOWN_GRADE, Outcome.NOT_RELEASED)
 
@@ -134,3 +141,38 @@ async def assignment_of(session: Session, item: OutboxItem) -> int | None:
     """What a hand-in in this computer's outbox is for, as its envelope says; None once it is gone."""
     raw = await session.link.call(GetEnvelope(*item.key))
     return decode(Submission, Envelope.parse(raw).body).assignment if raw else None
+
+
+class WorkFolder(Record):
+    """Where somebody works on an assignment at this computer: its path as the system writes it."""
+
+    place: bytes
+
+
+async def take_copy(session: Session, *, assignment: int, where: Path) -> Path:
+    """Write the files of an assignment into a new folder in `where`, which has its title, and is returned.
+    No copy taken before is touched. Raises CannotOpen, NodeRefused, DocumentFailed."""
+    title = (await assignment_row(session, assignment)).content.title
+    files = await open_assignment(session, assignment=assignment)
+    folder = await save_all(files, where / portable(title))
+    with contextlib.suppress(DocumentFailed):  # they have it; it is only not remembered
+        kept = WorkFolder(os.fsencode(folder))
+        await asyncio.to_thread(session.drafts.keep, _copy_name(assignment), kept)
+    return folder
+
+
+async def work_folder(session: Session, *, assignment: int) -> Path | None:
+    """The copy that the student took last at this computer, while it is there."""
+
+    def look() -> Path | None:
+        with contextlib.suppress(DocumentFailed):
+            kept = session.drafts.load(_copy_name(assignment), WorkFolder)
+            folder = None if kept is None else Path(os.fsdecode(kept.place))
+            return folder if folder is not None and folder.is_dir() else None
+        return None
+
+    return await asyncio.to_thread(look)
+
+
+def _copy_name(assignment: int) -> str:
+    return f"copy/{assignment}"

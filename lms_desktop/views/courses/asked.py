@@ -14,9 +14,8 @@ from lms_desktop.views.screen.page import Context
 from lms_desktop.views.widgets.dialogs import field, line_edit
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.formats import size_text
-from lms_desktop.views.widgets.menus import menu_button
 from lms_desktop.views.widgets.tasks import Tasks
-from lms_desktop.views.widgets.widgets import boxed, column, label, named, restyle, row
+from lms_desktop.views.widgets.widgets import boxed, column, label, menu_button, named, restyle, row
 
 SIZES = (limits.WORK_BYTES, 50_000_000, 100_000_000, limits.WORK_BYTES_MAX)
 LONGEST = 400

@@ -45,7 +45,6 @@ from lms_desktop.views.widgets.flow import Prose
 from lms_desktop.views.widgets.formats import ago, now_ms, when
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.lists import ListCard
-from lms_desktop.views.widgets.menus import with_entries
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.widgets import (
     Card,
@@ -62,6 +61,7 @@ from lms_desktop.views.widgets.widgets import (
     pill,
     relabel,
     row,
+    with_entries,
 )
 
 

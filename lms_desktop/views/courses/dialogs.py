@@ -26,8 +26,7 @@ from lms_desktop.school.assignments import Assignment, AssignmentRow
 from lms_desktop.school.courses import Course, CourseRow, GroupRow
 from lms_desktop.translation import _, ngettext
 from lms_desktop.views.courses.asked import AskedFields
-from lms_desktop.views.courses.files import FilesField
-from lms_desktop.views.courses.parts import FormDialog, save_text
+from lms_desktop.views.courses.parts import FilesField, FormDialog, save_text
 from lms_desktop.views.courses.publishing import PublishDialog
 from lms_desktop.views.screen.kept import KeptForm
 from lms_desktop.views.screen.page import Context

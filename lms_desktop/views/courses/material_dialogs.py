@@ -10,7 +10,7 @@ from pathlib import Path
 from msgspec.structs import replace
 from PySide6.QtCore import QTimer
 from PySide6.QtGui import QTextCursor
-from PySide6.QtWidgets import QLineEdit, QProgressBar, QWidget
+from PySide6.QtWidgets import QCheckBox, QLineEdit, QProgressBar, QWidget
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts as drafts_api
@@ -19,24 +19,33 @@ from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.errors import BadFile, BadInput
 from lms_desktop.client.files.file_names import in_short
 from lms_desktop.client.files.preflight import renamed
+from lms_desktop.client.questions.conversations import assignment_titles
 from lms_desktop.school import limits
-from lms_desktop.school.materials import Material, MaterialRow
+from lms_desktop.school.materials import Material, MaterialRow, Solutions
 from lms_desktop.school.sections import SectionRow
 from lms_desktop.translation import N_, _, ngettext
-from lms_desktop.views.courses.files import FilesField
-from lms_desktop.views.courses.parts import FormDialog, taken_back
+from lms_desktop.views.courses.parts import FilesField, FormDialog, taken_back
 from lms_desktop.views.courses.publishing import PublishDialog
-from lms_desktop.views.courses.solutions import SolutionsField
 from lms_desktop.views.reading.decoded import RichText
 from lms_desktop.views.reading.document import open_file
 from lms_desktop.views.reading.rich_view import RichView
 from lms_desktop.views.screen.kept import KeptForm
 from lms_desktop.views.screen.page import Context
 from lms_desktop.views.widgets.dialogs import field, line_edit, open_folder, text_edit
-from lms_desktop.views.widgets.fields import DropZone
+from lms_desktop.views.widgets.fields import DropDown, DropZone
 from lms_desktop.views.widgets.formats import size_text
 from lms_desktop.views.widgets.messages import explain
-from lms_desktop.views.widgets.widgets import boxed, button, clear, column, icon_button, label, row, split
+from lms_desktop.views.widgets.widgets import (
+    boxed,
+    button,
+    clear,
+    column,
+    icon_button,
+    label,
+    named,
+    row,
+    split,
+)
 
 REFUSED_SHOWN = 3
 SIZE_WIDTH = 100
@@ -378,3 +387,58 @@ class PageDialog(PublishDialog):
             self.text.setFocus()
             raise BadInput(_("Write something first."))
         await publish_or_change(self, self._old, Material(title, text=text, solutions=self.solutions.value))
+
+
+class SolutionsField(QWidget):
+    """Says of which assignment of the course a material has the solutions, and whether the tutor may quote
+    them already."""
+
+    def __init__(self, dialog: FormDialog, course: int, was: Solutions | None) -> None:
+        super().__init__()
+        name = dialog.objectName()
+        self._dialog = dialog
+        self._course = course
+        self._was = was
+        self._loaded = False
+        self.of = DropDown(f"{name}.solutions", _("Solutions of an assignment"))
+        self.of.addItem(_("None"), None)
+        self.opened = named(
+            QCheckBox(_("The tutor may &quote them now")),
+            f"{name}.opened",
+            _("The tutor may quote these solutions now"),
+        )
+        self.opened.setChecked(was is not None and was.opened)
+        self._why = label(
+            _(
+                "Else the tutor waits until you close the assignment, because late work is taken until then. "
+                "It cannot see how long an extension lasts: if you gave one, tick this when all are done."
+            ),
+            "small",
+            wrap=True,
+        )
+        self.setLayout(column(field(_("Sol&utions of"), self.of), self.opened, self._why, gap=6))
+        self.of.currentIndexChanged.connect(lambda _: self._show())
+        self._show()
+        dialog.tasks.start(self._load(), on_error=dialog.show_problem)
+
+    @property
+    def value(self) -> Solutions | None:
+        """What is chosen."""
+        if not self._loaded:
+            return self._was
+        assignment = self.of.currentData()
+        return None if assignment is None else Solutions(assignment, self.opened.isChecked())
+
+    async def _load(self) -> None:
+        titles = await assignment_titles(self._dialog.session, self._course)
+        self.of.renew((title, number) for number, title in titles.items())
+        if self._was is not None:
+            self.of.setCurrentIndex(max(self.of.findData(self._was.assignment), 0))
+        self._loaded = True
+        self._show()
+
+    def _show(self) -> None:
+        is_marked = self.of.currentData() is not None
+        self.opened.setVisible(is_marked)
+        self._why.setVisible(is_marked)
+        self._dialog.fit_shown()

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine, Sequence
+from pathlib import Path
 from typing import Any
 
 from PySide6.QtCore import Qt
+from PySide6.QtGui import QDragEnterEvent, QDropEvent
 from PySide6.QtWidgets import QLineEdit, QMenu, QPushButton, QWidget
 
 from lms_desktop.client.courses import course as courses_api
@@ -15,7 +17,8 @@ from lms_desktop.client.files.file_names import in_short
 from lms_desktop.school.materials import FileSet
 from lms_desktop.translation import _, ngettext
 from lms_desktop.views.screen.page import Context, Page
-from lms_desktop.views.widgets.dialogs import Care, Dialog
+from lms_desktop.views.widgets.dialogs import Care, Dialog, open_files
+from lms_desktop.views.widgets.fields import dropped_paths
 from lms_desktop.views.widgets.formats import size_text
 from lms_desktop.views.widgets.lists import Rows
 from lms_desktop.views.widgets.messages import Action
@@ -23,9 +26,11 @@ from lms_desktop.views.widgets.widgets import (
     Card,
     EmptyState,
     boxed,
+    button,
     clear,
     column,
     icon_button,
+    label,
     named,
     relabel,
     row,
@@ -179,3 +184,44 @@ class FormDialog(Dialog):
         """Make room for what is said now, once the dialog is open."""
         if self.isVisible():
             self.fit()
+
+
+class FilesField(QWidget):
+    """`kept` are the files that were there and stay, `paths` those that take their place."""
+
+    def __init__(self, object_name: str, accessible: str, kept: FileSet | None) -> None:
+        super().__init__()
+        named(self, object_name, accessible)
+        self.setAcceptDrops(True)
+        self.kept = kept
+        self.paths: tuple[Path, ...] = ()
+        self._names = label("", "muted", wrap=True)
+        self.choose = button(
+            _("C&hoose files ..."),
+            f"{object_name}.choose",
+            symbol="file",
+            accessible=accessible,
+            on_click=lambda: open_files(self, _("Choose files"), _("All files (*)"), self.take),
+        )
+        self._drop = icon_button("close", f"{object_name}.drop", _("Without files"), lambda: self.take(()))
+        self.setLayout(row(self.choose, self._names, self._drop, stretch=1))
+        self._show()
+
+    def take(self, paths: tuple[Path, ...]) -> None:
+        """Take files, and folders, in the place of all that there were."""
+        self.kept, self.paths = None, paths
+        self._show()
+
+    def _show(self) -> None:
+        chosen = in_short([path.name for path in self.paths])
+        there = files_text(self.kept) if self.kept is not None else chosen
+        self._names.setText(there or _("None (optional)"))
+        self._drop.setVisible(bool(there))
+
+    def dragEnterEvent(self, event: QDragEnterEvent) -> None:
+        if dropped_paths(event):
+            event.acceptProposedAction()
+
+    def dropEvent(self, event: QDropEvent) -> None:
+        event.acceptProposedAction()
+        self.take(dropped_paths(event))

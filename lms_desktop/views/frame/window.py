@@ -414,7 +414,7 @@ class AppWindow(QWidget):
         """Offer a PIN once, to who has just typed the passphrase. Nobody is asked on locking: whoever passes
         next would choose it."""
         if session.may_have_pin and not session.has_pin and not self._offered_pin:
-            from lms_desktop.views.entry.pin import PinDialog
+            from lms_desktop.views.frame.settings import PinDialog
 
             self._offered_pin = True
             PinDialog(self, session, self.messages).open()

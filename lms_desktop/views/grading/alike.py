@@ -8,8 +8,7 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.files.file_names import in_short
 from lms_desktop.client.files.files import WorkFile
-from lms_desktop.client.grading.alike import SameFile, SameFiles
-from lms_desktop.client.grading.grading import GradingRoom, StudentRow, open_work
+from lms_desktop.client.grading.grading import GradingRoom, SameFile, SameFiles, StudentRow, open_work
 from lms_desktop.translation import _
 from lms_desktop.views.reading.file_view import FileView
 from lms_desktop.views.screen.page import Context

@@ -40,11 +40,10 @@ from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.grading.release import CorrectionDialog, HistoryDialog, ReleaseDialog
 from lms_desktop.views.grading.returns import ReturnsDialog
 from lms_desktop.views.reading.file_actions import FileActions
-from lms_desktop.views.reading.file_chooser import FileChooser, first_of
 from lms_desktop.views.reading.file_view import FileView
+from lms_desktop.views.reading.reader import FileChooser, first_of
 from lms_desktop.views.screen.page import Context, Page, Place
 from lms_desktop.views.widgets.dialogs import open_file, open_files, open_folder, save_as
-from lms_desktop.views.widgets.menus import menu_button
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.widgets import (
     Banner,
@@ -52,6 +51,7 @@ from lms_desktop.views.widgets.widgets import (
     button,
     column,
     label,
+    menu_button,
     row,
     shortcut,
     split,

@@ -9,9 +9,9 @@ from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.people.people import ROLES
 from lms_desktop.processes import child_command, child_environment
 from lms_desktop.translation import N_, _
-from lms_desktop.views.people.roles import ROLES
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.messages import Messages, Toasts
 from lms_desktop.views.widgets.tables import Column, Table

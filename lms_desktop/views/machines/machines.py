@@ -12,7 +12,6 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.machines import machines as api
 from lms_desktop.client.machines.restarting import outlook
-from lms_desktop.client.machines.sample import QUESTION, ask_sample
 from lms_desktop.client.session import Role
 from lms_desktop.protocol.local import MachineSeen, TutorState
 from lms_desktop.protocol.peers import Attempt
@@ -539,7 +538,7 @@ class SampleDialog(Dialog):
         self._machine = tutor.number or 0
         self.answer = label("", wrap=True)
         self._seconds = label("", "small", wrap=True)
-        self.add(label(_(QUESTION), "strong", wrap=True), self.answer, self._seconds)
+        self.add(label(_(api.SAMPLE_QUESTION), "strong", wrap=True), self.answer, self._seconds)
         self.cancel.setText(_("Close"))
         self.main.clicked.disconnect()
         self.main.clicked.connect(self._start)
@@ -549,7 +548,7 @@ class SampleDialog(Dialog):
         self.tasks.start(self._work(), key="work", busy=self.main, on_error=self.show_problem)
 
     async def _work(self) -> None:
-        found = await ask_sample(self._session, machine=self._machine)
+        found = await api.ask_sample(self._session, machine=self._machine)
         self.answer.setText(found.text)
         self._seconds.setText(
             _("First words after {first} s, all after {whole} s.").format(

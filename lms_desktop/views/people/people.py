@@ -19,7 +19,6 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people import AccountRow
 from lms_desktop.translation import _, ngettext
 from lms_desktop.views.people.erasing import ErasePersonDialog
-from lms_desktop.views.people.roles import ROLES
 from lms_desktop.views.people.slips import NewSlipsDialog, show_invited, show_slips
 from lms_desktop.views.screen.kept import KeptForm
 from lms_desktop.views.screen.page import Context, Page, Place
@@ -82,7 +81,7 @@ class PeoplePage(Page):
             [
                 Column(_("Name"), lambda person: person.name, strong=True),
                 Column(_("Login"), lambda person: person.login, 180, muted=True),
-                Column(_("Role"), lambda person: _(ROLES[person.role]), 130),
+                Column(_("Role"), lambda person: _(api.ROLES[person.role]), 130),
                 Column(_("Courses"), lambda person: ", ".join(person.courses), muted=True),
                 Column(
                     _("Account"), lambda person: account(person)[0], 120, tone=lambda item: account(item)[1]
@@ -255,7 +254,7 @@ class AddDialog(Dialog):
         self.login = named(QLineEdit(), "add_person.login", _("Login"))
         self.login.setMaxLength(limits.LOGIN)
         self.role = DropDown("add_person.role", _("Role"))
-        for role, text in ROLES.items():
+        for role, text in api.ROLES.items():
             self.role.addItem(_(text), int(role))
         self.add(
             field(_("&Name"), self.name),
@@ -291,7 +290,7 @@ class EditDialog(Dialog):
         self.login = named(QLineEdit(person.login), "edit_person.login", _("Login"))
         self.login.setMaxLength(limits.LOGIN)
         self.role = DropDown("edit_person.role", _("Role"))
-        for role, text in ROLES.items():
+        for role, text in api.ROLES.items():
             self.role.addItem(_(text), int(role))
         self.role.setCurrentIndex(self.role.findData(int(person.role)))
         self.add(
@@ -350,7 +349,7 @@ class ImportDialog(Dialog):
             [
                 Column(_("Name"), lambda person: person.name, strong=True),
                 Column(_("Login"), lambda person: person.login, muted=True),
-                Column(_("Role"), lambda person: _(ROLES[person.role]), 140),
+                Column(_("Role"), lambda person: _(api.ROLES[person.role]), 140),
             ],
             identity=lambda person: person.login,
         )

@@ -21,7 +21,7 @@ from lms_desktop.client.questions import tutor as api
 from lms_desktop.client.questions import tutor_settings as settings_api
 from lms_desktop.client.questions.conversations import Conversation
 from lms_desktop.client.questions.exchanges import Verdict
-from lms_desktop.client.questions.questions import PublishedAnswer
+from lms_desktop.client.questions.questions import PublishedAnswer, similar
 from lms_desktop.client.session import Role
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.school import CARE
@@ -31,7 +31,6 @@ from lms_desktop.views.questions.ask_instructor import AskInstructorDialog
 from lms_desktop.views.questions.care import CareCard
 from lms_desktop.views.questions.exchange import Acts, ExchangeCard
 from lms_desktop.views.questions.own_work import OwnWork
-from lms_desktop.views.questions.similar import similar
 from lms_desktop.views.reading.cited import Beside, CitedPanel
 from lms_desktop.views.reading.file_actions import FileActions
 from lms_desktop.views.screen.kept import KeptText

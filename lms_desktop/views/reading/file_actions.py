@@ -22,9 +22,8 @@ from lms_desktop.translation import _
 from lms_desktop.views.reading.printing import print_pdf
 from lms_desktop.views.screen.page import Context
 from lms_desktop.views.widgets.dialogs import YesOrNo, confirm, open_folder, save_as
-from lms_desktop.views.widgets.menus import Entry, with_entries
 from lms_desktop.views.widgets.tasks import Tasks
-from lms_desktop.views.widgets.widgets import icon_button
+from lms_desktop.views.widgets.widgets import MenuEntry, icon_button, with_entries
 
 Fetch = Callable[[], Awaitable[bytes]]
 Name = str | WorkFile | Callable[[], str | WorkFile]
@@ -144,7 +143,7 @@ class FileActions:
         )
         return with_entries(opener, area, self._offered(name, fetch))
 
-    def _offered(self, name: Name, fetch: Fetch) -> tuple[Entry, ...]:
+    def _offered(self, name: Name, fetch: Fetch) -> tuple[MenuEntry, ...]:
         return (
             ("save", "download", _("Save a copy"), lambda: self.save(name, fetch)),
             ("outside", "open", _("Open in another program"), lambda: self.open(name, fetch)),

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from PySide6.QtCore import QUrl
+from collections.abc import Sequence
+
+from PySide6.QtCore import QUrl, Signal
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.files.files import StoredFiles, WorkFile
@@ -11,9 +13,10 @@ from lms_desktop.client.work import submit as submit_api
 from lms_desktop.translation import N_, _
 from lms_desktop.views.reading.browser import leads_to, open_in_browser
 from lms_desktop.views.reading.file_actions import FileActions
-from lms_desktop.views.reading.file_chooser import FileChooser, first_of
 from lms_desktop.views.reading.file_view import FileView
 from lms_desktop.views.screen.page import Context, Page, Place
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.formats import size_text
 from lms_desktop.views.widgets.widgets import (
     EmptyState,
     boxed,
@@ -175,3 +178,30 @@ class ReturnedPage(FilesPage):
         """The files, with what was written on them."""
         sealed: StoredFiles = await self.place.item()
         return sealed
+
+
+class FileChooser(DropDown):
+    """A list of files, hidden where there is no choice. `chosen(WorkFile)` follows the person's."""
+
+    chosen = Signal(object)
+
+    def __init__(self, object_name: str) -> None:
+        super().__init__(object_name, _("File"))
+        self.setSizeAdjustPolicy(DropDown.SizeAdjustPolicy.AdjustToMinimumContentsLengthWithIcon)
+        self.setMinimumContentsLength(12)
+        self.activated.connect(lambda number: self.chosen.emit(self.itemData(number)))
+        self.hide()
+
+    def show_files(self, files: Sequence[WorkFile]) -> None:
+        """Offer other files, beginning with the first that is shown."""
+        self.clear()
+        for file in files:
+            self.addItem(f"{file.name}  ·  {size_text(file.size)}", file)
+        self.setVisible(len(files) > 1)
+        if files:
+            self.setCurrentIndex(files.index(first_of(files)))
+
+
+def first_of(files: Sequence[WorkFile]) -> WorkFile:
+    """The file that is shown first: a PDF, where there is one. Raises IndexError for none."""
+    return next((file for file in files if file.name.lower().endswith(".pdf")), files[0])

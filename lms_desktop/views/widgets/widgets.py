@@ -12,7 +12,7 @@ from html import escape
 from typing import Any, TypeVar
 
 from PySide6.QtCore import QEvent, QObject, QSize, Qt, QTimer
-from PySide6.QtGui import QFont, QKeySequence, QResizeEvent, QShortcut
+from PySide6.QtGui import QAction, QFont, QKeySequence, QResizeEvent, QShortcut
 from PySide6.QtWidgets import (
     QAbstractButton,
     QBoxLayout,
@@ -20,6 +20,7 @@ from PySide6.QtWidgets import (
     QHBoxLayout,
     QLabel,
     QLayout,
+    QMenu,
     QPushButton,
     QScrollArea,
     QSizePolicy,
@@ -37,6 +38,8 @@ TONE_ICONS = {"success": "check-circle", "warning": "alert", "danger": "error"}
 
 W = TypeVar("W", bound=QWidget)
 Item = QWidget | QLayout | int | None
+MenuEntry = tuple[str, str, str, Callable[[], Any]]
+"""Name, icon, text and what it does."""
 
 
 def named(widget: W, object_name: str, accessible: str) -> W:
@@ -508,3 +511,20 @@ def shortcut(owner: QWidget, keys: str, action: Callable[[], Any], *, inside: bo
     )
     binding.activated.connect(lambda: action())
     return binding
+
+
+def menu_button(object_name: str, text: str, entries: Sequence[MenuEntry]) -> QPushButton:
+    """Return a button with a menu; its actions are named `OBJECT_NAME.NAME`."""
+    return with_entries(button(text, object_name), object_name, entries)
+
+
+def with_entries(opener: QPushButton, area: str, entries: Sequence[MenuEntry]) -> QPushButton:
+    """Give a button a menu, and return it; the actions are named `AREA.NAME`."""
+    menu = named(QMenu(opener), f"{area}.menu", opener.accessibleName())
+    for name, symbol, title, act in entries:
+        action = QAction(icon(symbol), title, menu)
+        action.setObjectName(f"{area}.{name}")
+        action.triggered.connect(lambda _checked=False, act=act: act())
+        menu.addAction(action)
+    opener.setMenu(menu)
+    return opener

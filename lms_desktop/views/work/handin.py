@@ -21,26 +21,28 @@ from lms_desktop.client.work.assignment import AssignmentDetails, withdraw
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.translation import N_, _, ngettext
-from lms_desktop.views.reading.preview import PreviewDialog
+from lms_desktop.views.reading.file_view import FileView
 from lms_desktop.views.screen.kept import KeptText
 from lms_desktop.views.screen.page import Context
-from lms_desktop.views.widgets.dialogs import Problem, YesOrNo, confirm, open_files, open_folder
+from lms_desktop.views.widgets.dialogs import Dialog, Problem, YesOrNo, confirm, open_files, open_folder
 from lms_desktop.views.widgets.fields import DropZone
 from lms_desktop.views.widgets.flow import Flow
 from lms_desktop.views.widgets.formats import size_text
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.messages import explain
-from lms_desktop.views.widgets.progress import StageProgress
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.tasks import Tasks
 from lms_desktop.views.widgets.widgets import Card, boxed, button, clear, column, label, named, relabel, row
 from lms_desktop.views.work.parts import PartsDialog, TextDialog
 from lms_desktop.views.work.receipt import ReceiptBox
-from lms_desktop.views.work.waiting import copies_text
+from lms_desktop.views.work.waiting import StageProgress, copies_text
 
 FOLLOW_S = 600.0
 FILES_SHOWN, REFUSED_SHOWN = 5, 3
 MADE = "work.pdf"  # such a file is made of typed text, and of several files
+PREVIEW_WIDTH, PREVIEW_HEIGHT = 760, 460
+AROUND_PREVIEW = 160
+"""What the preview needs of a window's height beside the pages."""
 
 
 class HandIn(Card):
@@ -587,3 +589,28 @@ def _findings(checked: api.CheckedWork) -> Iterator[tuple[str, str, str]]:
             "danger",
             ngettext("{n} more is left out", "{n} more are left out", more).format(n=more),
         )
+
+
+class PreviewDialog(Dialog):
+    """A file on this computer, as it would be handed in."""
+
+    def __init__(self, parent: QWidget, context: Context, path: Path) -> None:
+        super().__init__(parent, "preview", path.name, _("&Close"), context.messages, width=PREVIEW_WIDTH)
+        self.cancel.hide()
+        self.file = FileView("preview", self.tasks)
+        self.reader = self.file.reader
+        self.file.setMinimumHeight(min(PREVIEW_HEIGHT, parent.window().height() - AROUND_PREVIEW))
+        self.add(self.file)
+        self.finished.connect(lambda _result: self.file.close_file())
+        self.tasks.start(self._load(path), key="load", on_error=self.show_problem)
+
+    async def _load(self, path: Path) -> None:
+        try:
+            data = await asyncio.to_thread(path.read_bytes)
+        except OSError as error:
+            raise BadFile(
+                _("The file cannot be read: {reason}.").format(reason=error.strerror or error),
+                where=path.name,
+                next_step=_("Check that it is still there, or copy it to this computer first."),
+            ) from error
+        await self.file.show_file(path.name, data)

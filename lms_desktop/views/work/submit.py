@@ -12,8 +12,14 @@ from lms_desktop.client.files.files import StoredFiles
 from lms_desktop.client.grading.points import points_text
 from lms_desktop.client.grading.returns import open_returned
 from lms_desktop.client.work import claims as claims_api
-from lms_desktop.client.work import starter
-from lms_desktop.client.work.assignment import AssignmentDetails, MyGrade, assignment_page, mark_grade_seen
+from lms_desktop.client.work.assignment import (
+    AssignmentDetails,
+    MyGrade,
+    assignment_page,
+    mark_grade_seen,
+    take_copy,
+    work_folder,
+)
 from lms_desktop.client.work.submit import open_version
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions import SubmissionRow
@@ -116,7 +122,7 @@ class AssignmentPage(Page):
 
     async def _begin_in_copy(self) -> None:
         """Let files be chosen where the student works on them."""
-        self._folder = await starter.work_folder(self.session, assignment=self._assignment)
+        self._folder = await work_folder(self.session, assignment=self._assignment)
         if self._folder is not None:
             begin_in(self._folder)
 
@@ -222,7 +228,7 @@ class AssignmentPage(Page):
         open_folder(self, title, lambda path: self.tasks.start(self._take_copy(path), busy=self._copy))
 
     async def _take_copy(self, where: Path) -> None:
-        folder = await starter.take_copy(self.session, assignment=self._assignment, where=where)
+        folder = await take_copy(self.session, assignment=self._assignment, where=where)
         self._folder = folder
         begin_in(folder)
         await show_folder(folder)

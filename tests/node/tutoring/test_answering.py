@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client.machines.sample import QUESTION
+from lms_desktop.client.machines.machines import SAMPLE_QUESTION
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.tutoring import answering
 from lms_desktop.protocol.tutor import (
@@ -145,12 +145,12 @@ def test_an_administrator_asks_any_host_a_sample_question(tmp_path: Path) -> Non
             seat = given.node(SEAT)
             await until(lambda: len(seat.tutoring.answerers(0)) == 2)
             for host in (HOST, OTHER):
-                ask = given.ask(QUESTION, course=SAMPLE_COURSE, author=given.school.admin)
+                ask = given.ask(SAMPLE_QUESTION, course=SAMPLE_COURSE, author=given.school.admin)
                 await seat.tutoring.relay.ask(ask.raw, host)
                 answer = signed_answer(given, ask, await ended(seat, ask.ask_id), host)
                 assert "spring in the mountains" in answer.sources[0].quote
             with pytest.raises(PeerError, match="Only the people of the course"):
-                await seat.tutoring.relay.ask(given.ask(QUESTION, course=SAMPLE_COURSE).raw)
+                await seat.tutoring.relay.ask(given.ask(SAMPLE_QUESTION, course=SAMPLE_COURSE).raw)
 
     run(story())
 
