@@ -5,6 +5,7 @@ import json
 import random
 import socket
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 
 import psutil
 import pytest
@@ -18,10 +19,10 @@ from lms_desktop.node.storage import storage
 from lms_desktop.protocol import peers
 from lms_desktop.protocol.calls import Request, call
 from lms_desktop.protocol.local import ListDropped, Status, Submit
-from lms_desktop.protocol.peers import Header
+from lms_desktop.protocol.peers import GetKnownRun, Header
 from lms_desktop.trust.primitives import CurveKeys, random_bytes
 from lms_desktop.trust.wire import encode
-from tests.node.processes import Lab, Process, lab, until
+from tests.node.processes import WAIT_S, Lab, Process, lab, until
 
 FLOOD = 20_000
 CONNECTIONS = 300
@@ -56,7 +57,21 @@ class Impostor:
         )
 
     def send(self, port: str, *messages: tuple[bytes, ...]) -> None:
-        """Send these on one connection, and wait until the node has taken them."""
+        """Send these on one connection; the node may take them later."""
+        with self._dialled(port) as dialler:
+            for message in messages:
+                dialler.send_multipart(message)
+
+    def ask(self, *requests: tuple[bytes, ...]) -> None:
+        """Send each when the one before is answered: of many at once the node drops all but a few."""
+        with self._dialled("files") as dialler:
+            for request in requests:
+                dialler.send_multipart(request)
+                assert dialler.poll(int(WAIT_S * 1000)), f"no answer to {request[1]!r}"
+                dialler.recv_multipart()
+
+    @contextmanager
+    def _dialled(self, port: str) -> Iterator[zmq.Socket[bytes]]:
         dialler = self._context.socket(zmq.DEALER)
         monitor = dialler.get_monitor_socket(zmq.EVENT_HANDSHAKE_SUCCEEDED)
         for option, value in (
@@ -70,8 +85,7 @@ class Impostor:
         dialler.connect(f"tcp://127.0.0.1:{self._ports[port]}")
         try:
             assert monitor.poll(10_000), "no handshake"
-            for frames in messages:
-                dialler.send_multipart(frames)
+            yield dialler
         finally:
             dialler.disable_monitor()
             monitor.close()
@@ -196,22 +210,24 @@ def test_verbs_with_any_fields_do_no_harm(school: Lab, impostor: Impostor) -> No
         for verb in (*REQUESTS, "Nonsense")
         for _ in range(5)
     ]
-    impostor.send("consensus", *consensus)
-    impostor.send("files", *files)
-    assert target.running
+    last = frames(replace(impostor.header, epoch=9), GOSSIP)
+    before = dropped(target).get(transport.OTHER_EPOCH, 0)
+    impostor.send("consensus", *consensus, last)
+    impostor.ask(*files)
+    until(lambda: dropped(target).get(transport.OTHER_EPOCH, 0) > before)
     assert "failed" not in dropped(target), "each handler knows what is malformed: see the node's log"
     school.add_person(target, "afterfuzz")
     school.agree()
 
 
 def test_old_messages_played_again_change_nothing(school: Lab, impostor: Impostor) -> None:
-    """An append and a vote of a term long past, and a run that an earlier one supersedes."""
+    """Votes of a term long past, in a run that a later one supersedes."""
     target = school.machines[0]
     state = target.state
     header = impostor.header
-    later = replace(header, boot=header.boot + 5, nonce=random_bytes(16))
+    later = replace(header, boot=header.boot + 5, nonce=random_bytes(16), confirmed=header.boot)
     votes = [frames(header, encode([1, 1, False, True, 1 << 40, 1 << 40, [1, 1]]))] * 50
-    impostor.send("consensus", frames(later, GOSSIP))
+    impostor.ask(frames(header, call(1, GetKnownRun(confirmed=True))), frames(later, call(2, GetKnownRun())))
     impostor.send("consensus", *votes)
     until(lambda: dropped(target).get(transport.SUPERSEDED, 0) >= 50)
     impostor.header = later
