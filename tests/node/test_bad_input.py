@@ -210,11 +210,12 @@ def test_verbs_with_any_fields_do_no_harm(school: Lab, impostor: Impostor) -> No
         for verb in (*REQUESTS, "Nonsense")
         for _ in range(5)
     ]
-    last = frames(replace(impostor.header, epoch=9), GOSSIP)
+    last = frames(replace(impostor.header, epoch=9), GOSSIP)  # once it is counted, all before it were handled
     before = dropped(target).get(transport.OTHER_EPOCH, 0)
     impostor.send("consensus", *consensus, last)
     impostor.ask(*files)
     until(lambda: dropped(target).get(transport.OTHER_EPOCH, 0) > before)
+    assert target.running
     assert "failed" not in dropped(target), "each handler knows what is malformed: see the node's log"
     school.add_person(target, "afterfuzz")
     school.agree()
