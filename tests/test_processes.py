@@ -8,6 +8,8 @@ import pytest
 
 from lms_desktop import processes
 
+pytestmark = pytest.mark.real_subprocesses
+
 TAKE = "import sys; sys.stdin.readline(); print(len(bytearray(400 << 20)))"
 
 

@@ -1,7 +1,6 @@
-"""A short campaign: every kind of fault that this machine can do, from a new seed each time."""
+"""A short campaign: every kind of fault that this machine can do."""
 
 import asyncio
-import random
 import sys
 from pathlib import Path
 
@@ -15,9 +14,9 @@ FAULTS = 12
 PACE = 0.4
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="needs SIGSTOP")
-def test_a_dozen_faults_lose_and_double_nothing(tmp_path: Path) -> None:
-    seed = random.randrange(1 << 31)
+def test_a_dozen_faults_lose_and_double_nothing(tmp_path: Path, seed: int) -> None:
     campaign = Campaign(tmp_path, seed, FAULTS, 3, namespaces=namespaces_work(), pace=PACE, say=print)
     outcome = asyncio.run(campaign.run())
     print(outcome)

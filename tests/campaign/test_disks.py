@@ -9,6 +9,8 @@ import pytest
 
 from tests.campaign.disks import Disk, disks_work
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def disk(tmp_path: Path) -> Iterator[Disk]:

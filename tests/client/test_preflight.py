@@ -14,6 +14,8 @@ from lms_desktop.client.files.files import WorkFile
 from tests.client import pdfs
 from tests.e2e.lab import sha256_of
 
+pytestmark = pytest.mark.real_subprocesses
+
 
 def test_a_sound_pdf_is_described(tmp_path: Path) -> None:
     path = pdfs.sample(tmp_path)

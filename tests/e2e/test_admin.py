@@ -15,7 +15,11 @@ from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.seats import make_seats
 from tests.e2e.kit import recovery_key
 
-pytestmark = pytest.mark.skipif(os.name != "posix", reason="elsewhere the console alone gives a passphrase")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.real_kdf,
+    pytest.mark.skipif(os.name != "posix", reason="elsewhere the console alone gives a passphrase"),
+]
 
 
 def admin(*words: str, typed: str = "", status: int = 0, user: Path | None = None) -> str:

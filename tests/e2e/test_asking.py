@@ -29,6 +29,8 @@ from lms_desktop.tutor.passages import normal
 from tests.e2e.lab import Classroom, eventually, open_classroom
 from tests.e2e.story.asking import worker_of
 
+pytestmark = pytest.mark.slow
+
 QUESTION = "Why does the range never shrink if I write low = middle?"
 TEXT = "Trace binary search on a list of your own."
 

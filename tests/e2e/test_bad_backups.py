@@ -27,6 +27,8 @@ from lms_desktop.trust.wire import encode
 from tests.e2e.kit import recovery_key
 from tests.e2e.test_restore import back_up
 
+pytestmark = pytest.mark.slow
+
 STRANGER = SigningKey(bytes([8]) * 32)
 
 

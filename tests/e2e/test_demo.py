@@ -10,6 +10,8 @@ import pytest
 
 from lms_desktop.processes import child_command, child_environment
 
+pytestmark = pytest.mark.slow
+
 
 def test_what_cannot_work_is_refused_in_plain_words_before_anything_starts(tmp_path: Path) -> None:
     file, school = tmp_path / "a file", tmp_path / "school"

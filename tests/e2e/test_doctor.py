@@ -16,6 +16,8 @@ from lms_desktop.processes import child_command, child_environment
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, classroom, eventually, hand_in
 
+pytestmark = pytest.mark.slow
+
 QUESTION = "Why does Zebedee's sorting loop end?"
 
 

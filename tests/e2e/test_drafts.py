@@ -21,6 +21,8 @@ from lms_desktop.school.ledger import AuditRow, Filter
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, POINTS, Classroom, eventually, hand_in, only_file
 
+pytestmark = pytest.mark.slow
+
 
 async def essay(session: Session, title: str) -> Assignment:
     """What is to be done until tomorrow."""

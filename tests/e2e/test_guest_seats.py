@@ -22,6 +22,8 @@ from lms_desktop.school.outcomes import Outcome
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, classroom, eventually, hand_in
 
+pytestmark = pytest.mark.slow
+
 
 async def boot(seat: Seat) -> None:
     """Start the seat's node and wait until it belongs to the school, by itself."""

@@ -3,6 +3,8 @@
 import asyncio
 from pathlib import Path
 
+import pytest
+
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.signin import sign_in
 from lms_desktop.client.work.assignment import assignment_page
@@ -12,6 +14,8 @@ from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.views.work.waiting import state_text
 from tests.client import pdfs
 from tests.e2e.lab import eventually, hand_in, open_classroom
+
+pytestmark = pytest.mark.slow
 
 
 def test_a_hand_in_outlives_its_machine_while_there_is_no_quorum(tmp_path: Path) -> None:

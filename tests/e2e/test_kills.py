@@ -24,6 +24,8 @@ from tests.e2e.app_that_hands_in import COMMAND, QUICKLY
 from tests.e2e.lab import Classroom, eventually, exactly_one, new_assignment
 from tests.e2e.node_that_kills import ORDER
 
+pytestmark = pytest.mark.slow
+
 SEED = 20_260_102
 CHUNKS = 6
 

@@ -31,6 +31,8 @@ from tests.e2e.lab import (
     only_file,
 )
 
+pytestmark = pytest.mark.slow
+
 
 async def grade(session: Session, assignment: int, points: int, *, release: bool) -> None:
     """Write a grade for the one student, and release it or not."""

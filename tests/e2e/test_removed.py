@@ -15,6 +15,8 @@ from lms_desktop.node.recovery.aside import let_join_again
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, classroom, eventually
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_removed_machine_says_so_and_its_work_goes_in_once_it_joins_again(tmp_path: Path) -> None:
     async def run(room: Classroom) -> None:

@@ -36,6 +36,8 @@ from tests.e2e.lab import (
     open_classroom,
 )
 
+pytestmark = pytest.mark.slow
+
 
 async def back_up(session: Session, folder: Path) -> BackupMade:
     """Set the folder, make a backup by the administrator's order, and wait until it is verified."""

@@ -22,7 +22,10 @@ from tests.e2e.app_that_hands_in import COMMAND, QUICKLY
 from tests.e2e.lab import Classroom, eventually, exactly_one, new_assignment
 from tests.e2e.node_that_kills import ORDER
 
-pytestmark = pytest.mark.skipif(os.name != "posix", reason="a process is put to sleep by a signal")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(os.name != "posix", reason="a process is put to sleep by a signal"),
+]
 CHUNKS = 6
 SEED = 1_913
 ASLEEP_MS = 3_000  # several election timeouts

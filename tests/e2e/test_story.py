@@ -15,6 +15,8 @@ from tests.e2e.story import asking, declining, marking, replying
 from tests.e2e.story.handing_in import FIRST_FILE
 from tests.e2e.story.modelling import can_generate
 
+pytestmark = pytest.mark.slow
+
 PLAY_S = 1_100
 """Two minutes on two quiet cores; with a language model to train, beside other tests on slow ones, seven."""
 

@@ -8,6 +8,8 @@ import pytest
 from tests.e2e.play_tasks import TASKS
 from tests.e2e.windows import missing, play
 
+pytestmark = pytest.mark.slow
+
 PLAY_S = 500
 
 

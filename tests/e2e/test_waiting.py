@@ -5,6 +5,8 @@ import os
 import signal
 from pathlib import Path
 
+import pytest
+
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course, extensions
 from lms_desktop.client.courses.roll import roll
@@ -20,6 +22,8 @@ from tests.client import pdfs
 from tests.client.pdfs import grow_pdf
 from tests.e2e.lab import DAY_MS, WAIT_S, Classroom, edit_from, eventually, hand_in, new_assignment, sha256_of
 from tests.e2e.node_that_kills import ORDER
+
+pytestmark = pytest.mark.slow
 
 
 def test_without_a_quorum_writes_wait_and_then_take_effect_once(lab: Classroom, tmp_path: Path) -> None:

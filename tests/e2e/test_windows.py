@@ -10,7 +10,10 @@ from tests.e2e.windows import missing, play
 PLAY_S = 500
 
 
-pytestmark = pytest.mark.skipif(bool(missing()), reason=missing() or "everything is there")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(bool(missing()), reason=missing() or "everything is there"),
+]
 
 
 def test_the_story_in_real_windows(tmp_path: Path) -> None:

@@ -2,8 +2,12 @@
 
 from pathlib import Path
 
+import pytest
+
 from lms_desktop.protocol.local import JoinSchool, ListMachines
 from tests.node.processes import Process, lab, until
+
+pytestmark = pytest.mark.slow
 
 
 def test_one_machine_and_then_the_leader_come_up_elsewhere(tmp_path: Path) -> None:

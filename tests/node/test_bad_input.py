@@ -24,6 +24,8 @@ from lms_desktop.trust.primitives import CurveKeys, random_bytes
 from lms_desktop.trust.wire import encode
 from tests.node.processes import WAIT_S, Lab, Process, lab, until
 
+pytestmark = pytest.mark.slow
+
 FLOOD = 20_000
 CONNECTIONS = 300
 GROWTH_BYTES = 48_000_000

@@ -27,6 +27,8 @@ from lms_desktop.trust.primitives import random_bytes
 from tests.node.processes import Lab, Process, Refused, lab, until
 from tests.node.test_set_back import number_of, people, wipe_all, wipe_ledger
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(params=[3, 5], ids=["three keepers", "five"])
 def school(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Lab]:

@@ -14,6 +14,8 @@ from lms_desktop.school.school import RulesRaise, SchoolEdit, SchoolRow
 from tests.node.next_version import NEXT, VERSION, NewSchoolEdit, Note
 from tests.node.processes import Lab, Process, lab, until
 
+pytestmark = pytest.mark.slow
+
 
 def update(process: Process) -> None:
     """Install the next version on a machine."""

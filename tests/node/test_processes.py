@@ -27,6 +27,8 @@ from lms_desktop.school.people import PersonAdd, Role
 from lms_desktop.trust.primitives import SigningKey
 from tests.node.processes import Lab, Process, Refused, lab, until
 
+pytestmark = pytest.mark.slow
+
 TWO_HOURS_MS = 2 * 3600 * 1000
 
 

@@ -21,6 +21,8 @@ from lms_desktop.logs import FOLDER, NODE_LOG
 from lms_desktop.node.machine import identity
 from tests.node.processes import WAIT_S, Process, lab, until
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[2]
 NOBODY = 65534
 

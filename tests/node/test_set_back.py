@@ -14,6 +14,8 @@ from lms_desktop.protocol.local import Identify, ListMachines
 from lms_desktop.school.people import PersonRow
 from tests.node.processes import Lab, Process, lab, until
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def three(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:

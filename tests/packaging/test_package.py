@@ -39,6 +39,7 @@ SETTINGS = {
 }
 
 pytestmark = [
+    pytest.mark.installer,
     pytest.mark.skipif(sys.platform != "linux", reason="the bundle is built and tested on Linux only"),
     pytest.mark.skipif(find_spec("PyInstaller") is None, reason="PyInstaller is not installed"),
     pytest.mark.skipif(shutil.which("objdump") is None, reason="PyInstaller needs binutils' objdump"),

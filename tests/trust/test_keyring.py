@@ -30,6 +30,8 @@ from lms_desktop.trust.primitives import KdfParams, hash_
 from lms_desktop.trust.wire import decode, encode
 from lms_desktop.trust.words import UnknownWord, new_words, to_base32, word_list
 
+pytestmark = pytest.mark.real_kdf
+
 
 def cheap(passphrase: bytes, salt: bytes, params: KdfParams) -> bytes:
     """A derivation that takes no time, for tests of everything around Argon2id."""

@@ -28,6 +28,8 @@ from tests.trust.vectors import (
     deterministic,
 )
 
+pytestmark = pytest.mark.real_kdf
+
 VECTORS: dict[str, str] = json.loads(FILE_OF_VECTORS.read_text(encoding="ascii"))
 
 

@@ -15,6 +15,8 @@ from lms_desktop.tutor import documents, pdftext
 from lms_desktop.tutor.documents import Extracted, Extraction, TextCache, clean, extract
 from tests.tutor import pdfs, scans
 
+pytestmark = pytest.mark.slow
+
 LINES = ["The harbour of Luma is 14 metres deep.", "Ships wait there for the morning tide."]
 
 

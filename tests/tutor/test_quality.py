@@ -9,6 +9,8 @@ from tests.tutor import evaluation
 from tests.tutor.evaluation import figures
 from tests.tutor.evaluation.reading import Reading, read
 
+pytestmark = pytest.mark.slow
+
 COURSES = ("algorithms", "cells", "cells.tr", "rivers", "rivers.fr")  # all would take minutes
 QUESTIONS = [question for question in evaluation.tuning() if question.course in COURSES]
 

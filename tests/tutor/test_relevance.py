@@ -23,6 +23,8 @@ from lms_desktop.tutor.retrieval import retrieve
 from lms_desktop.tutor.words import WordIndex
 from tests.tutor.courses import ask, indexed
 
+pytestmark = pytest.mark.slow
+
 SEARCH = ("Why must the list be sorted for binary search?", "Because half of it is thrown away each time.")
 
 

@@ -12,6 +12,8 @@ from tests.views.actor import Actor
 from tests.views.gate import faults
 from tests.views.runner import Runner
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def lone(run: Runner, tmp_path: Path) -> Iterator[DemoSchool]:

@@ -16,6 +16,8 @@ from tests.views.actor import Actor
 from tests.views.gate import clashes
 from tests.views.test_gate import DIALOGS, SEATS, first_course, places
 
+pytestmark = pytest.mark.slow
+
 TOLERATED = 2  # pixels: fonts of other sizes round otherwise
 
 

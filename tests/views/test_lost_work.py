@@ -41,7 +41,11 @@ from tests.node.stations import Station
 from tests.views.actor import Actor
 from tests.views.runner import Runner
 
-pytestmark = pytest.mark.skipif(os.name != "posix", reason="elsewhere the console alone gives a passphrase")
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.real_kdf,
+    pytest.mark.skipif(os.name != "posix", reason="elsewhere the console alone gives a passphrase"),
+]
 S = 120.0
 
 

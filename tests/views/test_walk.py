@@ -23,6 +23,8 @@ from tests.views.gate import all_faults, cut_short
 from tests.views.runner import Runner
 from tests.views.school import seeded_school
 
+pytestmark = pytest.mark.slow
+
 SMALL = (960, 540)  # 1920x1080 at 200 %
 LARGE = (1920, 1080)
 WALK_S = 300.0

@@ -35,7 +35,7 @@ Installers = tuple[Path, Path]
 BUILD_S = 900
 REFUSED = 1603
 """Windows Installer's "fatal error during installation", after which nothing of it is left."""
-pytestmark = pytest.mark.timeout(2 * BUILD_S)
+pytestmark = [pytest.mark.windows, pytest.mark.real_kdf, pytest.mark.timeout(2 * BUILD_S)]
 WORK = ROOT / "resources" / "courses" / "cards.pdf"
 
 

@@ -9,6 +9,8 @@ import pytest
 
 from tests.windows.computer import ROOT as ROOT  # finds `packaging`
 
+pytestmark = pytest.mark.windows
+
 DATE = 1_767_225_600
 
 

@@ -7,6 +7,8 @@ import pytest
 
 from tests.windows.computer import ROOT, Computer, path_on
 
+pytestmark = pytest.mark.windows
+
 SUITES = ("trust", "school", "protocol", "node", "client", "backup", "tutor")
 SIDE_BY_SIDE = ("-n", "2", "--dist", "loadfile")
 TEST_S = 120

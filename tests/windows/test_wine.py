@@ -3,7 +3,11 @@
 from contextlib import closing
 from pathlib import Path
 
+import pytest
+
 from tests.windows.computer import Computer
+
+pytestmark = pytest.mark.windows
 
 
 def test_a_computer_that_is_closed_has_nothing_left_to_write(tmp_path: Path) -> None:

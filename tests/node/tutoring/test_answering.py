@@ -22,6 +22,8 @@ from lms_desktop.trust.asks import Answer, Ask, Verdict
 from tests.node.stations import until
 from tests.node.tutoring.school import HEAPS, Lesson, TutoredNode, answer_in, ended, lesson, messages, run
 
+pytestmark = pytest.mark.slow
+
 HOST, SEAT, OTHER = 4, 6, 2
 
 

@@ -18,6 +18,8 @@ from lms_desktop.protocol.tutor import Answered, Failed, Ready, Report
 from tests.node.stations import Station, until
 from tests.node.tutoring.school import Lesson, TutoredNode, ended, lesson, run
 
+pytestmark = pytest.mark.slow
+
 SEAT = 6
 
 

@@ -38,9 +38,10 @@ LENGTH = 6
 State = tuple[int, tuple[int, ...], MatchIndex, bool]
 """Of one server: its term, the terms of its entries, what it acknowledged, and whether it leads."""
 
-pytestmark = pytest.mark.skipif(
-    not shutil.which("spin") or not shutil.which("gcc"), reason="needs spin and gcc"
-)
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(not shutil.which("spin") or not shutil.which("gcc"), reason="needs spin and gcc"),
+]
 
 
 def check(model: str, folder: Path, *options: str) -> str:
