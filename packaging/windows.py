@@ -46,6 +46,7 @@ TOOLS = (
     "pytest-timeout",
     "pytest-xdist",
     "hypothesis",
+    "filelock",
     "msgpack",
     "babel",
 )

@@ -17,6 +17,7 @@ from lms_desktop.loop import selector_loop
 from lms_desktop.views import load_qt
 from tests.quick_children import Forked
 from tests.quick_keys import derive_once, derive_quickly, use
+from tests.templates import Templates
 
 gc.set_threshold(50_000)  # imports make much, and little of it is garbage
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
@@ -85,3 +86,11 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     forks = sys.platform == "linux" and not markers & {"real_subprocesses", "slow", "installer"}
     for module in (processes, seats):
         vars(module)["Popen"] = Forked if forks else subprocess.Popen
+
+
+@pytest.fixture(scope="session")
+def templates(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Templates:
+    """Starts private copies of schools that are built once."""
+    base = tmp_path_factory.getbasetemp()
+    is_worker = hasattr(request.config, "workerinput")
+    return Templates(base.parent if is_worker else base, tmp_path_factory.mktemp("schools"))

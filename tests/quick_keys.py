@@ -24,9 +24,10 @@ def derive_quickly(passphrase: bytes, salt: bytes, params: KdfParams) -> bytes:
 
 
 def use(derive: keyring.Derive) -> None:
-    """Derive in this way wherever nobody says how."""
-    for function in (keyring.wrap, keyring.unwrap):
-        defaults = function.__kwdefaults__
-        assert defaults
-        assert defaults["derive"] in (derive_in_child, derive_once, derive_quickly)
-        defaults["derive"] = derive
+    """Substitute `derive` for the Argon2id subprocess. The product deliberately has no such setting."""
+    vars(keyring)["derive_in_child"] = derive
+
+
+def in_use() -> str:
+    """Return which derivation is in use: "quick" or "argon2"."""
+    return "quick" if vars(keyring)["derive_in_child"] is derive_quickly else "argon2"

@@ -170,7 +170,7 @@ def wrap(
     cluster_id: bytes,
     person: int,
     secret_key: bytes = b"",
-    derive: Derive = derive_in_child,
+    derive: Derive | None = None,
 ) -> bytes:
     """Return the wrapped keys of this person (a principal's number) of this school.
 
@@ -190,7 +190,7 @@ def unwrap(
     cluster_id: bytes,
     person: int,
     secret_key: bytes = b"",
-    derive: Derive = derive_in_child,
+    derive: Derive | None = None,
 ) -> PersonKeys:
     """Return the keys; takes about half a second.
 
@@ -215,10 +215,11 @@ def unwrap(
 
 
 def _wrapping_key(
-    passphrase: str, salt: bytes, params: KdfParams, secret_key: bytes, derive: Derive
+    passphrase: str, salt: bytes, params: KdfParams, secret_key: bytes, derive: Derive | None
 ) -> bytes:
     if secret_key and len(secret_key) != SECRET_KEY_BYTES:
         raise BadKey(f"A secret key has {SECRET_KEY_BYTES} bytes, not {len(secret_key)}.")
+    derive = derive or derive_in_child
     return hash_(_KEY_TAG, derive(normalise(passphrase), salt, params), secret_key)
 
 
