@@ -71,11 +71,8 @@ def seed(pytestconfig: pytest.Config) -> int:
 
 
 def pytest_collection_finish() -> None:
-    """Let the app wait as long as a busy machine takes, and the collector pass over what stays anyhow."""
+    """Exclude the imported modules from garbage collection."""
     gc.freeze()
-    from tests.patience import be_patient  # by now the tests have loaded what they need of the app
-
-    be_patient()
 
 
 @pytest.hookimpl(tryfirst=True)

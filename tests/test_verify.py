@@ -3,6 +3,7 @@
 import asyncio
 import hashlib
 import random
+import shutil
 from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
@@ -32,7 +33,7 @@ FILES = (
 
 
 @pytest.fixture(scope="module")
-def school(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, FileReceipt]:
+def original(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, FileReceipt]:
     """The data folders of three machines, switched off, and a safe receipt."""
     folder = tmp_path_factory.mktemp("school")
     parts: list[bytes] = []
@@ -57,6 +58,13 @@ def school(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, FileReceipt]
 
     asyncio.run(story())
     return folder, FileReceipt(parts[0], work.NONCE, FILES)
+
+
+@pytest.fixture
+def school(original: tuple[Path, FileReceipt], tmp_path: Path) -> tuple[Path, FileReceipt]:
+    """A private copy of `original`."""
+    folder, receipt = original
+    return shutil.copytree(folder, tmp_path / "school"), receipt
 
 
 def verify(folder: Path, data: bytes, *more: str, machine: int = 4, name: str = "receipt.lms") -> int:

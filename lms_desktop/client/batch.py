@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
-from lms_desktop.client.session import DECISION_S, LanePlace, Sent, Session, refusal
+from lms_desktop.client.session import LanePlace, Sent, Session, refusal
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.schema import Command
 
@@ -42,7 +42,7 @@ async def send_all(session: Session, writes: Sequence[Write]) -> BatchResult:
     """
     handed = [await session.send(write.what, label=write.label, wait_s=0) for write in writes]
     loop = asyncio.get_running_loop()
-    deadline = loop.time() + (DECISION_S if (await session.status()).quorum else _LOOK_S)
+    deadline = loop.time() + (session.link.timeouts.commit_s if (await session.status()).quorum else _LOOK_S)
     sent: list[Sent] = []
     refused: list[tuple[str, str]] = []
     waiting = 0

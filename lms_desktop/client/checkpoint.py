@@ -12,6 +12,7 @@ checkpoints only, and agrees with them.
 import contextlib
 import json
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
@@ -51,7 +52,10 @@ class Seen:
 class Checkpoints:
     """What a person has seen of a school: `look` compares and remembers, `refuse_if_older` guards writes."""
 
-    def __init__(self, link: Link, cluster_id: bytes, user_data: Path) -> None:
+    def __init__(
+        self, link: Link, cluster_id: bytes, user_data: Path, clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        self._clock = clock
         self._link = link
         path = user_data / "seen" / f"{cluster_id.hex()[:16]}.json"
         self._path: Path | None = path
@@ -76,14 +80,14 @@ class Checkpoints:
     async def look(self) -> LedgerState:
         """Compare this machine's ledger with the highest seen, and remember where it is further."""
         status = await self._link.call(Status())
-        self._looked = time.monotonic()
+        self._looked = self._clock()
         epoch = max((row.epoch for row in await self._link.query(EpochRow, "epochs")), default=1)
         self._epoch = epoch
         self.standing = await self._judge(epoch, status)
         if self.standing is not LedgerState.BEHIND:
             self._behind_since = None
         elif self._behind_since is None:
-            self._behind_since = time.monotonic()
+            self._behind_since = self._clock()
         here = Seen(epoch, status.applied, status.head)
         if self.standing is LedgerState.WHOLE and here != self._seen:
             self._seen = here
@@ -114,13 +118,13 @@ class Checkpoints:
 
     async def refuse_if_older(self) -> None:
         """Raises NodeRefused where this machine shows another school than was seen, or does not catch up."""
-        if time.monotonic() - self._looked > LOOK_S:
+        if self._clock() - self._looked > LOOK_S:
             await self.look()
         since = self._behind_since
         if self.standing is LedgerState.DIFFERENT:
             next_step = _("Tell your IT, and use another computer.")
             raise NodeRefused("other_ledger", self.words(), next_step=next_step)
-        if since is not None and time.monotonic() - since > PATIENCE_S:
+        if since is not None and self._clock() - since > PATIENCE_S:
             raise NodeRefused("older_ledger", self.words(), next_step=_("Wait, or use another computer."))
 
     def words(self) -> str:

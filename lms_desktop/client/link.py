@@ -23,6 +23,7 @@ import zmq
 
 from lms_desktop import __version__, files
 from lms_desktop.client.errors import IncompatibleNode, NodeRefused, NodeUnreachable
+from lms_desktop.client.timeouts import INTERACTIVE, Timeouts
 from lms_desktop.loop import SocketReader, selector_loop
 from lms_desktop.protocol import local
 from lms_desktop.protocol.calls import MAX_ENCRYPTED, MAX_MESSAGE, A, Reply, Request, call, read_answer
@@ -44,7 +45,6 @@ from lms_desktop.translation import _, overheard
 from lms_desktop.trust.wire import WireError, decode, encode
 
 MAX_CALLS_IN_FLIGHT = 256
-HELLO_DEADLINE_S = 3.0
 RETRY_S = 0.1
 LISTENS_S = 0.3
 OPTIONS = (
@@ -184,8 +184,9 @@ def is_listening(data: Path) -> bool:
 class Link:
     """One connection to the node whose data folder is `data`; reconnects for as long as it is open."""
 
-    def __init__(self, data: Path) -> None:
+    def __init__(self, data: Path, timeouts: Timeouts = INTERACTIVE) -> None:
         self.data = data
+        self.timeouts = timeouts
         self.node: NodeInfo | None = None
         self._subscribers: list[Subscriber] = []
         self._calls: dict[int, _Call] = {}  # callers add and remove; the link's thread goes through a copy
@@ -221,8 +222,8 @@ class Link:
 
         return unsubscribe
 
-    async def call(self, request: Request[A], *, timeout_s: float = 10.0) -> A:
-        """Ask the node; returns its answer.
+    async def call(self, request: Request[A], *, timeout_s: float | None = None) -> A:
+        """Ask the node; returns its answer. `timeout_s` defaults to `timeouts.call_s`.
 
         Raises NodeRefused with the node's code, NodeUnreachable past the deadline, IncompatibleNode.
         """
@@ -232,6 +233,8 @@ class Link:
             raise NodeRefused(
                 "busy", _("Too much at once for the node."), next_step=_("Wait a moment and try again.")
             )
+        if timeout_s is None:
+            timeout_s = self.timeouts.call_s
         number = next(self._numbers)
         made = _Call(request, VERSION + call(number, request), asyncio.get_running_loop().create_future())
         self._calls[number] = made
@@ -268,7 +271,7 @@ class Link:
             state, start = page.applied, page.following
         return rows
 
-    async def hello(self, *, timeout_s: float = 10.0) -> NodeInfo:
+    async def hello(self, *, timeout_s: float | None = None) -> NodeInfo:
         """Ask the node who it is, afresh: the school may have been founded or joined since."""
         self.node = await self.call(_HELLO, timeout_s=timeout_s)
         return self.node
@@ -325,7 +328,7 @@ class Link:
         try:
             connection.open(address)
             connection.send(VERSION + call(_HELLO_ID, _HELLO))
-            await asyncio.wait({connection.ended}, timeout=HELLO_DEADLINE_S)
+            await asyncio.wait({connection.ended}, timeout=self.timeouts.handshake_s)
             if not self.connected and not connection.ended.done():
                 raise TimeoutError
             await connection.ended

@@ -47,9 +47,6 @@ from lms_desktop.trust.sealing import SealingContext
 from lms_desktop.trust.signed import Order
 from lms_desktop.trust.wire import encode
 
-HAND_OVER_S = 20.0
-DECISION_S = 10.0
-_FIRST_LOOK_S = 1.5  # then, without a quorum, there is nothing to wait for
 _REASK_S = 2.0
 
 
@@ -291,13 +288,13 @@ class Session:
     # -- writing ---------------------------------------------------------------------------------------------
 
     async def send(
-        self, what: Command | Callable[[LanePlace], Command], *, label: str, wait_s: float = DECISION_S
+        self, what: Command | Callable[[LanePlace], Command], *, label: str, wait_s: float | None = None
     ) -> Sent:
         """Sign a command at the next place of this session's lane, hand it over, wait for the decision.
 
         `what` is the command, or the function that makes it for its place (where sealed items are bound to
         it). Raises Refused, NodeUnreachable (not saved), BadInput for a field that no replica would take.
-        Past `wait_s` the result is `waiting`.
+        Past `wait_s` (default: the link's `commit_s`) the result is `waiting`.
         """
         keys = self.keys
         async with self._writing:
@@ -312,11 +309,14 @@ class Session:
             self._seq += 1
         return Sent(await self.outcome(item, label, wait_s=wait_s), place.reference)
 
-    async def outcome(self, item: OutboxItem, label: str, *, wait_s: float = DECISION_S) -> OutboxItem:
+    async def outcome(self, item: OutboxItem, label: str, *, wait_s: float | None = None) -> OutboxItem:
         """What was handed over, once the class has decided, or as it stands past `wait_s`. Raises Refused."""
-        item = await self.follow(item, until=ItemState.ACCEPTED, timeout_s=min(wait_s, _FIRST_LOOK_S))
-        if not item.state.settled and wait_s > _FIRST_LOOK_S and (await self.status()).quorum:
-            item = await self.follow(item, until=ItemState.ACCEPTED, timeout_s=wait_s - _FIRST_LOOK_S)
+        quorum_s = self.link.timeouts.quorum_s
+        if wait_s is None:
+            wait_s = self.link.timeouts.commit_s
+        item = await self.follow(item, until=ItemState.ACCEPTED, timeout_s=min(wait_s, quorum_s))
+        if not item.state.settled and wait_s > quorum_s and (await self.status()).quorum:
+            item = await self.follow(item, until=ItemState.ACCEPTED, timeout_s=wait_s - quorum_s)
         if item.state is ItemState.REFUSED:
             raise refusal(item, label)
         return item
@@ -350,7 +350,9 @@ class Session:
         await self.checkpoints.refuse_if_older()
         if len(label) > MAX_LABEL:
             label = label[: MAX_LABEL - 1] + "…"
-        return await self.link.call(Submit(envelope.raw, manifest, label), timeout_s=HAND_OVER_S)
+        return await self.link.call(
+            Submit(envelope.raw, manifest, label), timeout_s=self.link.timeouts.outbox_s
+        )
 
     async def pending(self) -> tuple[OutboxItem, ...]:
         """This person's writes on this computer that are still under way to being safe."""

@@ -8,7 +8,7 @@ from pathlib import Path
 from lms_desktop.client.errors import NodeRefused, SignInFailed
 from lms_desktop.client.link import Link
 from lms_desktop.client.passphrase import whose_passphrase
-from lms_desktop.client.session import HAND_OVER_S, Person, School, Session, refusal
+from lms_desktop.client.session import Person, School, Session, refusal
 from lms_desktop.protocol.local import ItemState, Submit
 from lms_desktop.school import people
 from lms_desktop.school.people import InvitationAccept, InvitationRow, KeysRow, Role
@@ -28,7 +28,6 @@ from lms_desktop.trust.keyring import (
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.words import split_words
 
-PUBLISH_S = 30.0
 _OPEN, _USED = 0, 1  # an invitation's state
 
 
@@ -122,8 +121,9 @@ class FirstSignIn:
         Raises SignInFailed when it was used meanwhile, or when the class cannot decide at present.
         """
         session, label = self._session, _("First sign-in")
-        item = await session.link.call(Submit(self._envelope, None, label), timeout_s=HAND_OVER_S)
-        item = await session.follow(item, until=ItemState.ACCEPTED, timeout_s=PUBLISH_S)
+        timeouts = session.link.timeouts
+        item = await session.link.call(Submit(self._envelope, None, label), timeout_s=timeouts.outbox_s)
+        item = await session.follow(item, until=ItemState.ACCEPTED, timeout_s=timeouts.first_sign_in_s)
         if item.state is ItemState.REFUSED:
             raise SignInFailed(refusal(item, label).what, next_step=_("Ask for a new slip."))
         if not item.state.settled:

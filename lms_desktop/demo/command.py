@@ -10,6 +10,7 @@ from pathlib import Path
 from types import FrameType
 from typing import NoReturn
 
+from lms_desktop.client.timeouts import INTERACTIVE
 from lms_desktop.demo.school import SEATS, DemoSchool
 from lms_desktop.demo.seats import DemoError
 from lms_desktop.qtcheck import find_problem
@@ -35,7 +36,7 @@ def main(arguments: Sequence[str], windows: Windows) -> int:
 
 def _run(folder: Path, windows: Windows) -> int:
     """The windows fill the school while people look around."""
-    school = DemoSchool(folder)
+    school = DemoSchool(folder, timeouts=INTERACTIVE)
     try:
         school.seats[0].start()  # it gets ready while the windows' libraries are loaded
         return windows(school)

@@ -20,6 +20,7 @@ from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.questions import questions, tutor
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.timeouts import UNATTENDED, Timeouts
 from lms_desktop.client.work import submit
 from lms_desktop.demo.seats import PATIENCE_S, DemoError, Seat, close_seats, make_seats
 from lms_desktop.protocol.local import ItemState
@@ -61,10 +62,15 @@ class DemoSchool:
     """Three machines and a school on them; what the seat chooser shows and does."""
 
     def __init__(
-        self, folder: Path, names: tuple[str, ...] = SEATS, *, command: tuple[str, ...] | None = None
+        self,
+        folder: Path,
+        names: tuple[str, ...] = SEATS,
+        *,
+        command: tuple[str, ...] | None = None,
+        timeouts: Timeouts = UNATTENDED,
     ) -> None:
         self.folder = folder
-        self.seats: tuple[Seat, ...] = make_seats(folder, names, command=command)
+        self.seats: tuple[Seat, ...] = make_seats(folder, names, command=command, timeouts=timeouts)
         self.people: list[DemoPerson] = []
 
     def seat(self, name: str) -> Seat:

@@ -12,6 +12,7 @@ from subprocess import PIPE, Popen, TimeoutExpired
 
 from lms_desktop.client.errors import ClientError, NodeUnreachable
 from lms_desktop.client.link import Link
+from lms_desktop.client.timeouts import UNATTENDED, Timeouts
 from lms_desktop.processes import NO_WINDOW, child_command, child_environment
 from lms_desktop.protocol.local import NodeStatus, Status
 from lms_desktop.translation import _
@@ -38,10 +39,11 @@ class Seat:
     command: tuple[str, ...]  # what runs a node, before its arguments
     process: Popen[bytes] | None = None
     host: str = HOST
+    timeouts: Timeouts = UNATTENDED
     link: Link = field(init=False)
 
     def __post_init__(self) -> None:
-        self.link = Link(self.data)
+        self.link = Link(self.data, self.timeouts)
         self.link.start()
 
     @property
@@ -176,13 +178,17 @@ def close_seats(seats: Iterable[Seat]) -> None:
 
 
 def make_seats(
-    folder: Path, names: tuple[str, ...], *, command: tuple[str, ...] | None = None
+    folder: Path,
+    names: tuple[str, ...],
+    *,
+    command: tuple[str, ...] | None = None,
+    timeouts: Timeouts = UNATTENDED,
 ) -> tuple[Seat, ...]:
     """Seats in their own folders, on ports that are free now; `command` runs a node (default: this one's)."""
     ports = free_ports(2 * len(names))
     runs = tuple(child_command("node")) if command is None else command
     return tuple(
-        Seat(name, folder / name, ports[2 * place], ports[2 * place + 1], runs)
+        Seat(name, folder / name, ports[2 * place], ports[2 * place + 1], runs, timeouts=timeouts)
         for place, name in enumerate(names)
     )
 

@@ -8,6 +8,7 @@ from typing import cast
 
 from lms_desktop.client.errors import NodeRefused, NodeUnreachable
 from lms_desktop.client.link import Link
+from lms_desktop.client.timeouts import Timeouts
 from lms_desktop.node.machine import identity
 from lms_desktop.protocol.calls import A, Request
 from lms_desktop.protocol.local import AskTutor, CancelAsk, GetTutorState, ReadAnswer, TutorState
@@ -26,8 +27,8 @@ class ScriptedTutor(Link):
     numbers read on from) are what the app did.
     """
 
-    def __init__(self, data: Path) -> None:
-        super().__init__(data)
+    def __init__(self, data: Path, timeouts: Timeouts) -> None:
+        super().__init__(data, timeouts)
         self.key = SigningKey(bytes.fromhex(json.loads((data / identity.FILE).read_bytes())["ed25519"]))
         self.script: Callable[[Ask], Sequence[Update]] = lambda ask: ()
         self.refusal: NodeRefused | None = None
@@ -56,7 +57,7 @@ class ScriptedTutor(Link):
         self._known = False
         self._news.set()
 
-    async def call(self, request: Request[A], *, timeout_s: float = 10.0) -> A:
+    async def call(self, request: Request[A], *, timeout_s: float | None = None) -> A:
         """The tutor's requests by script, all others by the node."""
         answer: object = None
         match request:

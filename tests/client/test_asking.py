@@ -5,8 +5,9 @@ or falls silent at a wanted moment.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import aclosing, asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -18,7 +19,7 @@ from lms_desktop.client.questions.exchanges import Exchange
 from lms_desktop.client.questions.tutor import Asking, Token, TutorAnswered, TutorFailed, Update
 from lms_desktop.client.sealed import EXCHANGE, AskedAndAnswered, seal_item
 from lms_desktop.client.session import LanePlace, Session
-from lms_desktop.demo.school import DemoSchool
+from lms_desktop.client.timeouts import UNATTENDED, Timeouts
 from lms_desktop.protocol import tutor as tutor_protocol
 from lms_desktop.protocol.trials import TrialQuestion
 from lms_desktop.school import deadlines
@@ -28,7 +29,7 @@ from lms_desktop.trust import asks
 from lms_desktop.trust.asks import Answer, Ask, Verdict
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from tests.client.scripted_tutor import DOCUMENT, QUOTE, ScriptedTutor
-from tests.e2e.lab import HOUR_MS, Classroom, open_classroom
+from tests.e2e.lab import HOUR_MS, Classroom
 
 DEADLINE_S = 60.0
 Script = Callable[[Ask], Sequence[tutor_protocol.Update]]
@@ -37,21 +38,13 @@ JUDGED = tutor_protocol.Judged(asks.Verdict.ANSWERED, 512, 380, "", SOURCE)
 QUOTED = tutor_protocol.Quoted((SOURCE,))
 
 
-@pytest.fixture(scope="module")
-def room(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Classroom]:
-    """One machine with a class of two."""
-    school = DemoSchool(tmp_path_factory.mktemp("school"), ("A",))
-    try:
-        yield asyncio.run(open_classroom(school, students=2))
-    finally:
-        school.close()
-
-
 @asynccontextmanager
-async def seated(room: Classroom) -> AsyncIterator[tuple[Session, ScriptedTutor]]:
+async def seated(
+    room: Classroom, timeouts: Timeouts = UNATTENDED
+) -> AsyncIterator[tuple[Session, ScriptedTutor]]:
     """The first student, signed in at the scripted tutor, which answers well unless told otherwise."""
     seat, login = room.school.seats[0], room.students[0].person.login
-    link = ScriptedTutor(seat.data)
+    link = ScriptedTutor(seat.data, timeouts)
     link.script = lambda ask: (
         tutor_protocol.Accepted(0, 0),
         JUDGED,
@@ -412,20 +405,17 @@ def test_a_lock_or_a_sign_out_in_mid_answer_ends_it_and_hands_nothing_in(
     asyncio.run(run())
 
 
-def test_a_tutor_that_falls_silent_and_a_node_that_is_gone_end_the_ask(
-    room: Classroom, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(tutor, "SILENCE_S", 0.3)
-    monkeypatch.setattr(tutor, "WAIT_MS", 100)
-
+def test_a_tutor_that_falls_silent_and_a_node_that_is_gone_end_the_ask(room: Classroom) -> None:
     async def run() -> None:
-        async with seated(room) as (session, link):
+        async with seated(room, replace(UNATTENDED, tutor_silence_s=0.3)) as (session, link):
             before = await kept(room)
             link.script = lambda ask: (tutor_protocol.Accepted(3, 9_000),)
             end = (await play(begin(session, room)))[-1]
             assert isinstance(end, TutorFailed)
             assert (end.code, end.retryable) == ("deadline", True)
             assert len(link.cancelled) == 1
+        async with seated(room) as (session, link):
+            link.script = lambda ask: (tutor_protocol.Accepted(3, 9_000),)
             updates = []
             async for update in begin(session, room):
                 updates.append(update)

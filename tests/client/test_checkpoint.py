@@ -64,14 +64,13 @@ def test_another_ledger_of_the_same_length_is_told_apart(tmp_path: Path) -> None
         asyncio.run(seen.refuse_if_older())
 
 
-def test_a_machine_that_is_behind_has_some_seconds_to_catch_up(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_machine_that_is_behind_has_some_seconds_to_catch_up(tmp_path: Path) -> None:
     look(Node(5), tmp_path)
-    behind = at(Node(3), tmp_path)
+    now = 0.0
+    behind = Checkpoints(cast(Any, Node(3)), SCHOOL, tmp_path, clock=lambda: now)
     asyncio.run(behind.refuse_if_older())
     assert "catching up" in behind.words()
-    monkeypatch.setattr(checkpoint, "PATIENCE_S", 0.0)
+    now += checkpoint.PATIENCE_S + 1
     with pytest.raises(NodeRefused, match="older"):
         asyncio.run(behind.refuse_if_older())
 

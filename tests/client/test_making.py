@@ -13,7 +13,7 @@ from pypdf import PdfReader
 from PySide6.QtGui import QImageReader
 
 from lms_desktop.client.errors import BadFile, BadInput
-from lms_desktop.client.files import bounded, making
+from lms_desktop.client.files import making
 from lms_desktop.client.files.bounded import Bounds
 from lms_desktop.client.files.preflight import inspect
 from lms_desktop.views.reading import makepdf
@@ -213,14 +213,14 @@ def test_ten_thousand_files_are_refused_before_one_is_looked_at(tmp_path: Path) 
         make([tmp_path / f"{number}.png" for number in range(10_000)], tmp_path)
 
 
-@pytest.mark.parametrize("bounds", [Bounds(0.0, 1 << 40), Bounds(60.0, 1)], ids=["time", "memory"])
-def test_what_takes_too_much_is_given_up(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, bounds: Bounds
-) -> None:
-    monkeypatch.setattr(making, "BOUNDS", bounds)
-    monkeypatch.setattr(bounded, "WATCH_S", 0.001)  # before the child can be done
+@pytest.mark.parametrize(
+    "bounds", [Bounds(0.0, 1 << 40, poll_s=0.001), Bounds(60.0, 1, poll_s=0.001)], ids=["time", "memory"]
+)
+def test_what_takes_too_much_is_given_up(tmp_path: Path, bounds: Bounds) -> None:
     with pytest.raises(BadFile, match="too much time or memory"):
-        make("word " * 20_000, tmp_path)
+        asyncio.run(
+            making.make_pdf("word " * 20_000, name="work", folder=tmp_path / "private", bounds=bounds)
+        )
     assert not list((tmp_path / "private").iterdir())
 
 

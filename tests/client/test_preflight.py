@@ -95,19 +95,12 @@ def test_a_file_over_the_limit_is_refused_before_it_is_opened(tmp_path: Path) ->
         asyncio.run(preflight.inspect(path, limit=path.stat().st_size - 1))
 
 
-def test_a_pdf_that_takes_too_long_is_given_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(preflight, "BOUNDS", Bounds(0.0, 1 << 40))
+@pytest.mark.parametrize(
+    "bounds", [Bounds(0.0, 1 << 40, poll_s=0.001), Bounds(60.0, 1, poll_s=0.001)], ids=["time", "memory"]
+)
+def test_a_pdf_that_exceeds_the_resource_limits_is_rejected(tmp_path: Path, bounds: Bounds) -> None:
     with pytest.raises(BadFile, match="too much time or memory"):
-        asyncio.run(preflight.inspect(pdfs.sample(tmp_path)))
-
-
-def test_a_pdf_that_takes_too_much_memory_is_given_up(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(preflight, "BOUNDS", Bounds(60.0, 1))
-    monkeypatch.setattr(bounded, "WATCH_S", 0.001)
-    with pytest.raises(BadFile, match="too much time or memory"):
-        asyncio.run(preflight.inspect(pdfs.sample(tmp_path)))
+        asyncio.run(preflight.inspect(pdfs.sample(tmp_path), bounds=bounds))
 
 
 def test_files_of_every_kind_and_folders_are_taken_and_what_cannot_be_is_told(tmp_path: Path) -> None:

@@ -2,7 +2,6 @@
 
 import asyncio
 import time
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -14,25 +13,14 @@ from lms_desktop.client.questions.records import AT_MOST, FromRecords, Opens, fr
 from lms_desktop.client.session import Session
 from lms_desktop.client.work.assignment import assignment_page
 from lms_desktop.client.work.receipts import receipt
-from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol import tutor as tutor_protocol
 from lms_desktop.protocol.tutor import RECORDS, RelevanceReason
 from lms_desktop.school.assignments import AskedFile, Assignment
 from lms_desktop.trust.asks import Verdict
 from tests.client.test_asking import play, seated
-from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, hand_in, new_assignment, open_classroom
+from tests.e2e.lab import DAY_MS, HOUR_MS, Classroom, hand_in, new_assignment
 
 FEEDBACK = "Say in part B why the loop ends."
-
-
-@pytest.fixture(scope="module")
-def room(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Classroom]:
-    """One machine with a class of two."""
-    school = DemoSchool(tmp_path_factory.mktemp("school"), ("A",))
-    try:
-        yield asyncio.run(open_classroom(school, students=2))
-    finally:
-        school.close()
 
 
 @pytest.fixture

@@ -7,6 +7,7 @@ from pathlib import Path
 from lms_desktop.client.link import Link
 from lms_desktop.client.machines.diagnostics import Health
 from lms_desktop.client.machines.machines import SchoolClock, school_clock
+from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.doctor.command import examine
 from lms_desktop.protocol.local import Status
 from tests.node.processes import Process, lab, until
@@ -16,7 +17,7 @@ TWO_HOURS_MS = 7_200_000
 
 def told(machine: Process) -> SchoolClock:
     async def ask() -> SchoolClock:
-        link = Link(machine.data)
+        link = Link(machine.data, UNATTENDED)
         link.start()
         try:
             return await school_clock(link, await link.call(Status()))

@@ -9,11 +9,11 @@ from typing import TypeVar
 
 import pytest
 
-from lms_desktop.client import checkpoint
 from lms_desktop.client.checkpoint import LedgerState
 from lms_desktop.client.errors import NodeRefused
 from lms_desktop.client.link import Link
 from lms_desktop.client.session import Person, School, Session
+from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.doctor.command import examine
 from lms_desktop.school.ledger import CheckpointRow
 from lms_desktop.school.people import Role
@@ -24,7 +24,7 @@ T = TypeVar("T")
 RENAME = SchoolEdit("Lake College", "Europe/Oslo")
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def one(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     with lab(tmp_path_factory.mktemp("lab"), "A") as opened:
         yield opened
@@ -33,7 +33,7 @@ def one(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
 @pytest.fixture
 def session(one: Lab, tmp_path: Path) -> Iterator[Session]:
     """The administrator's, with a user folder of its own."""
-    link = Link(one.machines[0].data)
+    link = Link(one.machines[0].data, UNATTENDED)
     link.start()
     person = Person(1, "ada", "Ada Admin", Role.ADMINISTRATOR, 1)
     made = Session(link, School(one.cluster_id, "Hill School", "Europe/Oslo"), person, one.keys, tmp_path)
@@ -77,9 +77,8 @@ def test_a_session_that_saw_another_school_hands_nothing_over(session: Session) 
 
 
 def test_a_checkpoint_that_the_class_refuses_stops_the_session_and_alarms_the_machine(
-    one: Lab, session: Session, monkeypatch: pytest.MonkeyPatch
+    one: Lab, session: Session
 ) -> None:
-    monkeypatch.setattr(checkpoint, "SIGN_AGAIN_MS", 0)
     (machine,) = one.machines
     run(session.checkpoints.look())
     seen = session.checkpoints.seen

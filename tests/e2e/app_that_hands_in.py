@@ -12,6 +12,7 @@ from typing import Any
 
 from lms_desktop.client import signin
 from lms_desktop.client.link import Link
+from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.client.work import submit
 from tests.quick_keys import derive_quickly, use
 
@@ -22,7 +23,7 @@ QUICKLY = "quickly"
 
 async def hand_in(task: dict[str, Any]) -> None:
     """Do the task, and tell each step."""
-    link = Link(Path(task["data"]))
+    link = Link(Path(task["data"]), UNATTENDED)
     link.start()
     try:
         session = await signin.sign_in(

@@ -1,22 +1,31 @@
-"""Three machines and a class, shared by the tests that stop, kill and restart them."""
+"""Classrooms on real node processes. Each test gets its own copy."""
 
-import asyncio
 import sys
 from collections.abc import Iterator
 
 import pytest
 
-from lms_desktop.demo.school import DemoSchool
-from tests.e2e.lab import Classroom, open_classroom
-
-NODE = (sys.executable, "-m", "tests.e2e.node_that_kills")
+from tests.e2e.lab import ONE_NODE, THREE_NODES, Classroom, copy_classroom
+from tests.templates import Templates
 
 
-@pytest.fixture(scope="package")
-def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Classroom]:
-    """Machines A, B, C whose nodes kill when told to (`node_that_kills`), and a student on C."""
-    school = DemoSchool(tmp_path_factory.mktemp("lab"), command=NODE)
-    try:
-        yield asyncio.run(open_classroom(school))
-    finally:
-        school.close()
+@pytest.fixture
+def room(templates: Templates) -> Iterator[Classroom]:
+    """One node with an instructor and two students."""
+    with copy_classroom(templates, ONE_NODE) as room:
+        yield room
+
+
+@pytest.fixture
+def lab(templates: Templates) -> Iterator[Classroom]:
+    """Three voters, with the staff on A and one student on C."""
+    with copy_classroom(templates, THREE_NODES) as room:
+        yield room
+
+
+@pytest.fixture
+def faulty_lab(templates: Templates) -> Iterator[Classroom]:
+    """Like `lab`, on nodes that can kill or suspend processes at named points (`node_that_kills`)."""
+    command = (sys.executable, "-m", "tests.e2e.node_that_kills")
+    with copy_classroom(templates, THREE_NODES, command=command) as room:
+        yield room

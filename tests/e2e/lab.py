@@ -3,8 +3,8 @@
 import asyncio
 import hashlib
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeVar
@@ -12,13 +12,14 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from lms_desktop import verify
+from lms_desktop.client import signin
 from lms_desktop.client.courses import course
 from lms_desktop.client.files.files import StoredFiles
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Sent, Session
 from lms_desktop.client.work import receipts, submit
 from lms_desktop.client.work.assignment import assignment_page
-from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
+from lms_desktop.demo.school import ADMINISTRATOR, INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.demo.seats import Seat
 from lms_desktop.node.blobs.store import stored_path
 from lms_desktop.protocol.local import ItemState, OutboxItem
@@ -26,6 +27,7 @@ from lms_desktop.school.assignments import Assignment, AssignmentRow
 from lms_desktop.school.courses import Course
 from lms_desktop.trust.manifest import Manifest
 from tests.patience import WAIT_S as WAIT_S
+from tests.templates import Template, Templates
 
 HOUR_MS = 60 * 60 * 1000
 DAY_MS = 24 * HOUR_MS
@@ -48,10 +50,22 @@ class Classroom:
 
     def passphrase(self, login: str) -> str:
         """The passphrase that a person was shown last: who is invited anew is in `people` once more."""
-        return next(person.passphrase for person in reversed(self.school.people) if person.login == login)
+        return _passphrase(self.school, login)
 
 
-async def open_classroom(school: DemoSchool, *, students: int = 1, due_ms: int | None = None) -> Classroom:
+def _passphrase(school: DemoSchool, login: str) -> str:
+    return next(person.passphrase for person in reversed(school.people) if person.login == login)
+
+
+async def sign_in(school: DemoSchool, login: str, seat: Seat | None = None) -> Session:
+    """Sign in one of the school's people, by default on the first seat."""
+    seat = seat or school.seats[0]
+    return await signin.sign_in(
+        seat.link, login=login, passphrase=_passphrase(school, login), user_data=seat.user_data
+    )
+
+
+async def open_classroom(school: DemoSchool, *, students: int = 1) -> Classroom:
     """Found the school on the seats of `school` and fill it."""
     admin = await school.found()
     slips = [await people.add_person(admin, person=person) for person in (INSTRUCTOR, *STUDENTS[:students])]
@@ -75,6 +89,54 @@ async def classroom(
         yield await open_classroom(school, students=students)
     finally:
         school.close()
+
+
+@dataclass(frozen=True)
+class SavedClassroom:
+    """What a template keeps of a `Classroom`."""
+
+    usernames: tuple[str, ...]
+    course: int
+    assignment: int
+
+
+def classroom_template(
+    name: str,
+    seats: tuple[str, ...] = ("A",),
+    *,
+    students: int = 1,
+    prepare: Callable[[Classroom], Awaitable[None]] | None = None,
+) -> Template[SavedClassroom]:
+    """Return a template of `open_classroom`, plus whatever `prepare` adds to it."""
+
+    async def build(school: DemoSchool) -> SavedClassroom:
+        room = await open_classroom(school, students=students)
+        if prepare is not None:
+            await prepare(room)
+        return SavedClassroom(
+            tuple(student.person.login for student in room.students), room.course, room.assignment
+        )
+
+    return Template(f"classroom-{name}", build, seats)
+
+
+ONE_NODE = classroom_template("one-node", students=2)
+THREE_NODES = classroom_template("three-nodes", ("A", "B", "C"))
+
+
+@contextmanager
+def copy_classroom(
+    templates: Templates, template: Template[SavedClassroom], *, command: tuple[str, ...] | None = None
+) -> Iterator[Classroom]:
+    """Start a private copy of a classroom and sign everyone in."""
+
+    async def enter(school: DemoSchool, saved: SavedClassroom) -> Classroom:
+        admin, instructor = [await sign_in(school, person.login) for person in (ADMINISTRATOR, INSTRUCTOR)]
+        students = [await sign_in(school, username, school.seats[-1]) for username in saved.usernames]
+        return Classroom(school, admin, instructor, students, saved.course, saved.assignment)
+
+    with templates.copy(template, command=command) as (school, saved):
+        yield asyncio.run(enter(school, saved))
 
 
 async def new_assignment(room: Classroom, *, due_in_ms: int = DAY_MS, paths: Sequence[Path] = ()) -> int:

@@ -15,8 +15,8 @@ from tests.client import pdfs
 from tests.e2e.lab import WAIT_S, Classroom, eventually, hand_in, new_assignment
 
 
-def test_what_was_typed_is_there_after_the_app_was_killed(lab: Classroom, tmp_path: Path) -> None:
-    asyncio.run(_run(lab, tmp_path))
+def test_what_was_typed_is_there_after_the_app_was_killed(room: Classroom, tmp_path: Path) -> None:
+    asyncio.run(_run(room, tmp_path))
 
 
 async def _run(room: Classroom, folder: Path) -> None:

@@ -18,7 +18,6 @@ from lms_desktop.client.questions import conversations, questions, tutor, tutor_
 from lms_desktop.client.questions.exchanges import Exchange
 from lms_desktop.client.questions.tutor import Asking, Busy, TutorAnswered, TutorFailed
 from lms_desktop.client.session import Session
-from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.seats import Seat
 from lms_desktop.resources import resource
 from lms_desktop.school.materials import Material
@@ -26,8 +25,9 @@ from lms_desktop.school.questions import QuestionState, ReplyRow
 from lms_desktop.school.tutor import ExchangeRow, TutorMode
 from lms_desktop.trust.asks import Verdict
 from lms_desktop.tutor.passages import normal
-from tests.e2e.lab import Classroom, eventually, open_classroom
+from tests.e2e.lab import Classroom, classroom_template, copy_classroom, eventually
 from tests.e2e.story.asking import worker_of
+from tests.templates import Templates
 
 pytestmark = pytest.mark.slow
 
@@ -35,16 +35,13 @@ QUESTION = "Why does the range never shrink if I write low = middle?"
 TEXT = "Trace binary search on a list of your own."
 
 
-@pytest.fixture(scope="module")
-def room(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Classroom]:
-    """Staff on A, two students on C; the course has a chapter to read."""
-    school = DemoSchool(tmp_path_factory.mktemp("school"), ("A", "B", "C"))
-    try:
-        room = asyncio.run(open_classroom(school, students=2))
-        asyncio.run(_publish(room))
+@pytest.fixture
+def room(templates: Templates) -> Iterator[Classroom]:
+    """Staff on A, two students on C; the course has a chapter, which C's tutor has indexed."""
+    template = classroom_template("asking", ("A", "B", "C"), students=2, prepare=_publish)
+    with copy_classroom(templates, template) as room:
+        asyncio.run(ready(room.students[0], room, "here", "C"))
         yield room
-    finally:
-        school.close()
 
 
 async def _publish(room: Classroom) -> None:
@@ -99,7 +96,6 @@ def seat(room: Classroom, name: str) -> Seat:
 def test_without_a_host_the_students_own_machine_quotes_the_pages_word_for_word(room: Classroom) -> None:
     async def run() -> None:
         student = room.students[0]
-        await ready(student, room, "here", "C")
         name = tutor.new_conversation()
         exchange = await answered(begin(room, conversation=name))
         assert (exchange.verdict, exchange.extractive, exchange.answered_by) == (Verdict.ANSWERED, True, "C")
@@ -189,7 +185,6 @@ async def _kept(room: Classroom) -> int:
 def test_without_a_quorum_the_tutor_answers_and_the_exchange_waits_on_this_computer(room: Classroom) -> None:
     async def run() -> None:
         student, others = room.students[0], (seat(room, "A"), seat(room, "B"))
-        await ready(student, room, "here", "C")
         before, name = await _kept(room), tutor.new_conversation()
         for one in others:
             one.kill()
@@ -335,6 +330,7 @@ def test_switched_off_for_one_assignment_the_tutor_answers_on_the_rest_of_the_co
 def test_a_student_of_another_course_asks_and_sees_nothing_of_this_one(room: Classroom) -> None:
     async def run() -> None:
         other = room.students[1]
+        await answered(begin(room))
         await course.unenrol(room.instructor, course=room.course, student=other.person.number)
 
         async def left() -> bool:
@@ -352,6 +348,7 @@ def test_a_student_of_another_course_asks_and_sees_nothing_of_this_one(room: Cla
         assert await questions.class_answers(other) == ()
         exchanges = await other.query(ExchangeRow, "exchanges", room.course, 0, 0)
         opened = await conversations.read_as_staff(other, exchanges)
+        assert opened
         assert all(one.problem and not one.question for one in opened)
 
     asyncio.run(run())

@@ -4,6 +4,7 @@ machine is as before."""
 import asyncio
 import shutil
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
@@ -26,33 +27,30 @@ from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.trust.wire import encode
 from tests.e2e.kit import recovery_key
 from tests.e2e.test_restore import back_up
+from tests.templates import Template, Templates
 
 pytestmark = pytest.mark.slow
 
 STRANGER = SigningKey(bytes([8]) * 32)
 
 
+async def _found_and_back_up(school: DemoSchool) -> str:
+    """Return the recovery key."""
+    admin = await school.found()
+    await add_person(admin, person=INSTRUCTOR)
+    (school.folder / "share").mkdir()
+    await back_up(admin, school.folder / "share")
+    return recovery_key(school.folder / "recovery-kit.pdf")
+
+
+@dataclass
 class Backup:
     """A good backup, the machine that it is to be restored on, and what that takes."""
 
-    def __init__(self, folder: Path) -> None:
-        self.share = folder / "share"
-        self.share.mkdir()
-        (self.seat,) = make_seats(folder / "new", ("N",))
-        asyncio.run(self._make(folder))
-
-    async def _make(self, folder: Path) -> None:
-        school = DemoSchool(folder / "lab", ("A",))
-        try:
-            admin = await school.found()
-            await add_person(admin, person=INSTRUCTOR)
-            await back_up(admin, self.share)
-            self.key = recovery_key(school.folder / "recovery-kit.pdf")
-            self.passphrase = school.people[0].passphrase
-        finally:
-            school.close()
-        self.seat.start()
-        await self.seat.ready()
+    share: Path
+    key: str
+    passphrase: str
+    seat: Seat
 
     def bring_back(self, share: Path, key: str | None = None) -> restore.Restored:
         async def run() -> restore.Restored:
@@ -68,11 +66,16 @@ class Backup:
         return asyncio.run(run())
 
 
-@pytest.fixture(scope="module")
-def good(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Backup]:
-    made = Backup(tmp_path_factory.mktemp("backup"))
-    yield made
-    made.seat.close()
+@pytest.fixture
+def good(templates: Templates, tmp_path: Path) -> Iterator[Backup]:
+    with templates.copy(Template("backed-up", _found_and_back_up)) as (school, key):
+        share, passphrase = school.folder / "share", school.people[0].passphrase
+    (seat,) = make_seats(tmp_path / "new", ("N",))
+    try:
+        asyncio.run(seat.restart())
+        yield Backup(share, key, passphrase, seat)
+    finally:
+        seat.close()
 
 
 def stage(seat: Seat) -> Stage:
@@ -180,6 +183,7 @@ def test_a_backup_that_is_not_right_is_not_restored(
     with pytest.raises(error, match=words):
         good.bring_back(share)
     assert stage(good.seat) is Stage.NO_SCHOOL
+    assert good.bring_back(good.share).epoch == 2, "the failed attempt does not block the next one"
 
 
 def test_another_schools_recovery_key(good: Backup) -> None:
@@ -215,9 +219,8 @@ def test_a_node_that_dies_in_mid_restore_begins_anew_and_the_good_backup_then_co
 
 
 def test_a_restored_school_is_backed_up_and_restored_once_more(good: Backup, tmp_path: Path) -> None:
-    """Its ledger has a restart in it. Runs after the one above, or brings the school back itself."""
-    if stage(good.seat) is not Stage.READY:
-        good.bring_back(good.share)
+    """Its ledger has a restart in it."""
+    good.bring_back(good.share)
     share = tmp_path / "share"
     share.mkdir()
     (third,) = make_seats(tmp_path / "third", ("O",))
@@ -231,10 +234,9 @@ def test_a_restored_school_is_backed_up_and_restored_once_more(good: Backup, tmp
         await third.ready()
 
     asyncio.run(run())
-    first, good.seat = good.seat, third
+    good.seat = third
     try:
         assert good.bring_back(share).epoch == 3
         assert stage(third) is Stage.READY
     finally:
-        good.seat = first
         third.close()

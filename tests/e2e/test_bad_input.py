@@ -2,7 +2,6 @@
 
 import asyncio
 import time
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -16,9 +15,10 @@ from lms_desktop.client.home import today
 from lms_desktop.client.link import Link
 from lms_desktop.client.people import people
 from lms_desktop.client.sealed import GRADE, GradeContent, seal_item
+from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.client.work import submit
 from lms_desktop.client.work.assignment import assignment_page
-from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
+from lms_desktop.demo.school import INSTRUCTOR, STUDENTS
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.courses import Course
 from lms_desktop.school.grades import GradeDraft
@@ -26,19 +26,9 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people import PersonAdd, Role
 from lms_desktop.school.sealed import Sealed, Slot
 from tests.client import pdfs
-from tests.e2e.lab import HOUR_MS, POINTS, Classroom, eventually, hand_in, new_assignment, open_classroom
+from tests.e2e.lab import HOUR_MS, POINTS, Classroom, eventually, hand_in, new_assignment
 
 MIA = STUDENTS[0].login
-
-
-@pytest.fixture(scope="module")
-def room(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Classroom]:
-    """One machine with a class of two, for all tests here."""
-    school = DemoSchool(tmp_path_factory.mktemp("school"), ("A",))
-    try:
-        yield asyncio.run(open_classroom(school, students=2))
-    finally:
-        school.close()
 
 
 def _link(room: Classroom) -> tuple[Link, Path]:
@@ -125,7 +115,7 @@ def test_a_locked_session_has_no_keys_until_the_passphrase_comes(room: Classroom
 def test_two_apps_of_one_person_do_not_collide(room: Classroom) -> None:
     async def run() -> None:
         seat = room.school.seats[0]
-        second = Link(seat.data)
+        second = Link(seat.data, UNATTENDED)
         second.start()
         try:
             passphrase = room.passphrase(INSTRUCTOR.login)

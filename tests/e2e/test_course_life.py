@@ -1,7 +1,6 @@
 """What staff and administrators change after the first day, on real nodes, as the others then see it."""
 
 import asyncio
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -15,7 +14,6 @@ from lms_desktop.client.home.search import find, gather
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
 from lms_desktop.client.work.assignment import assignment_page
-from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.assignments import Assignment, AssignmentRow
 from lms_desktop.school.courses import Course
 from lms_desktop.school.deadlines import Reason
@@ -30,18 +28,7 @@ from tests.e2e.lab import (
     hand_in,
     new_assignment,
     only_file,
-    open_classroom,
 )
-
-
-@pytest.fixture(scope="module")
-def room(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Classroom]:
-    """One machine with a class of two."""
-    school = DemoSchool(tmp_path_factory.mktemp("school"), ("A",))
-    try:
-        yield asyncio.run(open_classroom(school, students=2))
-    finally:
-        school.close()
 
 
 async def page_of(session: Session, room: Classroom) -> CourseDetails:

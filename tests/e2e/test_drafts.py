@@ -21,12 +21,15 @@ from lms_desktop.school.ledger import AuditRow, Filter
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, POINTS, Classroom, eventually, hand_in, only_file
 
-pytestmark = pytest.mark.slow
-
 
 async def essay(session: Session, title: str) -> Assignment:
     """What is to be done until tomorrow."""
     return Assignment(title, "Write.", None, await session.now_ms() + DAY_MS, session.zone, POINTS)
+
+
+async def overdue(session: Session) -> int:
+    """Return a scheduled time so long ago that staff apps stop waiting for the storage nodes."""
+    return await session.now_ms() - drafts.PATIENCE_MS - 1
 
 
 async def shown(session: Session, title: str) -> AssignmentRow | None:
@@ -38,9 +41,9 @@ async def shown(session: Session, title: str) -> AssignmentRow | None:
     return None
 
 
-def test_a_draft_is_changed_and_published_and_taken_back(lab: Classroom, tmp_path: Path) -> None:
+def test_a_draft_is_changed_and_published_and_taken_back(room: Classroom, tmp_path: Path) -> None:
     async def run() -> None:
-        staff, student, where = lab.instructor, lab.students[0], lab.course
+        staff, student, where = room.instructor, room.students[0], room.course
         path = pdfs.unlike_any_other(tmp_path, "sheet.pdf", 3)
         await drafts.keep(
             staff, course=where, content=await essay(staff, "Frst"), files=await drafts.checked([path])
@@ -67,6 +70,7 @@ def test_a_draft_is_changed_and_published_and_taken_back(lab: Classroom, tmp_pat
     asyncio.run(run())
 
 
+@pytest.mark.slow
 def test_what_is_planned_appears_though_all_were_off_and_its_author_has_left(
     lab: Classroom, tmp_path: Path
 ) -> None:
@@ -100,16 +104,15 @@ def test_what_is_planned_appears_though_all_were_off_and_its_author_has_left(
     asyncio.run(run())
 
 
-def test_staffs_apps_publish_what_no_keeper_can(lab: Classroom, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_staffs_apps_publish_what_no_keeper_can(room: Classroom, monkeypatch: pytest.MonkeyPatch) -> None:
     """All that had its key are gone."""
     monkeypatch.setattr(limits, "KEEPERS_TOLD", 0)
-    monkeypatch.setattr(drafts, "PATIENCE_MS", 0)
 
     async def run() -> None:
-        staff, student = lab.instructor, lab.students[0]
+        staff, student = room.instructor, room.students[0]
         where = (await course.create_course(staff, Course("Late", "L-1", ""))).made
         await course.enrol(staff, course=where, students=(student.person.number,))
-        content, at = await essay(staff, "Late"), await staff.now_ms()
+        content, at = await essay(staff, "Late"), await overdue(staff)
         await drafts.keep(staff, course=where, content=content, at=at)
         await course.archive_course(staff, course=where)
         await Rewrapper(staff).run()
@@ -124,14 +127,13 @@ def test_staffs_apps_publish_what_no_keeper_can(lab: Classroom, monkeypatch: pyt
 
 
 def test_staffs_apps_publish_by_no_wrong_clock_and_pass_over_what_lacks_its_files(
-    lab: Classroom, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    room: Classroom, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(limits, "KEEPERS_TOLD", 0)
-    monkeypatch.setattr(drafts, "PATIENCE_MS", 0)
 
     async def run() -> None:
-        staff = lab.instructor
-        where, at = (await course.create_course(staff, Course("Gone", "G-1", ""))).made, await staff.now_ms()
+        staff = room.instructor
+        where, at = (await course.create_course(staff, Course("Gone", "G-1", ""))).made, await overdue(staff)
         path = await drafts.checked([pdfs.unlike_any_other(tmp_path, "gone.pdf", 3)])
         await drafts.keep(staff, course=where, content=await essay(staff, "Gone"), files=path, at=at)
         await drafts.keep(staff, course=where, content=await essay(staff, "There"), at=at)

@@ -1,7 +1,6 @@
 """Hand-ins of several files of any kind, on a real node: as they were made, each alone, and one replaced."""
 
 import asyncio
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -14,20 +13,9 @@ from lms_desktop.client.grading.grading import SameFiles
 from lms_desktop.client.session import Session
 from lms_desktop.client.work import receipts, submit
 from lms_desktop.client.work.assignment import assignment_page
-from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.trust.sealing import CHUNK_BYTES
-from tests.e2e.lab import Classroom, new_assignment, open_classroom
-
-
-@pytest.fixture(scope="module")
-def room(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Classroom]:
-    """One machine with an instructor and two students."""
-    school = DemoSchool(tmp_path_factory.mktemp("room"), ("A",))
-    try:
-        yield asyncio.run(open_classroom(school, students=2))
-    finally:
-        school.close()
+from tests.e2e.lab import Classroom, new_assignment
 
 
 def game(folder: Path, own: bytes = b"mine") -> dict[str, bytes]:

@@ -87,21 +87,21 @@ class Order:
 @pytest.mark.parametrize("victim", VICTIMS)
 @pytest.mark.parametrize("point", POINTS_ON_THE_WAY)
 def test_a_kill_at_a_point_loses_and_doubles_nothing(
-    lab: Classroom, tmp_path: Path, victim: str, point: str
+    faulty_lab: Classroom, tmp_path: Path, victim: str, point: str
 ) -> None:
     seed = SEED + 10 * VICTIMS.index(victim) + POINTS_ON_THE_WAY.index(point)
     times = random.Random(seed).randrange(CHUNKS) if point == "chunk-stored" else 0
     print(f"seed {seed}: the {victim} is killed at {point} after that was passed {times} times")
 
     async def run() -> None:
-        assignment, path = await new_assignment(lab), _work(tmp_path, seed)
-        seats = await _roles(lab)
+        assignment, path = await new_assignment(faulty_lab), _work(tmp_path, seed)
+        seats = await _roles(faulty_lab)
         watched = victim if victim in ("leader", "follower") else "follower"
         order = Order(seats[watched if point in POINTS_OF_A_KEEPER else "student"], point, times)
         if victim == "app":
-            await _killed_app(lab, assignment, path, order)
+            await _killed_app(faulty_lab, assignment, path, order)
             return
-        student = lab.students[0]
+        student = faulty_lab.students[0]
         machine = seats[victim]
         checked = await submit.check(student, assignment=assignment, paths=[path])
         assert machine.pid is not None
@@ -114,7 +114,7 @@ def test_a_kill_at_a_point_loses_and_doubles_nothing(
         await eventually(dead)
         assert order.carried_out
         await machine.restart()
-        await exactly_one(lab, student, assignment, await handing_in, path)
+        await exactly_one(faulty_lab, student, assignment, await handing_in, path)
 
     asyncio.run(run())
 

@@ -24,10 +24,18 @@ from lms_desktop.client.people import people
 from lms_desktop.client.sealed import GradeContent
 from lms_desktop.client.session import Role, School, Session
 from lms_desktop.client.work.assignment import assignment_page
-from lms_desktop.demo.school import DemoSchool
 from tests.client import pdfs
 from tests.disk_scan import found, samples
-from tests.e2e.lab import Classroom, hand_in, new_assignment, only_file, open_classroom
+from tests.e2e.lab import (
+    Classroom,
+    classroom_template,
+    copy_classroom,
+    hand_in,
+    new_assignment,
+    only_file,
+    sign_in,
+)
+from tests.templates import Templates
 
 NAMES = (("nul", '=cmd|"/c calc"!A0 <b>&: .'), ("long", "名" * 200))
 
@@ -58,33 +66,27 @@ class Marking:
         )
 
 
-@pytest.fixture(scope="module")
-def marking(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Marking]:
-    folder = tmp_path_factory.mktemp("marking")
-    school = DemoSchool(folder, ("A",))
+async def _submit_work(room: Classroom) -> None:
+    new = [NewPerson(login, name) for login, name in NAMES]
+    new.append(NewPerson("second", "Sam Second", Role.INSTRUCTOR))
+    slips = [await people.add_person(room.admin, person=person) for person in new]
+    *students, second = [await room.school.first_sign_in(room.school.seats[0], slip) for slip in slips]
+    numbers = tuple(student.person.number for student in students)
+    await course.enrol(room.instructor, course=room.course, students=numbers)
+    both = (room.instructor.person.number, second.person.number)
+    await staff_api.set_staff(room.instructor, course=room.course, people=both)
+    for number, student in enumerate(students):
+        await hand_in(
+            student, room.assignment, pdfs.unlike_any_other(room.school.folder, f"w{number}.pdf", number)
+        )
 
-    async def begin() -> Marking:
-        room = await open_classroom(school, students=1)
-        new = [NewPerson(login, name) for login, name in NAMES]
-        new.append(NewPerson("second", "Sam Second", Role.INSTRUCTOR))
-        slips = [await people.add_person(room.admin, person=person) for person in new]
-        *students, second = [await school.first_sign_in(school.seats[0], slip) for slip in slips]
-        numbers = tuple(one.person.number for one in students)
-        await course.enrol(room.instructor, course=room.course, students=numbers)
-        both = (room.instructor.person.number, second.person.number)
-        await staff_api.set_staff(room.instructor, course=room.course, people=both)
-        assignment = await new_assignment(room)
-        work = {}
-        for number, student in enumerate(students):
-            path = pdfs.unlike_any_other(folder, f"w{number}.pdf", number)
-            await hand_in(student, assignment, path)
-            work[student.person.login] = path
-        return Marking(room, second, students, work, assignment)
 
-    try:
-        yield asyncio.run(begin())
-    finally:
-        school.close()
+@pytest.fixture
+def marking(templates: Templates) -> Iterator[Marking]:
+    with copy_classroom(templates, classroom_template("marking", prepare=_submit_work)) as room:
+        work = {login: room.school.folder / f"w{number}.pdf" for number, (login, _) in enumerate(NAMES)}
+        second, *students = (asyncio.run(sign_in(room.school, login)) for login in ("second", *work))
+        yield Marking(room, second, students, work, room.assignment)
 
 
 def lines(path: Path) -> list[dict[str, str]]:

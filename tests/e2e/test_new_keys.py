@@ -41,7 +41,6 @@ def test_a_student_with_new_keys_hands_in_and_reads_what_is_new(lab: Classroom, 
         (row,) = [row for row in await people.people(lab.admin) if row.person == before.person.number]
         slip = await people.invite_again(lab.admin, person=row)
         student = await lab.school.first_sign_in(lab.school.seats[-1], slip)
-        lab.students[0] = student
 
         async def shown() -> bool:
             page = await assignment_page(student, assignment=assignment)
@@ -72,18 +71,18 @@ def test_a_student_with_new_keys_hands_in_and_reads_what_is_new(lab: Classroom, 
 
 
 def test_a_locked_seat_opens_with_the_new_passphrase_and_never_after_sign_out(
-    lab: Classroom, tmp_path: Path
+    room: Classroom, tmp_path: Path
 ) -> None:
     async def run() -> None:
-        before = lab.students[0]
+        before = room.students[0]
         before.lock()
-        (row,) = [row for row in await people.people(lab.admin) if row.person == before.person.number]
-        slip = await people.invite_again(lab.admin, person=row)
-        lab.students[0] = await lab.school.first_sign_in(lab.school.seats[-1], slip)
-        passphrase = lab.school.people[-1].passphrase
+        (row,) = [row for row in await people.people(room.admin) if row.person == before.person.number]
+        slip = await people.invite_again(room.admin, person=row)
+        renewed = await room.school.first_sign_in(room.school.seats[-1], slip)
+        passphrase = room.school.people[-1].passphrase
         await before.unlock(passphrase=passphrase)
-        assert before.person == lab.students[0].person
-        await hand_in(before, await new_assignment(lab), pdfs.sample(tmp_path))
+        assert before.person == renewed.person
+        await hand_in(before, await new_assignment(room), pdfs.sample(tmp_path))
 
         before.lock()
         unlocking = asyncio.create_task(before.unlock(passphrase=passphrase))

@@ -4,7 +4,6 @@ import asyncio
 import csv
 import io
 import time
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +18,6 @@ from lms_desktop.client.questions import questions
 from lms_desktop.client.session import Session
 from lms_desktop.client.work import lateness, mywork, private, receipts, submit
 from lms_desktop.client.work.assignment import assignment_page, withdraw
-from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school import deadlines
 from lms_desktop.school.announcements import Announcement
 from lms_desktop.school.outcomes import Outcome
@@ -32,18 +30,7 @@ from tests.e2e.lab import (
     hand_in,
     new_assignment,
     only_file,
-    open_classroom,
 )
-
-
-@pytest.fixture(scope="module")
-def room(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Classroom]:
-    """One machine with an instructor and two students."""
-    school = DemoSchool(tmp_path_factory.mktemp("room"), ("A",))
-    try:
-        yield asyncio.run(open_classroom(school, students=2))
-    finally:
-        school.close()
 
 
 def test_what_is_taken_back_no_longer_counts_stays_in_the_history_and_can_be_handed_in_again(
@@ -169,6 +156,7 @@ def test_all_work_stands_in_one_list_that_can_be_exported(room: Classroom, tmp_p
         assert work.pieces[0].details is not None
         assert [file.name for file in work.pieces[0].details.files] == [second.name]
         assert work.courses == ((room.course, "Testing"),)
+        await hand_in(room.students[0], assignment, first)
         others = await mywork.my_work(room.students[0])
         assert not {piece.row.submission for piece in others.pieces} & {
             piece.row.submission for piece in work.pieces
@@ -208,8 +196,9 @@ def test_everything_is_found_again_and_questions_only_by_those_who_may_open_them
         assert ("course", "Testing") in await titles(room.admin, "testing")
         assert await titles(student, "   ") == []
         assert await titles(student, "x" * 5000) == []
+        await new_assignment(room)
         works = search.find(await search.gather(student), "work")
-        assert len(works) >= 2
+        assert len(works) == 2
         assert {found.entry.kind for found in works} == {search.SearchKind.ASSIGNMENT}
 
     asyncio.run(run())

@@ -13,9 +13,9 @@ from tests.client import pdfs
 from tests.e2e.lab import Classroom, eventually, hand_in, new_assignment
 
 
-def test_a_grade_written_after_the_preview_is_not_released_by_it(lab: Classroom, tmp_path: Path) -> None:
+def test_a_grade_written_after_the_preview_is_not_released_by_it(room: Classroom, tmp_path: Path) -> None:
     async def run() -> None:
-        assignment, staff, student = await new_assignment(lab), lab.instructor, lab.students[0]
+        assignment, staff, student = await new_assignment(room), room.instructor, room.students[0]
         await hand_in(student, assignment, pdfs.sample(tmp_path))
 
         async def arrived() -> grading.StudentRow | None:

@@ -32,10 +32,12 @@ ASLEEP_MS = 3_000  # several election timeouts
 
 
 @pytest.mark.parametrize("point", ["chunk-stored 2", "outbox-after-fsync 0"], ids=["saving", "sending"])
-def test_a_machine_that_sleeps_in_mid_upload_goes_on(lab: Classroom, tmp_path: Path, point: str) -> None:
+def test_a_machine_that_sleeps_in_mid_upload_goes_on(
+    faulty_lab: Classroom, tmp_path: Path, point: str
+) -> None:
     async def run() -> None:
-        first, *_others, own = lab.school.seats
-        assignment = await new_assignment(lab)
+        first, *_others, own = faulty_lab.school.seats
+        assignment = await new_assignment(faulty_lab)
         extra = random.Random(SEED).randbytes(CHUNKS << 20)
         path = grow_pdf(pdfs.sample(tmp_path), tmp_path / "work.pdf", extra)
         login = STUDENTS[0].login
@@ -52,7 +54,7 @@ def test_a_machine_that_sleeps_in_mid_upload_goes_on(lab: Classroom, tmp_path: P
             "data": str(own.data),
             "user_data": str(own.user_data),
             "login": login,
-            "passphrase": lab.passphrase(login),
+            "passphrase": faulty_lab.passphrase(login),
             "assignment": assignment,
             "path": str(path),
         }
@@ -61,7 +63,7 @@ def test_a_machine_that_sleeps_in_mid_upload_goes_on(lab: Classroom, tmp_path: P
 
             async def asleep() -> bool:
                 assert not handing_in.done(), f"the app ended ({app.returncode}) before the machine slept"
-                machines = (await machines_page(lab.admin)).machines
+                machines = (await machines_page(faulty_lab.admin)).machines
                 (heard,) = [row.last_seen_ms or 0 for row in machines if row.name == own.name]
                 return not order.exists() and time.time() * 1000 - heard > ASLEEP_MS
 
@@ -76,11 +78,11 @@ def test_a_machine_that_sleeps_in_mid_upload_goes_on(lab: Classroom, tmp_path: P
         await handing_in
         assert app.returncode == 0, "the hand-in did not become safe"
         session = await signin.sign_in(
-            own.link, login=login, passphrase=lab.passphrase(login), user_data=own.user_data
+            own.link, login=login, passphrase=faulty_lab.passphrase(login), user_data=own.user_data
         )
         assert not await submit.unfinished(session)
         (item,) = [one for one in await session.outbox() if one.manifest is not None][-1:]
-        await exactly_one(lab, session, assignment, item, path)
+        await exactly_one(faulty_lab, session, assignment, item, path)
         session.sign_out()
 
     asyncio.run(run())

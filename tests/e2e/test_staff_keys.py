@@ -14,23 +14,23 @@ from lms_desktop.school.school import SchoolRow
 from tests.e2e.lab import Classroom, eventually, new_assignment
 
 
-async def hand_over(lab: Classroom, author: Session, number: int, staff: tuple[Session, ...]) -> None:
+async def hand_over(room: Classroom, author: Session, number: int, staff: tuple[Session, ...]) -> None:
     """Make generation `number` of the course's key for these members of staff."""
     readers = {one.person.number: Reader(one.person.key, one.keys.sealing.public) for one in staff}
     recovery = Reader(1, (await author.query(SchoolRow, "school"))[0].recovery)
-    previous = await author.opener.course_key(lab.course, number - 1)
-    generation = new_generation(author.cluster_id, lab.course, number, readers, recovery, previous)
-    await author.send(CourseStaff(lab.course, generation), label="New staff")
+    previous = await author.opener.course_key(room.course, number - 1)
+    generation = new_generation(author.cluster_id, room.course, number, readers, recovery, previous)
+    await author.send(CourseStaff(room.course, generation), label="New staff")
 
 
 async def first(session: Session, assignment: int) -> grading.StudentRow:
     return (await grading.grading_room(session, assignment=assignment)).rows[0]
 
 
-def test_a_newcomer_opens_the_past_and_who_left_does_not_open_what_follows(lab: Classroom) -> None:
+def test_a_newcomer_opens_the_past_and_who_left_does_not_open_what_follows(room: Classroom) -> None:
     async def run() -> None:
-        instructor, substitute = lab.instructor, lab.admin
-        before, after = await new_assignment(lab), await new_assignment(lab)
+        instructor, substitute = room.instructor, room.admin
+        before, after = await new_assignment(room), await new_assignment(room)
 
         async def grade(session: Session, assignment: int, feedback: str) -> None:
             row = await first(session, assignment)
@@ -41,10 +41,10 @@ def test_a_newcomer_opens_the_past_and_who_left_does_not_open_what_follows(lab: 
         assert row.written is not None
         assert row.problem, "an administrator is no staff of the course"
 
-        await hand_over(lab, instructor, 2, (instructor, substitute))
+        await hand_over(room, instructor, 2, (instructor, substitute))
         assert (await first(substitute, before)).written == GradeContent(700, "Written before")
 
-        await hand_over(lab, substitute, 3, (substitute,))
+        await hand_over(room, substitute, 3, (substitute,))
         await grade(substitute, after, "Written after")
 
         async def arrived() -> grading.StudentRow | None:
@@ -57,7 +57,7 @@ def test_a_newcomer_opens_the_past_and_who_left_does_not_open_what_follows(lab: 
         with pytest.raises(Refused, match="Only an instructor of this course"):
             await course.archive_assignment(instructor, assignment=after)
 
-        await hand_over(lab, substitute, 4, (instructor, substitute))
+        await hand_over(room, substitute, 4, (instructor, substitute))
         assert (await first(instructor, after)).written == GradeContent(700, "Written after")
 
     asyncio.run(run())

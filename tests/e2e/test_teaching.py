@@ -25,7 +25,6 @@ from lms_desktop.client.home import inbox, today
 from lms_desktop.client.people import erasing, people
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.work.assignment import assignment_page
-from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import GetCommand
 from lms_desktop.school import limits
 from lms_desktop.school.announcements import Announcement
@@ -42,13 +41,16 @@ from tests.e2e.lab import (
     DAY_MS,
     HOUR_MS,
     Classroom,
+    classroom_template,
+    copy_classroom,
     edit_from,
     eventually,
     hand_in,
     new_assignment,
     only_file,
-    open_classroom,
+    sign_in,
 )
+from tests.templates import Templates
 
 NAMES = ("=HYPERLINK(1)", "محمد بن عبد الله", "<b>Zoë & Co</b>")
 """Names of students who never sign in: a formula, a script from right to left, markup."""
@@ -68,10 +70,9 @@ class Room:
         return (*(one.person.number for one in self.room.students), *self.absent)
 
 
-async def _open(school: DemoSchool) -> Room:
-    room = await open_classroom(school, students=2)
+async def _add_people(room: Classroom) -> None:
     slip = await people.add_person(room.admin, person=NewPerson("nora", "Nora Lind", Role.INSTRUCTOR))
-    colleague = await school.first_sign_in(school.seats[0], slip)
+    await room.school.first_sign_in(room.school.seats[0], slip)
     for number, name in enumerate(NAMES):
         await people.add_person(room.admin, person=NewPerson(f"absent{number}", name))
 
@@ -81,17 +82,14 @@ async def _open(school: DemoSchool) -> Room:
 
     absent = await eventually(listed)
     await course.enrol(room.instructor, course=room.course, students=absent)
-    return Room(room, colleague, absent)
 
 
-@pytest.fixture(scope="module")
-def class_(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Room]:
+@pytest.fixture
+def class_(templates: Templates) -> Iterator[Room]:
     """One machine with all of them."""
-    school = DemoSchool(tmp_path_factory.mktemp("school"), ("A",))
-    try:
-        yield asyncio.run(_open(school))
-    finally:
-        school.close()
+    with copy_classroom(templates, classroom_template("teaching", students=2, prepare=_add_people)) as room:
+        numbers = {row.name: row.person for row in asyncio.run(people.people(room.admin))}
+        yield Room(room, asyncio.run(sign_in(room.school, "nora")), tuple(numbers[name] for name in NAMES))
 
 
 def test_many_are_extended_at_once_whoever_has_signed_in_and_the_list_is_safe_to_open(
@@ -385,7 +383,7 @@ def test_the_staff_changes_with_the_key_and_an_administrator_appoints_with_the_k
 
         nora = next(one for one in await people.people(room.admin) if one.login == "nora")
         slip = await people.invite_again(room.admin, person=nora)
-        anew = class_.colleague = await room.school.first_sign_in(room.school.seats[0], slip)
+        anew = await room.school.first_sign_in(room.school.seats[0], slip)
         assert await points_of(anew, assignment) is None
         with pytest.raises(CannotOpen):
             await staff.set_staff(anew, course=room.course, people=both)
@@ -400,7 +398,6 @@ def test_the_staff_changes_with_the_key_and_an_administrator_appoints_with_the_k
         assert [one.login for one in offered if one.switched_off] == ["nora"]
         kept = [one.person for one in offered if one.staff]  # who has left the school stands in nobody's way
         await staff.set_staff(teacher, course=room.course, people=(*kept, room.admin.person.number))
-        await people.set_active(room.admin, person=anew.person.number, active=True)
 
     asyncio.run(run())
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import random
 import signal
 from pathlib import Path
 
@@ -29,7 +30,6 @@ pytestmark = pytest.mark.slow
 def test_without_a_quorum_writes_wait_and_then_take_effect_once(lab: Classroom, tmp_path: Path) -> None:
     async def run() -> None:
         here, *others = lab.school.seats
-        await wait_for_voters(lab.school.seats)
         for seat in others:
             seat.kill()
 
@@ -74,7 +74,6 @@ def test_without_a_quorum_writes_wait_and_then_take_effect_once(lab: Classroom, 
 def test_of_what_one_person_decides_while_it_waits_the_last_word_counts(lab: Classroom) -> None:
     async def run() -> None:
         here, *others = lab.school.seats
-        await wait_for_voters(lab.school.seats)
         assignment, staff = await new_assignment(lab), lab.instructor
         for seat in others:
             seat.kill()
@@ -134,14 +133,13 @@ def test_of_what_one_person_decides_while_it_waits_the_last_word_counts(lab: Cla
 
 
 def test_a_network_that_is_cut_as_the_upload_begins_delays_the_work_and_no_more(
-    lab: Classroom, tmp_path: Path
+    faulty_lab: Classroom, tmp_path: Path
 ) -> None:
     async def run() -> None:
-        first, second, here = lab.school.seats
-        student = lab.students[0]
-        await wait_for_voters(lab.school.seats)
-        assignment = await new_assignment(lab)
-        path = grow_pdf(pdfs.sample(tmp_path), tmp_path / "large.pdf", os.urandom(12_000_000))
+        first, second, here = faulty_lab.school.seats
+        student = faulty_lab.students[0]
+        assignment = await new_assignment(faulty_lab)
+        path = grow_pdf(pdfs.sample(tmp_path), tmp_path / "large.pdf", random.Random(1).randbytes(12_000_000))
         checked = await submit.check(student, assignment=assignment, paths=[path])
         cut_off = [str(seat.pid) for seat in (first, second)]
         order = here.folder / ORDER
@@ -176,7 +174,6 @@ def test_what_waits_can_be_taken_back(lab: Classroom, tmp_path: Path) -> None:
     async def run() -> None:
         others = lab.school.seats[:-1]
         student = lab.students[0]
-        await wait_for_voters(lab.school.seats)
         assignment = await new_assignment(lab)
         for seat in others:
             seat.kill()

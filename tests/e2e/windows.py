@@ -34,7 +34,6 @@ from lms_desktop.views.frame.loop import Loop
 from lms_desktop.views.frame.shell import Shell
 from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.widgets.theme import make_application, theme
-from tests.patience import be_patient
 from tests.views.school import SIZE, page_of, person, quiet, settled
 
 WAIT_S = 90.0
@@ -80,7 +79,6 @@ def play(module: str, folder: Path, *, timeout_s: float) -> str:
 
 def run_in_windows(work: Callable[[], Coroutine[Any, Any, None]]) -> None:
     """Be the app's process for `work`: Qt, its loop and the light theme."""
-    be_patient()
     app = make_application()
     theme.apply("light")
     loop = Loop(app)

@@ -19,6 +19,7 @@ import pytest
 from lms_desktop import __version__
 from lms_desktop.client.link import Link
 from lms_desktop.client.machines import machines
+from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.client.work.assignment import assignment_page
 from lms_desktop.config import Provisioning
 from lms_desktop.demo.school import DemoSchool
@@ -337,7 +338,7 @@ async def leading(room: Classroom) -> Seat:
 @asynccontextmanager
 async def service(computer: Computer) -> AsyncIterator[Link]:
     """The computer's service, as its app talks to it."""
-    link = Link(computer.data)
+    link = Link(computer.data, UNATTENDED)
     link.start()
     try:
         await link.hello(timeout_s=60)

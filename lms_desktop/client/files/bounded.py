@@ -14,7 +14,6 @@ import psutil
 from lms_desktop.client.files.answering import LENGTH
 from lms_desktop.processes import start_bounded
 
-WATCH_S = 0.1
 PATIENCE = 10
 """A child that gets little of a busy computer's processor, or waits for a slow disk, may take this many times
 its seconds by the clock."""
@@ -22,10 +21,11 @@ its seconds by the clock."""
 
 @dataclass(frozen=True, slots=True)
 class Bounds:
-    """How long a child may work (seconds of a processor), and how much memory it may hold (bytes)."""
+    """A subprocess's limits on CPU seconds and bytes of memory, checked every `poll_s` seconds."""
 
     seconds: float
     memory: int
+    poll_s: float = 0.1
 
 
 class OutOfBounds(Exception):
@@ -48,7 +48,7 @@ def run_child(verb: str, request: bytes, bounds: Bounds, stop: threading.Event |
         deadline = time.monotonic() + PATIENCE * bounds.seconds
         while True:
             with suppress(subprocess.TimeoutExpired):
-                return child.communicate(timeout=WATCH_S)[0]
+                return child.communicate(timeout=bounds.poll_s)[0]
             error: type[Exception] | None = None
             if stop is not None and stop.is_set():
                 error = Stopped
@@ -96,7 +96,7 @@ class Child:
             raise OutOfBounds from error
         while True:
             with suppress(Empty):
-                answer = self._answers.get(timeout=WATCH_S)
+                answer = self._answers.get(timeout=self._bounds.poll_s)
                 if answer:
                     return answer
                 raise OutOfBounds

@@ -63,7 +63,7 @@ class Made:
     missing: str
 
 
-async def make_pdf(parts: Sequence[Path] | str, *, name: str, folder: Path) -> Made:
+async def make_pdf(parts: Sequence[Path] | str, *, name: str, folder: Path, bounds: Bounds = BOUNDS) -> Made:
     """Make one PDF of files in their order, or of a text, as `NAME.pdf` in a new folder under `folder`.
 
     `folder` is made where it is missing, for this account alone. Cancelling ends the child. Raises BadFile
@@ -72,7 +72,7 @@ async def make_pdf(parts: Sequence[Path] | str, *, name: str, folder: Path) -> M
     file_name = portable(name.removesuffix(".pdf"), end=".pdf", fallback="work")
     asked = await asyncio.to_thread(_parts, parts, name)
     stop = threading.Event()
-    work = asyncio.create_task(asyncio.to_thread(_run, asked, name, folder, file_name, stop))
+    work = asyncio.create_task(asyncio.to_thread(_run, asked, name, folder, file_name, bounds, stop))
     try:
         return await asyncio.shield(work)
     except asyncio.CancelledError:
@@ -115,7 +115,12 @@ def _parts(parts: Sequence[Path] | str, name: str) -> list[dict[str, str]]:
 
 
 def _run(
-    parts: list[dict[str, str]], title: str, folder: Path, file_name: str, stop: threading.Event
+    parts: list[dict[str, str]],
+    title: str,
+    folder: Path,
+    file_name: str,
+    bounds: Bounds,
+    stop: threading.Event,
 ) -> Made:
     """Blocking: let the child work in a folder of its own, which goes when nothing came of it."""
     try:
@@ -125,7 +130,7 @@ def _run(
         raise _bad("disk", "") from error
     done = False
     try:
-        answer = _answer(parts, own, title, stop)
+        answer = _answer(parts, own, title, bounds, stop)
         for part in own.glob("[0-9]*.pdf"):
             remove(part)
         made = own / file_name
@@ -137,10 +142,12 @@ def _run(
             remove_folder(own, ignore_errors=True)
 
 
-def _answer(parts: list[dict[str, str]], own: Path, title: str, stop: threading.Event) -> dict[str, Any]:
+def _answer(
+    parts: list[dict[str, str]], own: Path, title: str, bounds: Bounds, stop: threading.Event
+) -> dict[str, Any]:
     request = {"parts": parts, "into": str(own), "title": title}
     try:
-        output = run_child("makepdf", json.dumps(request).encode(), BOUNDS, stop)
+        output = run_child("makepdf", json.dumps(request).encode(), bounds, stop)
     except OutOfBounds as error:
         raise BadFile(
             _("This takes too much time or memory to become pages."),

@@ -93,14 +93,16 @@ class Preflight(Record):
         return Path(os.fsdecode(self.place))
 
 
-async def inspect(path: Path, *, name: str = "", limit: int = limits.FILE_BYTES) -> Preflight:
+async def inspect(
+    path: Path, *, name: str = "", limit: int = limits.FILE_BYTES, bounds: Bounds = BOUNDS
+) -> Preflight:
     """Look at one file, which is to have this name, or keeps its own.
 
     Raises BadFile: missing, empty, over the limit, or a PDF that is cut off, encrypted, damaged or without
     pages.
     """
     names = portable_paths([name or path.name])
-    (found,) = await asyncio.to_thread(_look_at, list(zip(names, [path], strict=True)), limit)
+    (found,) = await asyncio.to_thread(_look_at, list(zip(names, [path], strict=True)), limit, bounds=bounds)
     return usable(found)
 
 
@@ -179,7 +181,7 @@ def _look_at_all(paths: Sequence[Path], beside: Sequence[Preflight]) -> list[Pre
 
 
 def _look_at(
-    named: Sequence[tuple[str, Path]], limit: int, known: Sequence[Preflight] = ()
+    named: Sequence[tuple[str, Path]], limit: int, known: Sequence[Preflight] = (), bounds: Bounds = BOUNDS
 ) -> list[Preflight | BadFile]:
     """Blocking: what each file is, or why it cannot be used. One without content belongs to others that have
     some, as the `__init__.py` of a package does, but is no work. What is `known` and still the same is not
@@ -189,7 +191,7 @@ def _look_at(
         return [refusal("empty", name) for name, _path in named]
     opened: dict[Preflight, Preflight | BadFile] = {Preflight(each.place, each.file): each for each in known}
     new = [each for each in found if isinstance(each, Preflight) and each not in opened and _is_pdf(each)]
-    opened.update(zip(new, _look_into(new), strict=True))
+    opened.update(zip(new, _look_into(new, bounds), strict=True))
     return [opened.get(each, each) if isinstance(each, Preflight) else each for each in found]
 
 
@@ -226,13 +228,13 @@ def _is_pdf(found: Preflight) -> bool:
         return True  # the child tells
 
 
-def _look_into(pdfs: Sequence[Preflight]) -> list[Preflight | BadFile]:
+def _look_into(pdfs: Sequence[Preflight], bounds: Bounds) -> list[Preflight | BadFile]:
     """Blocking: let a child open PDFs. One that ends it is refused, and another child goes on behind it."""
     looked: list[Preflight | BadFile] = []
     child = None
     for each in pdfs:
         if child is None or not child.alive:
-            child = Child("pdfcheck", BOUNDS)
+            child = Child("pdfcheck", bounds)
         try:
             looked.append(_judge(each, json.loads(child.ask(each.place))))
         except OutOfBounds:

@@ -34,7 +34,7 @@ from lms_desktop.client.files.preflight import Preflight, check_count, inspect
 from lms_desktop.client.grading.bulk import INDEX
 from lms_desktop.client.grading.grading import StudentRow, files_of, grading_room, save_draft
 from lms_desktop.client.sealed import GRADE_FILE, GradeContent, Returned
-from lms_desktop.client.session import DECISION_S, Session, refusal
+from lms_desktop.client.session import Session, refusal
 from lms_desktop.client.work import private
 from lms_desktop.files import remove_folder
 from lms_desktop.protocol.local import ItemState
@@ -257,7 +257,7 @@ async def keep_files(
     label = _("Work returned to {name}").format(name=row.name)
     envelope = session.sign(session.keys, place, command)
     item = await session.hand_over(envelope, manifest, label)
-    item = await session.follow(item, until=ItemState.ACCEPTED, timeout_s=DECISION_S)
+    item = await session.follow(item, until=ItemState.ACCEPTED, timeout_s=session.link.timeouts.commit_s)
     if item.state is ItemState.REFUSED:
         raise refusal(item, label)
     return Returned(place.reference, tuple(each.file for each in files), item_key)

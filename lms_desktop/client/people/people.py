@@ -10,7 +10,7 @@ from lms_desktop.client.errors import BadFile, BadInput, unreadable
 from lms_desktop.client.files import documents
 from lms_desktop.client.files.documents import Slip
 from lms_desktop.client.files.roster import NewPerson, Roster, read_roster
-from lms_desktop.client.session import DECISION_S, Role, Sent, Session
+from lms_desktop.client.session import Role, Sent, Session
 from lms_desktop.csvfile import MAX_BYTES, BadTable
 from lms_desktop.protocol.local import GetDecision
 from lms_desktop.school import deadlines, outcomes
@@ -154,10 +154,10 @@ def _key(envelope: Envelope) -> tuple[int, bytes, int]:
 async def _decisions(
     session: Session, made: Sequence[tuple[int, bytes, int]], on_progress: Callable[[int], None]
 ) -> dict[tuple[int, bytes, int], int]:
-    """Outcome codes by key, of all that are decided by the time that nothing was for `DECISION_S`."""
+    """Outcome codes by key, of all that are decided by the time that nothing was for `commit_s`."""
     codes: dict[tuple[int, bytes, int], int] = {}
     loop = asyncio.get_running_loop()
-    give_up = loop.time() + DECISION_S
+    give_up = loop.time() + session.link.timeouts.commit_s
     while len(codes) < len(made) and loop.time() < give_up:
         waiting = {item.key for item in await session.outbox() if not item.state.settled}
         news = [key for key in made if key not in codes and key not in waiting]
@@ -168,7 +168,7 @@ async def _decisions(
                 key: decided.code for key, decided in zip(part, found, strict=True) if decided is not None
             }
         if news:
-            give_up = loop.time() + DECISION_S
+            give_up = loop.time() + session.link.timeouts.commit_s
             on_progress(len(codes))
         else:
             await asyncio.sleep(LOOK_AGAIN_S)

@@ -44,11 +44,7 @@ from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.wire import WireError
 
 HISTORY = 6  # exchanges that go along with a question
-WAIT_MS = MAX_WAIT_MS
-ANSWER_S = 10.0  # the node's own time to answer, beside the wait
-SILENCE_S = 180.0
 CANCEL_S = 5.0
-KEEP_S = 1.5
 RESTARTS = 3
 
 
@@ -256,7 +252,8 @@ class Asking:
     async def _node_updates(self, question: Ask) -> AsyncGenerator[tutor_protocol.Update, None]:
         """The node's updates as they come, to the last; where the node gives none, an end of our own."""
         after, restarts, stopping = 0, 0, False
-        patience = time.monotonic() + SILENCE_S
+        silence_s = self._session.link.timeouts.tutor_silence_s
+        patience = time.monotonic() + silence_s
         while time.monotonic() < patience:
             if self._locked:
                 await self._tell_cancelled()
@@ -287,7 +284,7 @@ class Asking:
                 yield tutor_protocol.Failed("unreachable", end_text("unreachable"), True)
                 return
             if updates and not stopping:
-                patience = time.monotonic() + SILENCE_S
+                patience = time.monotonic() + silence_s
             after += len(updates)
             for update in updates:
                 yield update
@@ -299,9 +296,10 @@ class Asking:
 
     async def _next(self, after: int, stopping: bool) -> tuple[tutor_protocol.Update, ...]:
         """The updates after so many, waited for; none at once when the ask is to be stopped."""
-        wait_ms = int(CANCEL_S * 1000) if stopping else WAIT_MS
+        link = self._session.link
+        wait_ms = min(int(1000 * (CANCEL_S if stopping else link.timeouts.tutor_silence_s)), MAX_WAIT_MS)
         asked = ReadAnswer(self.id, after, wait_ms)
-        call = asyncio.ensure_future(self._session.link.call(asked, timeout_s=wait_ms / 1000 + ANSWER_S))
+        call = asyncio.ensure_future(link.call(asked, timeout_s=wait_ms / 1000 + link.timeouts.call_s))
         stop = asyncio.ensure_future(self._stop.wait())
         try:
             await asyncio.wait({call} if stopping else {call, stop}, return_when=asyncio.FIRST_COMPLETED)
@@ -372,7 +370,7 @@ class Asking:
                     ),
                 ),
                 label=_("A question to the tutor"),
-                wait_s=KEEP_S,
+                wait_s=session.link.timeouts.tutor_commit_s,
             ), ""
         except ClientError as error:
             return None, overheard(str(error))

@@ -22,7 +22,6 @@ from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.receipts import FileReceipt, Receipt, Ticket
 from lms_desktop.trust.wire import decode, encode
 
-ANSWER_S = 10.0
 _POLL_S = 0.1
 _UNKNOWN = bytes(32)
 
@@ -41,7 +40,7 @@ class ShownReceipt:
 
 
 async def receipt(
-    session: Session, *, version: SubmissionRow, safe: bool = False, timeout_s: float = 10.0
+    session: Session, *, version: SubmissionRow, safe: bool = False, timeout_s: float | None = None
 ) -> ShownReceipt:
     """The receipt of one of the signed-in student's versions, waiting up to `timeout_s` for it to be `safe`.
 
@@ -65,15 +64,15 @@ async def receipt(
 
 
 async def receipt_of(
-    session: Session, row: SubmissionRow, *, safe: bool = False, timeout_s: float = 10.0
+    session: Session, row: SubmissionRow, *, safe: bool = False, timeout_s: float | None = None
 ) -> tuple[bool, bytes, WorkDetails]:
     """Whether one of the signed-in student's submissions is safe, its receipt, and what is sealed in it; as
     `receipt`. Raises NodeRefused, CannotOpen."""
     details = session.opener.open_as_student(row, WorkDetails)
-    deadline = time.monotonic() + timeout_s
+    deadline = time.monotonic() + (session.link.timeouts.receipt_s if timeout_s is None else timeout_s)
     while True:
         asked = GetReceipt(row.author, row.lane, row.seq)
-        found = await session.link.call(asked, timeout_s=ANSWER_S)
+        found = await session.link.call(asked)
         if (found is not None and (found.safe or not safe)) or time.monotonic() > deadline:
             break
         await asyncio.sleep(_POLL_S)

@@ -1,0 +1,3 @@
+"""Fixtures of the client tests."""
+
+from tests.e2e.conftest import room as room
