@@ -1,6 +1,6 @@
 """Can Qt open a window here? Asked before PySide6 is imported: where it cannot, Qt aborts the whole process.
 
-`python -m lms_desktop.qtcheck [--offscreen]` prints what is wrong, and what to do, and exits with status 1.
+`packaging/bootstrap.py` imports this module before any dependency is installed.
 """
 
 import contextlib
@@ -112,19 +112,3 @@ def _try_qt(platform: str) -> PlainError | None:
     said = [line for line in trial.stderr.splitlines() if line.strip()]
     what = said[0] if said else _("exit status {status}").format(status=trial.returncode)
     return PlainError(_("Qt does not start here: {what}").format(what=what))
-
-
-def main(arguments: list[str]) -> int:
-    problem = find_problem(offscreen="--offscreen" in arguments)
-    if problem is None:
-        return 0
-    print(problem.what, file=sys.stderr)
-    if problem.next_step:
-        print(
-            _("This installs what is missing:\n  {remedy}").format(remedy=problem.next_step), file=sys.stderr
-        )
-    return 1
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))

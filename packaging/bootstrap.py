@@ -1,22 +1,26 @@
-"""Set LMS Desktop up from a source folder and run it: standard library only, any Python 3.11 to 3.13.
+"""Set up LMS Desktop from a source folder, then run the demo or the tests.
 
-    python3 packaging/bootstrap.py demo                     a school on this computer, to look around in
-    python3 packaging/bootstrap.py test [ARGS]               the project's checks; ARGS go to pytest
-    python3 packaging/bootstrap.py test --long --tutor     with what takes minutes, and with language models
-    python3 packaging/bootstrap.py test --windows          with the Windows program, made and tried under Wine
+    python3 packaging/bootstrap.py demo [ARGS]        start a school on this computer
+    python3 packaging/bootstrap.py test [ARGS]        run lint, type checks and the default test tier
+    python3 packaging/bootstrap.py test --all         add fault campaigns, installers, Wine and LLMs
+    python3 packaging/bootstrap.py explore [ARGS]     run `test` with a random seed, in random order
 
-The first run makes `.venv` beside this folder and installs the pinned versions of `constraints.txt` into it;
-later runs find it ready by its stamp and start at once. Exit status 0 only if everything went well; 2 if the
-set-up itself failed, with one plain sentence that says what to do.
+This script needs only the standard library. It installs missing system packages through apt, creates `.venv`
+with the versions in `constraints.txt` and downloads the tutor's encoder. Later runs skip finished steps.
+The exit status is 0 on success, 1 if a check failed and 2 if the set-up failed.
 """
 
 from __future__ import annotations  # an older Python must get as far as the message about its version
 
 import argparse
+import ctypes.util
 import hashlib
+import importlib.util
 import json
 import os
+import random
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -28,25 +32,50 @@ from subprocess import PIPE, STDOUT
 ROOT = Path(__file__).resolve().parent.parent
 VENV = ROOT / ".venv"
 STAMP = VENV / "installed.json"
+ENCODER_STAMP = VENV / "encoder.txt"
 LOG = VENV / "install.log"
 CONSTRAINTS = ROOT / "packaging" / "constraints.txt"
 OLDEST, NEWEST = (3, 11), (3, 13)
 MEGABYTE = 1_000_000
-DISK = {"": 1_700 * MEGABYTE, "dev": 200 * MEGABYTE, "gpu": 6_000 * MEGABYTE, "served": 50 * MEGABYTE}
+# Approximate sizes by extra; "" is the application. On Linux, PyPI's torch includes CUDA.
+DOWNLOAD_MB = {"": 290, "dev": 30, "gpu": 3_000, "served": 10}
+DISK_MB = {"": 1_700, "dev": 200, "gpu": 6_000, "served": 50}
+FULL_TIER_PACKAGES = {
+    # Real windows on a virtual display
+    "xvfb": "/usr/bin/Xvfb",
+    "xdotool": "/usr/bin/xdotool",
+    # Network and disk faults
+    "iproute2": "/sbin/tc",
+    "iptables": "/usr/sbin/iptables",
+    "e2fsprogs": "/sbin/mkfs.ext4",
+    # Model checking
+    "spin": "/usr/bin/spin",
+    "gcc": "/usr/bin/gcc",
+    "libc6-dev": "/usr/include/stdio.h",
+    # Installers and Wine
+    "adduser": "/usr/sbin/adduser",
+    "binutils": "/usr/bin/objdump",
+    "gcc-mingw-w64-x86-64-win32": "/usr/bin/x86_64-w64-mingw32-gcc",
+    "mmdebstrap": "/usr/bin/mmdebstrap",
+    "msitools": "/usr/bin/msibuild",
+    "osslsigncode": "/usr/bin/osslsigncode",
+    "wixl": "/usr/bin/wixl",
+}
+"""Debian packages that `test --all` needs, each with a file that shows it is installed."""
 CHECKS = {
     "style (ruff)": ("ruff", "check", "--output-format", "concise"),
     "layout (ruff format)": ("ruff", "format", "--check", "--output-format", "concise"),
     "layers (import-linter)": ("lint-imports", "--no-logo"),
+    "types (mypy)": ("mypy",),
 }
-IMPORTS = "imports of the tests (pytest)"
-"""This check also compiles what the processes of tests would else compile at once, each for itself."""
-TYPES = "types (mypy)"
-"""The longest check runs beside the others and the tests, with what they leave of the processor."""
-LEAST_URGENT = 19  # nice(2)
-SIDE_BY_SIDE = ("--dist", "loadfile", "--no-loadscope-reorder")
-AT_ONCE, AT_ONCE_LONG = 5, 4
-"""How many files pytest runs at a time, the longest first (`tests/conftest.py`): tests wait as much as they
-work."""
+# Tests spend about half of their time waiting for nodes, so four workers keep two cores busy.
+PARALLEL = ("-n", "4", "--dist", "worksteal")
+DEFAULT_TIER = {"tests (pytest)": (*PARALLEL, "-m", "not (slow or llm or installer or windows)")}
+FULL_TIER = {
+    "tests (pytest)": (*PARALLEL, "-m", "not (installer or windows)"),
+    "installers and Wine (pytest)": ("-m", "installer or windows"),  # one process: they all write to build/
+}
+NO_TESTS_SELECTED = 5  # pytest's exit status
 
 # What pip's output shows, and what that means for a person. First match wins.
 PIP_FAILURES = {
@@ -91,6 +120,47 @@ def check_folder(root: Path, needed: int, free: int) -> None:
         raise SetupError(f"{root} has {room}. Free some space and run this again.")
 
 
+def missing_system_packages(*, full_tier: bool) -> list[str]:
+    """Return the Debian packages that this computer lacks. Other systems than Linux need none."""
+    from lms_desktop import qtcheck
+
+    packages = qtcheck.missing_packages()
+    if sys.platform == "linux":
+        python = f"python3.{sys.version_info.minor}"
+        if importlib.util.find_spec("ensurepip") is None:
+            packages.append(f"{python}-venv")
+        if full_tier:
+            packages += [name for name, file in FULL_TIER_PACKAGES.items() if not Path(file).exists()]
+            if sys.base_prefix == "/usr" and not ctypes.util.find_library(python):  # for PyInstaller
+                packages.append(f"lib{python}")
+    return packages
+
+
+def install_system_packages(packages: list[str], *, as_root: bool) -> None:
+    """Install Debian packages with apt, through sudo unless `as_root`. apt prints the download size.
+
+    Raises:
+        SetupError: apt or sudo is missing or failed. The message has the command to run by hand.
+    """
+    command = ["apt-get", "install", "-y", "--no-install-recommends", *packages]
+    by_hand = f"\n  apt-get update && {' '.join(command)}"
+    if not shutil.which("apt-get"):
+        raise SetupError(
+            "This system has no apt. Install the equivalent packages with its package manager, then run "
+            f"this again. On Debian the command is:{by_hand}"
+        )
+    prefix = ["env", "DEBIAN_FRONTEND=noninteractive"]
+    if not as_root:
+        print("Installing them needs administrator rights, so sudo may ask for your password.", flush=True)
+        if not shutil.which("sudo") or subprocess.run(["sudo", "true"]).returncode:
+            raise SetupError(f"sudo is not available. Run this as root, then try again:{by_hand}")
+        prefix.insert(0, "sudo")
+    # One unreachable third-party repository fails the update, but not the installation.
+    subprocess.run([*prefix, "apt-get", "update", "-qq"])
+    if subprocess.run([*prefix, *command, "-q", "-o", "DPkg::Lock::Timeout=300"]).returncode:
+        raise SetupError(f"apt failed. Fix the error above and try again, or run this as root:{by_hand}")
+
+
 def fingerprint() -> str:
     """Return a hash that changes when what must be installed changes."""
     digest = hashlib.sha256(f"{sys.version} {ROOT}".encode())
@@ -124,11 +194,6 @@ def make_venv() -> None:
     if made.returncode == 0:
         return
     said = made.stdout + made.stderr
-    if "ensurepip" in said:
-        package = f"python3.{sys.version_info.minor}-venv"
-        raise SetupError(
-            f"This Python cannot make environments. On Debian or Ubuntu: sudo apt-get install {package}"
-        )
     raise SetupError(explain(said) or f"{VENV} could not be made: {last_line(said)}")
 
 
@@ -139,12 +204,26 @@ def install(extras: frozenset[str]) -> None:
     pip_install("-c", str(CONSTRAINTS), "-e", project)
 
 
-def get_encoder() -> None:
-    """Fetch what the tutor reads with. All else works without it, so that no hub is no failure."""
-    get = ("tutor", "get", "minilm")
-    if run("python", "-P", "-m", "lms_desktop", *get):
-        program = venv_python().with_name("lms-desktop")
-        print(f"The tutor cannot answer until this has worked: {program} {' '.join(get)}")
+def get_encoder() -> bool:
+    """Download the tutor's encoder unless it is installed, and return whether it is installed now."""
+    from lms_desktop.tutor.published import MINILM
+
+    if ENCODER_STAMP.exists() and ENCODER_STAMP.read_text("utf-8") == MINILM.revision:
+        return True
+    print(f"Downloading the tutor's encoder ({MINILM.size / MEGABYTE:.0f} MB) from Hugging Face.", flush=True)
+    if run("python", "-P", "-m", "lms_desktop", "tutor", "get", MINILM.name):
+        return False
+    ENCODER_STAMP.write_text(MINILM.revision, "utf-8")
+    return True
+
+
+def require_encoder() -> None:
+    """Download the tutor's encoder, or raise SetupError."""
+    if not get_encoder():
+        raise SetupError(
+            "Tests and installers need the tutor's encoder. Check the connection to huggingface.co, or set "
+            "HF_ENDPOINT to a mirror, and run this again. The demo works without it."
+        )
 
 
 def pip_install(*arguments: str) -> None:
@@ -213,55 +292,67 @@ class Progress:
             print(text, flush=True)
 
 
-def set_up(extras: frozenset[str]) -> None:
-    """Make `.venv` hold the project with `extras`, at once if it does already. Raises SetupError."""
+def set_up(extras: frozenset[str], *, full_tier: bool = False) -> None:
+    """Install missing system packages, then the project and `extras` into `.venv`. Raises SetupError."""
     check_python(sys.version_info[:2], sys.executable, shutil.which)
-    present = installed_extras()
-    if present is not None and extras <= present and venv_python().exists():
+    sys.path.append(str(ROOT))  # for the project's lists of libraries and models
+    if packages := missing_system_packages(full_tier=full_tier):
+        purpose = "Qt and the full test tier" if full_tier else "its Qt user interface"
+        print(f"LMS Desktop needs these system packages for {purpose}: {' '.join(packages)}", flush=True)
+        install_system_packages(packages, as_root=os.geteuid() == 0)
+    present = installed_extras() if venv_python().exists() else None
+    missing = {"", *extras} if present is None else extras - present
+    if not missing:
         return
-    check_folder(
-        ROOT, sum(DISK[name] for name in {"", *extras} - (present or set())), shutil.disk_usage(ROOT).free
-    )
+    check_folder(ROOT, sum(DISK_MB[name] for name in missing) * MEGABYTE, shutil.disk_usage(ROOT).free)
     make_venv()
     STAMP.unlink(missing_ok=True)
     wanted = extras | (present or frozenset())
-    print("Installing LMS Desktop's libraries; the first time this takes a minute or more.", flush=True)
+    size = sum(DOWNLOAD_MB[name] for name in missing)
+    print(f"Installing Python packages (a download of up to about {size:,} MB).", flush=True)
     install(wanted)
-    get_encoder()
     STAMP.write_text(json.dumps({"fingerprint": fingerprint(), "extras": sorted(wanted)}), "utf-8")
 
 
 def demo(arguments: list[str]) -> int:
     set_up(frozenset())
+    if not get_encoder():
+        print(
+            "Starting without the tutor. To add it later, run this command again when huggingface.co is "
+            "reachable, or set HF_ENDPOINT to a mirror.",
+            flush=True,
+        )
     return run("python", "-P", "-m", "lms_desktop", "demo", *arguments)
 
 
-def test(arguments: list[str], *, tutor: bool, long: bool, windows: bool) -> int:
-    """Run the checks, all of them even if one fails, and say at the end which did."""
-    set_up(frozenset({"dev", "gpu", "served"} if tutor else {"dev"}))
-    if run("python", "-m", "lms_desktop.qtcheck", "--offscreen"):
-        return 2
-    types = begin_check("mypy")
-    if hasattr(os, "setpriority"):
-        os.setpriority(os.PRIO_PROCESS, types.pid, LEAST_URGENT)
-    chosen = "not windows" if long else "not long and not windows"
+def test(arguments: list[str], *, full_tier: bool) -> int:
+    """Run every check, even after one has failed, and list the failures at the end."""
+    set_up(frozenset({"dev", "gpu", "served"} if full_tier else {"dev"}), full_tier=full_tier)
+    require_encoder()
+    if full_tier:
+        print("The full tier also downloads Wine, Windows wheels and a language model (about 1 GB) once.")
     checks = {name: begin_check(*command) for name, command in CHECKS.items()}
-    checks[IMPORTS] = begin_check("pytest", "--collect-only", "-qq", "--no-header", "-m", chosen)
-    failed = [name for name, check in checks.items() if not has_passed(name, check)]
-    print("\n== tests (pytest)", flush=True)
-    at_once = AT_ONCE_LONG if long else AT_ONCE
-    if run("pytest", "-n", str(at_once), *SIDE_BY_SIDE, "-m", chosen, *arguments, folder=ROOT):
-        failed.append("tests (pytest)")
-    if not has_passed(TYPES, types):
-        failed.append(TYPES)
-    if windows:
-        print("\n== the program for Windows (Wine)", flush=True)
-        tests = ("pytest", "-m", "windows", "tests/windows")
-        if run("python", "packaging/build.py", "windows", folder=ROOT) or run(*tests, folder=ROOT):
-            failed.append("the program for Windows")
+    statuses = {}
+    for name, options in (FULL_TIER if full_tier else DEFAULT_TIER).items():
+        print(f"\n== {name}", flush=True)
+        statuses[name] = run("pytest", *options, *arguments, folder=ROOT)
+    # `arguments` may leave one stage without tests, but not all of them.
+    accepted = (0, NO_TESTS_SELECTED) if arguments and 0 in statuses.values() else (0,)
+    failed = [name for name, status in statuses.items() if status not in accepted]
+    failed += [name for name, check in checks.items() if not has_passed(name, check)]
     if failed:
         print(f"\nFailed: {', '.join(failed)}")
     return 1 if failed else 0
+
+
+def explore(arguments: list[str], *, full_tier: bool) -> int:
+    """Run the tests with a new seed and order, and print the command that repeats the run."""
+    seed = random.randrange(1 << 30)
+    arguments = [f"--seed={seed}", f"--random-order-seed={seed}", "--random-order-bucket=global", *arguments]
+    status = test(arguments, full_tier=full_tier)
+    command = ["python3", "packaging/bootstrap.py", "test", *(["--all"] if full_tier else []), *arguments]
+    print(f"\nTo repeat this run: {shlex.join(command)}")
+    return status
 
 
 def begin_check(*command: str) -> subprocess.Popen[str]:
@@ -280,7 +371,12 @@ def has_passed(name: str, check: subprocess.Popen[str]) -> bool:
 
 def run(program: str, *arguments: str, folder: Path | None = None) -> int:
     """Run a program of the environment, in `folder` if one is given, and return its exit status."""
-    return subprocess.run(in_venv(program, *arguments), cwd=folder, env=environment()).returncode
+    with subprocess.Popen(in_venv(program, *arguments), cwd=folder, env=environment()) as process:
+        try:
+            return process.wait()
+        except KeyboardInterrupt:
+            process.wait()  # it got the same Ctrl+C: let it stop its nodes and remove their files
+            raise
 
 
 def in_venv(program: str, *arguments: str) -> list[str]:
@@ -298,21 +394,16 @@ def main(arguments: list[str]) -> int:
     verbs.add_parser(
         "demo", add_help=False, help="a school on this computer; further arguments go to `lms-desktop demo`"
     )
-    testing = verbs.add_parser("test", help="run the checks; further arguments go to pytest")
-    testing.add_argument(
-        "--tutor", action="store_true", help="install the model add-on too, and run its tests"
-    )
-    testing.add_argument(
-        "--long", action="store_true", help="run the plays, campaigns and builds of minutes too"
-    )
-    testing.add_argument(
-        "--windows", action="store_true", help="make the Windows program, and try it under Wine"
-    )
+    for name, summary in (("test", "run the checks"), ("explore", "run them with a random seed and order")):
+        testing = verbs.add_parser(name, help=f"{summary}; further arguments go to pytest")
+        testing.add_argument(
+            "--all", action="store_true", help="add fault campaigns, installers, Wine and language models"
+        )
     options, rest = parser.parse_known_args(arguments)
     try:
         if options.verb == "demo":
             return demo(rest)
-        return test(rest, tutor=options.tutor, long=options.long, windows=options.windows)
+        return (test if options.verb == "test" else explore)(rest, full_tier=options.all)
     except SetupError as error:
         print(error, file=sys.stderr)
         return 2

@@ -107,6 +107,7 @@ def prepare(arguments: list[str]) -> int | None:
     if importlib.util.find_spec("PyInstaller") is not None:
         return None
     bootstrap.set_up(frozenset({"dev"}))
+    bootstrap.require_encoder()
     if Path(sys.prefix).resolve() == bootstrap.VENV.resolve():
         raise SetupError("PyInstaller is missing from .venv: delete that folder and run this again.")
     return bootstrap.run("python", __file__, *arguments)

@@ -1,7 +1,6 @@
 """What keeps Qt from opening a window is found out, in plain words, before Qt is imported."""
 
 import sys
-from pathlib import Path
 
 import pytest
 
@@ -37,15 +36,10 @@ def test_a_display_that_does_not_answer_is_a_problem_not_an_abort(monkeypatch: p
 
 @linux_only
 def test_a_missing_library_is_named_with_the_command_that_installs_it(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setitem(qtcheck._DEBIAN_PACKAGES, "libnowhere-at-all.so.9", "libnowhere9")
-    assert qtcheck.main(["--offscreen"]) == 1
-    told = capsys.readouterr().err
-    assert "apt-get install" in told
-    assert told.split()[-1] == "libnowhere9"
-
-
-def test_ci_installs_every_library_that_qt_needs() -> None:
-    installed = (Path(__file__).parents[1] / ".ci" / "run").read_text("utf-8").split()
-    assert set(qtcheck._DEBIAN_PACKAGES.values()) <= set(installed)
+    problem = qtcheck.find_problem(offscreen=True)
+    assert problem is not None
+    assert "apt-get install" in problem.next_step
+    assert problem.next_step.split()[-1] == "libnowhere9"

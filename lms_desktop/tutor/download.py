@@ -22,6 +22,7 @@ from lms_desktop.tutor.published import PinnedFile, Published, sha256_of
 
 TIMEOUT_S: Final = 30.0
 TRIES: Final = 5  # of one file without a byte between them
+CONNECT_TRIES: Final = 2
 _PAUSE_S: Final = 1.0
 _PIECE: Final = 1 << 18
 
@@ -102,7 +103,9 @@ class _Transfer:
                         ).format(place=self.place)
                     ) from error
                 failures = 1 if _size(self.place) > there else failures + 1
-                if failures == TRIES or _is_final(error):
+                # Behind a firewall every attempt takes the full timeout, and the set-up is waiting.
+                never_connected = type(error) is urllib.error.URLError and not _size(self.place)
+                if failures >= (CONNECT_TRIES if never_connected else TRIES) or _is_final(error):
                     raise ModelError(
                         _(
                             "{url} could not be fetched: {words}. What has come is kept: "

@@ -1,6 +1,7 @@
 """The models that LMS Desktop fetches: where they were published, and what they were then, byte for byte."""
 
 import hashlib
+import os
 import sys
 from dataclasses import dataclass
 from pathlib import Path
@@ -39,8 +40,9 @@ class Published:
 
     @property
     def address(self) -> str:
-        """Where its files lie."""
-        return f"{HUB}/{self.repository}/resolve/{self.revision}"
+        """Base URL of its files. `HF_ENDPOINT` selects a mirror, as in Hugging Face's own tools."""
+        hub = os.environ.get("HF_ENDPOINT") or HUB
+        return f"{hub.rstrip('/')}/{self.repository}/resolve/{self.revision}"
 
 
 GPT2: Final = Published(

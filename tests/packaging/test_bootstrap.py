@@ -4,9 +4,10 @@ import ast
 import errno
 import importlib.util
 import os
+import re
+import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
 from pathlib import Path
 from types import ModuleType
 
@@ -40,7 +41,13 @@ def build_editable(folder, config_settings=None, metadata_directory=None):
         wheel.writestr(info + "RECORD", "")
     return name
 """
-MAIN = "import os, sys; print('ran', sys.argv[1:], 'in', os.getcwd()); sys.exit(7)"
+MAIN = """
+import os, sys
+if sys.argv[1] == "tutor":
+    sys.exit("HUB_IS_DOWN" in os.environ)
+print("ran", sys.argv[1:], "in", os.getcwd())
+sys.exit(7)
+"""
 
 
 @pytest.fixture(scope="module")
@@ -53,10 +60,10 @@ def bootstrap() -> ModuleType:
     return module
 
 
-@pytest.fixture(scope="module")
-def prepared(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A small project of its own with the script in it, set up once."""
-    folder = tmp_path_factory.mktemp("project")
+@pytest.fixture
+def project(tmp_path: Path) -> Path:
+    """A minimal project with the real script. Its program echoes its arguments and exits with status 7."""
+    folder = tmp_path / "project"
     for name, text in {
         "packaging/bootstrap.py": SCRIPT.read_text("utf-8"),
         "packaging/constraints.txt": "# none\n",
@@ -64,22 +71,29 @@ def prepared(tmp_path_factory: pytest.TempPathFactory) -> Path:
         "backend.py": BACKEND,
         "lms_desktop/__init__.py": "",
         "lms_desktop/__main__.py": MAIN,
+        "lms_desktop/qtcheck.py": "def missing_packages(): return []",
+        "lms_desktop/tutor/published.py": (ROOT / "lms_desktop/tutor/published.py").read_text("utf-8"),
     }.items():
         file = folder / name
-        file.parent.mkdir(exist_ok=True)
+        file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text, "utf-8")
-    first = run(folder, "demo", "--keep", "here")
-    assert "Installing" in first.stdout, first.stderr
-    assert "ran ['demo', '--keep', 'here']" in first.stdout, first.stderr
-    assert first.returncode == 7
     return folder
 
 
 @pytest.fixture
-def project(prepared: Path) -> Iterator[Path]:
-    """The prepared project; what a test changes in its pyproject.toml is put back."""
-    yield prepared
-    (prepared / "pyproject.toml").write_text(PROJECT.format(dependencies=""), "utf-8")
+def tools(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The only folder on PATH. Its apt-get and sudo print their calls and leave the system unchanged."""
+    if sys.platform != "linux":
+        pytest.skip("system packages are installed on Linux only")
+    folder = tmp_path / "bin"
+    folder.mkdir()
+    for name in ("env", "true"):
+        (folder / name).symlink_to(str(shutil.which(name)))
+    for name, script in {"apt-get": 'echo "apt-get $*"', "sudo": 'printf "sudo "; exec "$@"'}.items():
+        (folder / name).write_text(f"#!/bin/sh\n{script}\n", "utf-8")
+        (folder / name).chmod(0o755)
+    monkeypatch.setenv("PATH", str(folder))
+    return folder
 
 
 def run(folder: Path, *arguments: str, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
@@ -89,8 +103,9 @@ def run(folder: Path, *arguments: str, cwd: Path | None = None) -> subprocess.Co
         "PIP_CONFIG_FILE": os.devnull,
     }
     environment = {key: value for key, value in os.environ.items() if not key.startswith("PIP_")} | nowhere
-    command = [sys.executable, str(folder / "packaging" / "bootstrap.py"), *arguments]
-    return subprocess.run(command, env=environment, cwd=cwd, capture_output=True, text=True, timeout=100)
+    environment.pop("PYTHONPATH", None)
+    command = [sys.executable, "-S", str(folder / "packaging" / "bootstrap.py"), *arguments]
+    return subprocess.run(command, env=environment, cwd=cwd, capture_output=True, text=True, timeout=300)
 
 
 def test_an_older_python_gets_as_far_as_the_message_about_its_version() -> None:
@@ -139,15 +154,70 @@ def test_what_the_system_says_while_installing_is_put_in_plain_words(
     assert meaning in bootstrap.explain(said)
 
 
-def test_a_second_run_starts_at_once_and_arguments_and_exit_status_pass_through(
-    project: Path, tmp_path: Path
+@pytest.mark.usefixtures("tools")
+@pytest.mark.parametrize("as_root", [True, False])
+def test_apt_runs_directly_as_root_and_otherwise_through_sudo(
+    bootstrap: ModuleType, capfd: pytest.CaptureFixture[str], as_root: bool
 ) -> None:
+    bootstrap.install_system_packages(["libegl1"], as_root=as_root)
+    *notice, update, install = capfd.readouterr().out.splitlines()
+    assert ("administrator rights" in "".join(notice)) is not as_root
+    assert "apt-get update" in update
+    assert install.startswith("apt-get install" if as_root else "sudo apt-get install")
+    assert "libegl1" in install
+
+
+@pytest.mark.parametrize("tool", ["apt-get", "sudo"])
+@pytest.mark.parametrize("problem", ["missing", "failing"])
+def test_the_command_is_printed_when_packages_cannot_be_installed(
+    bootstrap: ModuleType, tools: Path, tool: str, problem: str
+) -> None:
+    if problem == "missing":
+        (tools / tool).unlink()
+    else:
+        (tools / tool).write_text("#!/bin/sh\nexit 1\n", "utf-8")
+    with pytest.raises(bootstrap.SetupError, match=r"apt-get install .* libegl1$"):
+        bootstrap.install_system_packages(["libegl1"], as_root=False)
+
+
+@pytest.mark.parametrize("command", ["demo", "test"])
+def test_system_libraries_are_checked_before_any_download(project: Path, tools: Path, command: str) -> None:
+    (project / "lms_desktop/qtcheck.py").write_text("def missing_packages(): return ['libegl1']", "utf-8")
+    (tools / "apt-get").unlink()
+    result = run(project, command)
+    assert result.returncode == 2
+    assert "libegl1" in result.stderr
+    assert not (project / ".venv").exists()
+
+
+def test_the_modules_that_the_script_imports_need_only_the_standard_library() -> None:
+    imports = re.findall(r"from lms_desktop.* import .*", SCRIPT.read_text("utf-8"))
+    assert imports
+    subprocess.run([sys.executable, "-S", "-c", "\n".join(imports)], cwd=ROOT, check=True)
+
+
+def test_the_demo_starts_without_the_hub_and_later_runs_do_only_the_missing_steps(
+    project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HUB_IS_DOWN", "1")
+    offline = run(project, "demo")
+    assert re.search(r"Installing Python packages .* \d+ MB", offline.stdout)
+    assert "To add it later" in offline.stdout
+    assert "ran ['demo']" in offline.stdout
+
+    monkeypatch.delenv("HUB_IS_DOWN")
+    online = run(project, "demo")
+    assert online.stdout.startswith("Downloading the tutor's encoder (485 MB)")
+    assert "To add it later" not in online.stdout
+
     again = run(project, "demo", "--keep", "here", cwd=tmp_path)
     assert again.stdout == f"ran ['demo', '--keep', 'here'] in {tmp_path.resolve()}\n"
     assert again.returncode == 7
 
 
+@pytest.mark.slow
 def test_new_requirements_are_installed_and_no_network_is_told_in_plain_words(project: Path) -> None:
+    assert run(project, "demo").returncode == 7
     (project / "pyproject.toml").write_text(PROJECT.format(dependencies='"msgpack"'), "utf-8")
     refused = run(project, "demo")
     assert refused.returncode == 2

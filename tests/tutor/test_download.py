@@ -215,6 +215,16 @@ def test_a_file_longer_than_published_is_not_taken(mirror: Mirror, tmp_path: Pat
         get(model, tmp_path / "tutor", address=mirror.address)
 
 
+def test_an_unreachable_hub_is_retried_only_once(
+    mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HF_ENDPOINT", "http://127.0.0.1:9/")
+    pauses: list[float] = []
+    with pytest.raises(ModelError, match=r"http://127\.0\.0\.1:9/\w.* could not be fetched"):
+        get(published(mirror), tmp_path / "tutor", pause=pauses.append)
+    assert len(pauses) == 1
+
+
 @pytest.mark.parametrize(("status", "attempts"), [(404, 1), (403, 1), (503, download.TRIES)])
 def test_a_refusal_is_told_at_once_and_a_busy_server_is_asked_again(
     mirror: Mirror, tmp_path: Path, status: int, attempts: int
