@@ -304,7 +304,7 @@ def test_the_example_of_a_provisioning_file_is_one() -> None:
     assert Provisioning.from_json(example).to_json() == example
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def root(packages: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Root]:
     if reason := missing():
         pytest.skip(reason)

@@ -58,7 +58,7 @@ def installers(made: list[Path]) -> Installers:
     return made[0], msi.build(windows.BUNDLE, made[0].with_name("next.msi"), "99.0.0", int(time.time()))
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def room(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Classroom]:
     """A school on three computers with Linux."""
     school = DemoSchool(tmp_path_factory.mktemp("school"))
@@ -68,13 +68,13 @@ def room(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Classroom]:
         school.close()
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def file(room: Classroom) -> Path:
     """Its provisioning file."""
     return asyncio.run(machines.make_provisioning(room.admin, destination=room.school.folder / "join.json"))
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def ports() -> Iterator[tuple[int, int]]:
     """Two that are free."""
     first, second = free_ports(2)
@@ -82,20 +82,20 @@ def ports() -> Iterator[tuple[int, int]]:
     give_back(first, second)
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def options(ports: tuple[int, int]) -> str:
     """What the installer is told so that the node serves on loopback."""
     return f'NODE_OPTIONS="--host 127.0.0.1 --port {ports[0]} --files-port {ports[1]} --name PC-04"'
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def display() -> Iterator[str]:
-    """An X display for all that these tests show."""
+    """A private X display."""
     with x_server() as display:
         yield display
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def computer(tmp_path_factory: pytest.TempPathFactory, display: str) -> Iterator[Computer]:
     """A computer with Windows, switched on."""
     with pytest.MonkeyPatch.context() as patch:
@@ -103,6 +103,7 @@ def computer(tmp_path_factory: pytest.TempPathFactory, display: str) -> Iterator
         computer = Computer(tmp_path_factory.mktemp("windows"))
         with computer.on():
             yield computer
+    shutil.rmtree(computer.prefix)  # over 1 GB
 
 
 def keys(computer: Computer) -> dict[str, str]:
@@ -143,10 +144,7 @@ def refused_at_once(computer: Computer, words: str) -> bool:
 
 def test_a_windows_that_is_too_old_stops_the_installation(installers: Installers, computer: Computer) -> None:
     computer.run("winecfg", "-v", "win7")
-    try:
-        assert refused_at_once(computer, f"/i {path_on(installers[0])}")
-    finally:
-        computer.run("winecfg", "-v", "win10")
+    assert refused_at_once(computer, f"/i {path_on(installers[0])}")
     assert nothing_is_left(computer)
 
 
@@ -183,10 +181,7 @@ def test_a_port_that_is_taken_stops_it(
 def test_a_disk_that_takes_no_data_stops_it(installers: Installers, computer: Computer, options: str) -> None:
     """It has a file where the folder belongs, which fails as a full disk does."""
     computer.data.touch()
-    try:
-        status, log = computer.msiexec(f"/i {path_on(installers[0])} {options}")
-    finally:
-        computer.data.unlink()
+    status, log = computer.msiexec(f"/i {path_on(installers[0])} {options}")
     assert status == REFUSED
     assert re.search(r"lms-desktop.*: .*\. See that its disk works and has room, and install again", log)
     assert nothing_is_left(computer)

@@ -13,26 +13,20 @@ SUITES = ("trust", "school", "protocol", "node", "client", "backup", "tutor")
 SIDE_BY_SIDE = ("-n", "2", "--dist", "loadfile")
 TEST_S = 120
 SUITES_S = 1_800
-TESTS_FAILED = 1
 
 
 @pytest.mark.timeout(SUITES_S)
 def test_they_pass_on_windows(tmp_path: Path) -> None:
-    """What fails while other tests keep this computer busy is tried once more, alone; the log has both."""
     import windows
 
     computer = Computer(tmp_path / "windows")
     python = str(windows.prepare(None) / "python.exe")
     suites = (path_on(ROOT / "tests" / name) for name in SUITES)
     command = [
-        *(python, "-P", "-m", "pytest", "-q", "-m", "not long", "--timeout", str(TEST_S)),
+        *(python, "-P", "-m", "pytest", "-q", "-m", "not (slow or llm)", "--timeout", str(TEST_S)),
         *("-o", f"cache_dir={path_on(tmp_path / 'cache')}", "--rootdir", path_on(ROOT), *suites),
     ]
     with computer.on():
         done = computer.run(*command, *SIDE_BY_SIDE, timeout_s=SUITES_S, PYTHONPATH=path_on(ROOT))
-        print(said := done.stdout[-20_000:])
-        if done.returncode == TESTS_FAILED:
-            done = computer.run(*command, "--last-failed", timeout_s=SUITES_S, PYTHONPATH=path_on(ROOT))
-            print(done.stdout[-20_000:])
-    assert done.returncode == 0
-    assert re.search(r"\b\d{3,} passed", said)
+    assert done.returncode == 0, done.stdout[-20_000:]
+    assert re.search(r"\b\d{3,} passed", done.stdout)
