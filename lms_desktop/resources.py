@@ -1,9 +1,11 @@
-"""Where the files of `resources/` are: beside the package, or inside a frozen program."""
+"""Locate the files of `resources/` in a wheel, a source checkout or a PyInstaller bundle."""
 
 import sys
 from pathlib import Path
 
-_ROOT = Path(getattr(sys, "_MEIPASS", Path(__file__).resolve().parents[1])) / "resources"
+_PACKAGE = Path(__file__).resolve().parent
+_IN_WHEEL = _PACKAGE / "_resources"
+_ROOT = _IN_WHEEL if _IN_WHEEL.is_dir() else Path(getattr(sys, "_MEIPASS", _PACKAGE.parent)) / "resources"
 
 
 def resource(*parts: str) -> Path:

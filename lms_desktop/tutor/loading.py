@@ -17,11 +17,11 @@ from lms_desktop.tutor.tokenizer import Tokenizer
 
 MOST_CONTEXT: Final = 2_048  # tokens: passages, conversation and answer need no more, and each costs memory
 NO_ADDON: Final = N_(
-    "the tutor's add-on is not installed. It is the package lms-desktop-tutor, or where Python runs the "
-    "program: pip install 'lms-desktop[tutor]'."
+    "the tutor's add-on is not installed. Install the lms-desktop-tutor system package, or run this in "
+    'the source folder: pip install ".[tutor]"'
 )
 NO_GPU_ADDON: Final = N_(
-    "it needs the add-on for GPUs, which is not installed. Install it with: pip install 'lms-desktop[gpu]'."
+    'it needs the add-on for GPUs, which is not installed. In the source folder, run: pip install ".[gpu]"'
 )
 ADDED_BEFORE: Final = N_("it was added before the tutor's add-on was installed. Add it again.")
 

@@ -43,11 +43,11 @@ def test_without_the_addon_a_model_is_added_and_what_to_install_is_told(
 ) -> None:
     monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
     assert main(["add-model", str(write_model(tmp_path / "mini"))], data=tmp_path / "data") == 0
-    assert "pip install 'lms-desktop[gpu]'" in capsys.readouterr().out
+    assert 'pip install ".[gpu]"' in capsys.readouterr().out
     assert models.installed(tmp_path / "data" / "tutor") == ("mini",)
     llama = write_model(tmp_path / "llama", architectures=["LlamaForCausalLM"])
     assert main(["add-model", str(llama)], data=tmp_path / "data") == 0
-    assert "pip install 'lms-desktop[tutor]'" in capsys.readouterr().out
+    assert 'pip install ".[tutor]"' in capsys.readouterr().out
 
 
 def test_the_data_folder_can_be_named(tmp_path: Path) -> None:

@@ -1,0 +1,60 @@
+"""The wheel runs in a new environment, away from the source folder."""
+
+import os
+import subprocess
+import sys
+import sysconfig
+import venv
+import zipfile
+from importlib import metadata
+from pathlib import Path
+
+import contents
+import pytest
+from hatchling.builders.wheel import WheelBuilder
+
+ROOT = Path(__file__).parents[2]
+
+
+@pytest.fixture
+def wheel(tmp_path: Path) -> Path:
+    (path,) = WheelBuilder(str(ROOT)).build(directory=str(tmp_path), versions=["standard"])
+    return Path(path)
+
+
+def link_dependencies(environment: Path) -> None:
+    """Give an environment the declared runtime dependencies, and nothing else, without a package index."""
+    packages = Path(sysconfig.get_path("purelib", "venv", {"base": str(environment)}))
+    for distribution in map(metadata.distribution, contents.requirements()):
+        for name in {file.parts[0] for file in distribution.files or ()} - {"..", "__pycache__"}:
+            if not (packages / name).exists():
+                (packages / name).symlink_to(str(distribution.locate_file(name)))
+
+
+def test_the_wheel_has_every_resource_that_the_installers_have(wheel: Path) -> None:
+    expected = {f"lms_desktop/_{Path(file).relative_to(ROOT).as_posix()}" for file, _ in contents.resources()}
+    with zipfile.ZipFile(wheel) as archive:
+        assert "lms_desktop/_resources/theme.qss" in expected
+        assert expected <= set(archive.namelist())
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="symbolic links need a privilege on Windows")
+def test_the_installed_wheel_runs_a_lesson_and_says_how_to_add_the_tutor(wheel: Path, tmp_path: Path) -> None:
+    environment = tmp_path / "environment"
+    venv.create(environment, symlinks=True)
+    link_dependencies(environment)
+    variables = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+    pip = [sys.executable, "-m", "pip", "--python", str(environment / "bin" / "python")]
+    subprocess.run([*pip, "install", "--no-index", wheel], cwd=tmp_path, env=variables, check=True)
+
+    result = subprocess.run(
+        [environment / "bin" / "lms-desktop", "demo", "--headless", "--output", "output"],
+        cwd=tmp_path,
+        env=variables,
+        capture_output=True,
+        text=True,
+    )
+
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert list((tmp_path / "output").rglob("*.png"))
+    assert "tutor get minilm" in result.stdout
