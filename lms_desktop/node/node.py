@@ -116,11 +116,11 @@ class Node:
         stack.callback(admission.close)
         self._links = PeerLinks(
             context,
-            self._loop,
             admission,
             self.identity,
             self._clock.utc_ms,
             RunBook.load(self._folder),
+            timeouts=self._options.timeouts,
         )
         stack.push_async_callback(self._links.close)
         host = self._options.host or "0.0.0.0"

@@ -10,13 +10,14 @@ import psutil
 
 from lms_desktop import config
 from lms_desktop.node.machine.loop import SYSTEM, Clock
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.work.outbox import Trace, silent
 
 
 @dataclass(frozen=True, slots=True)
 class Options:
     """How a node is started. `host` is listened on and told to others; None: all addresses, the first one
-    told. Tests hand in another clock and a watcher."""
+    told. Tests inject `clock`, `timeouts` and `trace`."""
 
     data: Path
     host: str | None
@@ -30,6 +31,7 @@ class Options:
     discovery: bool | None = None
     """Whether machines may be found by mDNS (UDP 5353); None: as the school's provisioning file said."""
     clock: Clock = SYSTEM
+    timeouts: Timeouts = DEFAULT_TIMEOUTS
     trace: Trace = silent
 
     def locate(self) -> str:

@@ -30,6 +30,7 @@ from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.folder import DataFolder, close_to_others, reset
 from lms_desktop.node.machine.lifecycle import State
 from lms_desktop.node.machine.loop import SYSTEM, Clock
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.node import Node
 from lms_desktop.node.options import Options, parse_options
 from lms_desktop.node.recovery.aside import waiting_work
@@ -42,9 +43,15 @@ FAILED = 1
 _log = logging.getLogger(__name__)
 
 
-def main(arguments: Sequence[str], *, clock: Clock = SYSTEM, trace: Trace = silent) -> int:
+def main(
+    arguments: Sequence[str],
+    *,
+    clock: Clock = SYSTEM,
+    timeouts: Timeouts = DEFAULT_TIMEOUTS,
+    trace: Trace = silent,
+) -> int:
     """Run a node until it is told to stop; returns the exit status."""
-    options = replace(parse_options(arguments), clock=clock, trace=trace)
+    options = replace(parse_options(arguments), clock=clock, timeouts=timeouts, trace=trace)
     take_account_of(options.data)
     notify = Notify(os.environ)
     if os.name == "posix":

@@ -165,9 +165,9 @@ def _seal(body: bytes) -> bytes:
     return hashlib.sha256(body).hexdigest().encode()
 
 
-def extract(path: Path, sha256: bytes, cache: TextCache) -> Extracted:
-    """Read a PDF, or take its text from the cache. Blocks: at most two minutes for a hostile file."""
-    extraction = Extraction(path, sha256, cache)
+def extract(path: Path, sha256: bytes, cache: TextCache, timeout_s: float = SECONDS) -> Extracted:
+    """Read a PDF, or take its text from the cache. Blocks for at most `timeout_s` per engine (two)."""
+    extraction = Extraction(path, sha256, cache, timeout_s)
     while extraction.result is None:
         extraction.poll(_WATCH_S)
     return extraction.result
@@ -176,7 +176,8 @@ def extract(path: Path, sha256: bytes, cache: TextCache) -> Extracted:
 class Extraction:
     """The reading of one PDF, step by step: call `poll` until there is a `result`, or `close`."""
 
-    def __init__(self, path: Path, sha256: bytes, cache: TextCache) -> None:
+    def __init__(self, path: Path, sha256: bytes, cache: TextCache, timeout_s: float = SECONDS) -> None:
+        self._timeout_s = timeout_s
         self._path = path
         self._sha256 = sha256
         self._cache = cache
@@ -195,7 +196,9 @@ class Extraction:
         if self.result is not None:
             return
         if self._child is None:
-            self._child = ExtractorProcess(self._path, self._engines.pop(), sorted(self._pages))
+            self._child = ExtractorProcess(
+                self._path, self._engines.pop(), sorted(self._pages), self._timeout_s
+            )
         for line in self._child.lines(timeout_s):
             self._take(line)
         if self._child.over:
@@ -243,7 +246,8 @@ class Extraction:
 class ExtractorProcess:
     """One engine at work: `over` once it ended and all it said is given out; `problem`: why it failed."""
 
-    def __init__(self, path: Path, engine: str, skip: list[int]) -> None:
+    def __init__(self, path: Path, engine: str, skip: list[int], timeout_s: float = SECONDS) -> None:
+        self._timeout_s = timeout_s
         self.over = False
         self.problem = ""
         self._request = json.dumps({"path": os.fspath(path.absolute()), "engine": engine, "skip": skip})
@@ -274,8 +278,8 @@ class ExtractorProcess:
             self.kill()
 
     def give_time(self) -> None:
-        """Let it run for a minute from now."""
-        self._deadline = time.monotonic() + SECONDS
+        """Restart the timeout."""
+        self._deadline = time.monotonic() + self._timeout_s
 
     def kill(self) -> None:
         """End the process now; what it said and nobody has taken is lost."""

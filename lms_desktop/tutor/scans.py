@@ -18,8 +18,11 @@ SAVE_S: Final = 60.0
 class Recognition:
     """The reading of a file's pictures, step by step: call `poll` until there is a `result`, or `close`."""
 
-    def __init__(self, path: Path, sha256: bytes, cache: TextCache, found: Extracted) -> None:
-        """`found`: what `Extraction` read of the file."""
+    def __init__(
+        self, path: Path, sha256: bytes, cache: TextCache, found: Extracted, save_interval_s: float = SAVE_S
+    ) -> None:
+        """`found`: what `Extraction` read of the file. Progress is cached every `save_interval_s`."""
+        self._save_interval_s = save_interval_s
         self._path = path
         self._sha256 = sha256
         self._cache = cache
@@ -43,7 +46,7 @@ class Recognition:
             self._take(line, self._child)
         if self._child.over:
             self._conclude(has_failed=bool(self._child.problem))
-        elif time.monotonic() > self._saved + SAVE_S:
+        elif time.monotonic() > self._saved + self._save_interval_s:
             self._save()
 
     def close(self) -> None:

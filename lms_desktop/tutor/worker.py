@@ -379,9 +379,14 @@ class Asker(threading.Thread):
     """
 
     def __init__(
-        self, indexer: Indexer, writer: "Writer | None", report: Callable[[AskUpdate], None]
+        self,
+        indexer: Indexer,
+        writer: "Writer | None",
+        report: Callable[[AskUpdate], None],
+        poll_interval_s: float = LOOK_S,
     ) -> None:
         super().__init__(name="asker", daemon=True)
+        self._poll_interval_s = poll_interval_s
         self._indexer = indexer
         self._writer = writer
         self._report = report
@@ -421,7 +426,7 @@ class Asker(threading.Thread):
     def _hear(self) -> None:
         """Wait for something new, or to look again at what waits; take all that is there."""
         try:
-            news = self._news.get(timeout=LOOK_S if self._waiting else None)
+            news = self._news.get(timeout=self._poll_interval_s if self._waiting else None)
             while True:
                 if isinstance(news, _Waiting):
                     self._waiting.append(news)

@@ -50,7 +50,7 @@ async def serve(plan: Plan, me: Machine, storage: Storage, folder: Path) -> None
     context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
     admission = Admission(context, loop, SYSTEM.utc_ms)
     admission.allow(AllowList(MappingProxyType({key: number for number, key in keys.items()})))
-    links = PeerLinks(context, loop, admission, identity, SYSTEM.utc_ms)
+    links = PeerLinks(context, admission, identity, SYSTEM.utc_ms)
     links.listen(f"tcp://127.0.0.1:{me.port}", f"tcp://127.0.0.1:{me.files_port}")
     links.introduce(Header(bytes(32), 1, me.number, identity.incarnation, identity.boot, identity.nonce))
     links.set_peers(

@@ -19,6 +19,7 @@ from lms_desktop.node.links.local import LocalServer
 from lms_desktop.node.links.school_file import SchoolFile, ThisMachine
 from lms_desktop.node.machine.identity import Identity
 from lms_desktop.node.machine.loop import SYSTEM
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.storage.storage import Storage
 from lms_desktop.node.tutoring.tutoring import Tutoring
 from lms_desktop.node.work.outbox import Outbox, Trace, silent
@@ -81,12 +82,15 @@ class Node:
     school: Classroom
     number: int
     trace: Trace = silent
+    timeouts: Timeouts = DEFAULT_TIMEOUTS
     events: list[Event] = field(default_factory=list)
 
     def start(self, peers: Callable[["Node"], None]) -> None:
         loop = asyncio.get_running_loop()
         self.folder.mkdir(parents=True, exist_ok=True)
-        self.station = Station(self.number, identity=self.school.identities[self.number])
+        self.station = Station(
+            self.number, identity=self.school.identities[self.number], timeouts=self.timeouts
+        )
         self.station.introduce(cluster_id=self.school.cluster_id)
         self.storage = Storage.open(self.folder)
         if self.storage.last_index == 0:
@@ -135,13 +139,14 @@ class Node:
 class Nodes:
     """The running nodes of a classroom."""
 
-    def __init__(self, folder: Path, school: Classroom) -> None:
+    def __init__(self, folder: Path, school: Classroom, timeouts: Timeouts = DEFAULT_TIMEOUTS) -> None:
+        self.timeouts = timeouts
         self.folder = folder
         self.school = school
         self.running: dict[int, Node] = {}
 
     def start(self, number: int, trace: Trace = silent) -> Node:
-        node = Node(self.folder / str(number), self.school, number, trace)
+        node = Node(self.folder / str(number), self.school, number, trace, self.timeouts)
         self.running[number] = node
         node.start(lambda _: acquaint([each.station for each in self.running.values()]))
         return node
@@ -169,9 +174,11 @@ class Nodes:
 
 
 @asynccontextmanager
-async def classroom(folder: Path, *numbers: int) -> AsyncIterator[Nodes]:
+async def classroom(
+    folder: Path, *numbers: int, timeouts: Timeouts = DEFAULT_TIMEOUTS
+) -> AsyncIterator[Nodes]:
     """The nodes of these numbers (all three voters by default), running."""
-    nodes = Nodes(folder, Classroom())
+    nodes = Nodes(folder, Classroom(), timeouts)
     for number in numbers or VOTERS:
         nodes.start(number)
     try:

@@ -9,6 +9,7 @@ from pathlib import Path
 from lms_desktop.node.feed.feed import FeedClient, FeedServer
 from lms_desktop.node.feed.gossip import Gossip, Self
 from lms_desktop.node.feed.upkeep import Upkeep
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.school.people import PersonAdd, Role
 from lms_desktop.trust.envelope import Envelope, make_payload
 from lms_desktop.trust.primitives import SigningKey, random_bytes
@@ -54,7 +55,8 @@ class Place(Node):
 class Feeding:
     """The voters, and the machines that are fed, which are numbered 14, 16, ..."""
 
-    def __init__(self, folder: Path, fed: int) -> None:
+    def __init__(self, folder: Path, fed: int, timeouts: Timeouts = DEFAULT_TIMEOUTS) -> None:
+        self.timeouts = timeouts
         self.folder = folder
         self.school = Classroom(stamp=now_ms() - 120_000)
         self.fed = tuple(range(14, 14 + 2 * fed, 2))
@@ -64,7 +66,7 @@ class Feeding:
         self.places: dict[int, Place] = {}
 
     def start(self, number: int) -> Place:
-        place = Place(self.folder / str(number), self.school, number)
+        place = Place(self.folder / str(number), self.school, number, timeouts=self.timeouts)
         self.places[number] = place
         place.start(lambda _: self._acquaint())
         return place
@@ -127,9 +129,9 @@ async def _decided(leader: Place, command: Envelope) -> None:
 
 
 @asynccontextmanager
-async def feeding(folder: Path, fed: int) -> AsyncIterator[Feeding]:
+async def feeding(folder: Path, fed: int, timeouts: Timeouts = DEFAULT_TIMEOUTS) -> AsyncIterator[Feeding]:
     """The three voters and so many machines that are fed, running."""
-    lab = Feeding(folder, fed)
+    lab = Feeding(folder, fed, timeouts)
     for number in (*VOTERS, *lab.fed):
         lab.start(number)
     try:

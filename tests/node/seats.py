@@ -9,6 +9,7 @@ from typing import Any
 from lms_desktop.node.consensus.applying import Result
 from lms_desktop.node.consensus.host import Host
 from lms_desktop.node.machine.loop import SYSTEM, Clock
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.storage.storage import Storage
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardState, Server
 from tests.bench.opaque import Opaque, chain
@@ -59,8 +60,10 @@ class Seat:
 
 
 @asynccontextmanager
-async def seats(folder: Path, count: int, clock: Clock = SYSTEM) -> AsyncIterator[list[Seat]]:
-    stations = [Station(number) for number in range(1, count + 1)]
+async def seats(
+    folder: Path, count: int, clock: Clock = SYSTEM, timeouts: Timeouts = DEFAULT_TIMEOUTS
+) -> AsyncIterator[list[Seat]]:
+    stations = [Station(number, timeouts=timeouts) for number in range(1, count + 1)]
     founders = [Server(each.number, each.identity.incarnation) for each in stations]
     acquaint(stations)
     made = [Seat(folder / str(each.number), each, founders, clock) for each in stations]

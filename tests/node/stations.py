@@ -11,6 +11,7 @@ import zmq
 from lms_desktop.node.links.admission import Admission, AllowList
 from lms_desktop.node.links.transport import PeerLinks
 from lms_desktop.node.machine.identity import Identity
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.protocol.peers import PROTOCOLS, Header, Peer
 from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes
 
@@ -28,6 +29,7 @@ class Station:
         boot: int = 1,
         identity: Identity | None = None,
         protocols: tuple[int, int] = PROTOCOLS,
+        timeouts: Timeouts = DEFAULT_TIMEOUTS,
     ) -> None:
         self.number = number
         self.identity = identity or Identity(
@@ -36,7 +38,9 @@ class Station:
         self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         loop = asyncio.get_running_loop()
         self.admission = Admission(self.context, loop, now_ms)
-        self.links = PeerLinks(self.context, loop, self.admission, self.identity, now_ms, protocols=protocols)
+        self.links = PeerLinks(
+            self.context, self.admission, self.identity, now_ms, protocols=protocols, timeouts=timeouts
+        )
         self.port, self.files_port = self.links.listen(LOCAL, LOCAL)
         self.introduce()
 
@@ -64,9 +68,9 @@ class Station:
 
 
 @asynccontextmanager
-async def stations(*numbers: int) -> AsyncIterator[list[Station]]:
+async def stations(*numbers: int, timeouts: Timeouts = DEFAULT_TIMEOUTS) -> AsyncIterator[list[Station]]:
     """Machines that know each other."""
-    made = [Station(number) for number in numbers]
+    made = [Station(number, timeouts=timeouts) for number in numbers]
     try:
         acquaint(made)
         yield made

@@ -16,7 +16,7 @@ from collections import defaultdict
 from typing import Final
 
 from lms_desktop.node.links.costs import Cost, Costs
-from lms_desktop.node.links.transport import SHUT_OUT_S
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS
 from lms_desktop.protocol.consensus import Message
 from lms_desktop.trust.wire import encode
 from tests.sim.liars import OUTSIDER
@@ -104,6 +104,6 @@ class Flood(World):
         for machine, costs in self._costs.items():
             for (sender,) in costs.excessive(self.now / 1000):
                 self.counts["machines shut out"] += 1
-                self._shut_out[machine, sender] = self.now + int(SHUT_OUT_S * 1000)
+                self._shut_out[machine, sender] = self.now + int(DEFAULT_TIMEOUTS.peer_ban_s * 1000)
                 for place in self.places:
                     self.network.cut(place, machine, self.now + REBIND_MS)

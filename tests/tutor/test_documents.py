@@ -256,9 +256,8 @@ def test_what_a_child_says_is_not_trusted(
     cache: TextCache, monkeypatch: pytest.MonkeyPatch, script: str, problem: str
 ) -> None:
     monkeypatch.setattr(processes, "child_command", lambda *_: [sys.executable, "-c", script])
-    if problem == "time":  # the others have all the time that a busy machine needs to start them
-        monkeypatch.setattr(documents, "SECONDS", 1.0)
-    found = extract(Path("any.pdf"), bytes(32), cache)
+    timeout_s = 1.0 if problem == "time" else 90.0  # a busy machine is slow to start the others
+    found = extract(Path("any.pdf"), bytes(32), cache, timeout_s)
     assert (found.pages, found.problem) == ({}, problem)
 
 

@@ -8,7 +8,6 @@ import pytest
 from PIL import Image, ImageOps
 
 from lms_desktop import processes
-from lms_desktop.tutor import scans as under_test
 from lms_desktop.tutor.documents import Extracted, TextCache, extract
 from lms_desktop.tutor.scans import Recognition
 from tests.tutor import scans
@@ -62,12 +61,10 @@ def test_a_photo_is_read_though_it_lies_in_shadow(tmp_path: Path, cache: TextCac
     assert read(tmp_path / "photo.jpg", cache).pictures == {1: REEF}
 
 
-def test_what_was_recognised_is_kept_when_reading_is_left(
-    tmp_path: Path, cache: TextCache, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(under_test, "SAVE_S", 0.0)
+def test_what_was_recognised_is_kept_when_reading_is_left(tmp_path: Path, cache: TextCache) -> None:
     path = scans.scan(tmp_path / "scan.pdf", [scans.page(text) for text in (REEF, HARBOUR, REEF)])
-    reading, waiting = recognition(path, cache), [1, 2, 3]
+    reading = Recognition(path, sha256(path), cache, extract(path, sha256(path), cache), save_interval_s=0.0)
+    waiting = [1, 2, 3]
     while waiting == [1, 2, 3]:
         reading.poll(0.1)
         waiting = extract(path, sha256(path), cache).waiting

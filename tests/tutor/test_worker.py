@@ -155,13 +155,10 @@ def test_a_damaged_index_is_read_anew(tmp_path: Path, encoder: Encoder) -> None:
 # --- judging ---
 
 
-def test_all_that_have_ended_are_told_so_at_once(
-    tmp_path: Path, encoder: Encoder, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(worker, "LOOK_S", 600.0)  # no second look
+def test_all_that_have_ended_are_told_so_at_once(tmp_path: Path, encoder: Encoder) -> None:
     reports: queue.Queue[AskUpdate] = queue.Queue()
     indexer = Indexer(tmp_path, encoder, lambda _: None)
-    asker = Asker(indexer, None, reports.put)
+    asker = Asker(indexer, None, reports.put, poll_interval_s=600.0)  # no second poll
     for number in range(4):
         deadline_ms = 0 if number < 2 else 60_000
         asker.ask(PermittedAsk(bytes([number]) * 16, 1, 7, 0, "Why?", (), False, False, (), deadline_ms))

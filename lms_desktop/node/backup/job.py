@@ -54,17 +54,17 @@ class Job:
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
-    async def run(self) -> Any:
+    async def run(self, stall_timeout_s: float = STALL_S) -> Any:
         """The child's result. Raises JobFailed: with the child's own words, `backup_stalled`, or
         `backup_cancelled`."""
         try:
             while self._reader.is_alive():
                 if self._cancelled:
                     raise JobFailed("backup_cancelled", "It was stopped")
-                if time.monotonic() - self._heard > STALL_S:
+                if time.monotonic() - self._heard > stall_timeout_s:
                     raise JobFailed(
                         "backup_stalled",
-                        f"The backup folder has not answered for {STALL_S:.0f} seconds",
+                        f"The backup folder has not answered for {stall_timeout_s:.0f} seconds",
                         next_step="Check the disk or share; the next backup goes on where this one stopped.",
                     )
                 await asyncio.sleep(POLL_S)

@@ -24,7 +24,6 @@ from lms_desktop.school.machines import keepers
 from lms_desktop.trust.wire import WireError
 
 FILE: Final = "last-backup.json"
-ASK_MS: Final = 60_000
 ANSWER_S: Final = 2.0
 AHEAD_MS: Final = 120_000
 SETTLED_MS: Final = 3_600_000
@@ -85,7 +84,7 @@ class LastBackup:
     def tick(self) -> None:
         """Once a minute look, and exchange what is known with the keepers that are on."""
         now = self._now_ms()
-        if abs(now - self._asked) >= ASK_MS:
+        if abs(now - self._asked) >= self._links.timeouts.backup_sync_interval_ms:
             self._asked = now
             self.look()
             online = self._keepers().intersection(self._links.online())

@@ -20,11 +20,9 @@ from lms_desktop.trust.manifest import Manifest, manifest_hash
 from lms_desktop.trust.wire import WireError
 
 DOWN = UP = 4
-SILENT_S = 2.0
 SLOT_IDLE_S = 0.5
 ASK_AGAIN_S = 1.0
 ASK_SOON_S = 0.25
-GIVE_UP_S = 5.0
 ASKED_AT_ONCE = 8
 SWITCH_ON = "Switch on a machine that has the file; it is then fetched by itself."
 
@@ -49,7 +47,8 @@ class Swarm:
 
     def __init__(self, store: BlobStore, peers: PeerLinks, *, choice: random.Random | None = None) -> None:
         self._store = store
-        self.choice = SourceChoice(peers, SILENT_S, choice)
+        self.timeouts = peers.timeouts
+        self.choice = SourceChoice(peers, self.timeouts.blob_peer_backoff_s, choice)
         self._down = asyncio.Semaphore(DOWN)
         self._slots: dict[int, float] = {}
         self._transfers: dict[bytes, Transfer] = {}
@@ -79,7 +78,8 @@ class Swarm:
         """The encoded manifest of that hash, stored here once it came from elsewhere. Raises Unavailable,
         DiskFull.
         """
-        give_up = time.monotonic() + GIVE_UP_S  # a machine that has just joined has yet to hear of others
+        # A machine that has just joined has yet to hear of others.
+        give_up = time.monotonic() + self.timeouts.blob_stall_timeout_s
         while True:
             kept = await asyncio.to_thread(self._store.raw_manifest, name)
             if kept is not None:
@@ -115,7 +115,7 @@ class Swarm:
 
     async def chunk(self, name: bytes, sources: Sources) -> bytes:
         """One chunk, stored here once it came from elsewhere. Raises Unavailable, DiskFull."""
-        give_up = time.monotonic() + GIVE_UP_S
+        give_up = time.monotonic() + self.timeouts.blob_stall_timeout_s
         while True:
             data = await asyncio.to_thread(self._store.chunk, name)
             if data is not None:
@@ -214,7 +214,7 @@ class _Fetch:
                 if len(self._missing) < before:
                     lucky = time.monotonic()
                     self._count(manifest)
-                elif not running and time.monotonic() - lucky > GIVE_UP_S:
+                elif not running and time.monotonic() - lucky > self._swarm.timeouts.blob_stall_timeout_s:
                     raise Unavailable(
                         f"{before} of {len(manifest.hashes)} parts of a file are on no machine "
                         "that can be reached now",

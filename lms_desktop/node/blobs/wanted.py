@@ -13,9 +13,7 @@ from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.links.sources import Sources
 
-RETRY_S = 10.0
 AT_ONCE = 2
-DROP_EVERY_S = 3_600.0
 _log = logging.getLogger(__name__)
 
 
@@ -45,6 +43,7 @@ class Replicator:
     ) -> None:
         self._store = store
         self._swarm = swarm
+        self._timeouts = swarm.timeouts
         self._wanted = wanted
         self._referenced = referenced
         self._sources = sources
@@ -120,7 +119,7 @@ class Replicator:
             quiet = False
             if not due:
                 try:
-                    async with asyncio.timeout(RETRY_S):
+                    async with asyncio.timeout(self._timeouts.blob_retry_interval_s):
                         await self._news.wait()
                 except TimeoutError:
                     quiet = True
@@ -138,7 +137,8 @@ class Replicator:
         """Up to two files that are missing and were not tried just now."""
         self._look()
         now = time.monotonic()
-        due = (name for name in self._lacking if now - self._tried.get(name, -RETRY_S) >= RETRY_S)
+        retry_s = self._timeouts.blob_retry_interval_s
+        due = (name for name in self._lacking if now - self._tried.get(name, -retry_s) >= retry_s)
         return list(islice(due, AT_ONCE))
 
     async def _one(self, name: bytes) -> None:
@@ -155,7 +155,7 @@ class Replicator:
 
     async def _drop(self) -> None:
         while True:
-            await asyncio.sleep(DROP_EVERY_S)
+            await asyncio.sleep(self._timeouts.blob_gc_interval_s)
             try:
                 referenced = self._referenced()
                 if referenced is not None:

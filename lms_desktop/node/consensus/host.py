@@ -66,7 +66,6 @@ from lms_desktop.protocol.consensus import (
     decode_configuration,
 )
 
-FLUSH_S = 0.05
 EARLY_MS = 50
 """A turn may come so much too early: each message puts it off, and a new timer each time would cost more."""
 RETRY_S = 1.0
@@ -98,6 +97,7 @@ class Host:
         self.ledger = ledger
         self.links = links
         self.clock = clock
+        self.timeouts = links.timeouts
         self._on_failure = on_failure
         self._loop = asyncio.get_running_loop()
         self._hard_state = storage.hard_state()
@@ -125,7 +125,7 @@ class Host:
         self._unwritten: Update | None = None
         self._on_applied, self._on_role = Listeners(), Listeners()
         self._on_fetch, self._on_read = Listeners(), Listeners()
-        self.leadership = Leadership(self.raft, clock, self._on_role)
+        self.leadership = Leadership(self.raft, clock, self._on_role, self.timeouts)
         self.alarms = Alarms()
         self.fitness = Fitness(OwnClock(clock, server.machine), ledger, self.alarms)
         links.on_broken(lambda machine: self.step(Unreachable(machine)))
@@ -417,7 +417,7 @@ class Host:
         self._pending.applied(entries, outcomes, self.leader)
         self._on_applied.tell(entries, outcomes)
         if self._flush_at is None:
-            self._flush_at = self._loop.time() + FLUSH_S
+            self._flush_at = self._loop.time() + self.timeouts.flush_delay_s
         if self._flush is None:
             self._flush = self._loop.call_at(self._flush_at, self.guarded, self._flush_rows)
         if self.ledger.applied < commit:

@@ -7,14 +7,13 @@ what voters announce.
 from collections.abc import Mapping, Sequence
 
 from lms_desktop.node.machine.loop import Clock, Listeners
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.raft.core import Raft
 from lms_desktop.node.raft.types import RaftRole
 from lms_desktop.protocol.consensus import VoterMatches
 
 UNLED_MS = 1_000
 """Without a word of a leader for so long, a machine that does not vote has itself fed."""
-UNLED_VOTER_MS = 5_000
-"""A voter too: it may have been left out without hearing of it."""
 FRESH_MS = 5_000
 """For how long it counts how far a machine said that it is."""
 
@@ -23,7 +22,10 @@ class Leadership:
     """The host says when a leader spoke (`heard`), the feed what voters announced (`announced`), and gossip
     how far each machine is (`reached`)."""
 
-    def __init__(self, raft: Raft, clock: Clock, on_change: Listeners) -> None:
+    def __init__(
+        self, raft: Raft, clock: Clock, on_change: Listeners, timeouts: Timeouts = DEFAULT_TIMEOUTS
+    ) -> None:
+        self._timeouts = timeouts
         self._raft = raft
         self._clock = clock
         self._on_change = on_change
@@ -40,7 +42,7 @@ class Leadership:
     @property
     def unled(self) -> bool:
         """Whether no leader speaks to this machine, which neither leads nor will soon: others feed it."""
-        patience = UNLED_VOTER_MS if self.votes else UNLED_MS
+        patience = self._timeouts.voter_leader_timeout_ms if self.votes else UNLED_MS
         silent_ms = self._clock.monotonic_ms() - self._heard_ms
         return self._raft.role is not RaftRole.LEADER and silent_ms > patience
 

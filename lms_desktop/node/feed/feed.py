@@ -48,26 +48,16 @@ SPACING: Final = 128
 """Entries between the announcements that are kept for machines that lag."""
 PACE_S: Final = 0.05
 RENEW_S: Final = 1.0
-CURRENT_S: Final = 3.0
-"""A machine fed by others feeds on only while it has an announcement that is younger."""
 
 
 # --- the client ---
-WAIT_MS: Final = 1_500
-SILENT_S: Final = 3.0
 IDLE_S: Final = 0.25
 LED_S: Final = 0.5
 """How often it looks whether a leader is still heard."""
 BEHIND_S: Final = 3.0
-SEGMENT_S: Final = 30.0
-"""A server of segments is left unless another one was fetched meanwhile."""
 DOUBTS: Final = 7
 """Announcements of no keeper of this ledger from one server: it lies, rather than knows of later keepers.
 With 10 s between two, a machine that hears no keeper finds itself stranded first."""
-STRANDED_S: Final = 60.0
-AVOID_S: Final = {"full": 1.0, "silent": 5.0, "stale": 10.0, "false": 300.0}
-STARVED_S: Final = 10.0
-"""Without news for so long a machine is fed by the leader too."""
 TOLD_S: Final = 600.0
 _log = logging.getLogger(__name__)
 
@@ -77,7 +67,11 @@ class FalseFeedError(Exception):
 
 
 class _LeftError(Exception):
-    """This server is of no use now; `args` name the key of `AVOID_S`."""
+    """This server is of no use now; it is avoided for `backoff_s` seconds."""
+
+    def __init__(self, backoff_s: float) -> None:
+        super().__init__(backoff_s)
+        self.backoff_s = backoff_s
 
 
 class FeedServer:
@@ -121,7 +115,7 @@ class FeedServer:
     @property
     def fed(self) -> tuple[int, ...]:
         """The machines that this one feeds."""
-        late = self._loop.time() - CURRENT_S
+        late = self._loop.time() - self._host.timeouts.feed_stale_after_s
         return tuple(machine for machine, asked in self._fed.items() if asked >= late)
 
     def relay(self, announcement: HeadAnnouncement) -> None:
@@ -243,7 +237,11 @@ class FeedServer:
         announces = self._announces and host.leader is not None
         # A voter that elects may lack what was decided (`rollback_check`).
         elects = host.leader is None and machine in host.voters
-        if not announces and not elects and self._loop.time() > self._latest_at + CURRENT_S:
+        if (
+            not announces
+            and not elects
+            and self._loop.time() > self._latest_at + self._host.timeouts.feed_stale_after_s
+        ):
             return False
         fed = self.fed
         return (behind and announces) or machine in fed or len(fed) < MAX_CLIENTS
@@ -350,12 +348,12 @@ class FeedClient:
                     await self._follow(machine)
             except Exception:
                 _log.exception("the feed failed")
-                await asyncio.sleep(SILENT_S)
+                await asyncio.sleep(self._host.timeouts.feed_request_timeout_s)
 
     def _forget(self) -> None:
         now = self._loop.time()
         self._avoided = {machine: until for machine, until in self._avoided.items() if until > now}
-        if now > self._news_at + SILENT_S:
+        if now > self._news_at + self._host.timeouts.feed_request_timeout_s:
             self._host.leadership.announced(None, ())
         if now > self._lied_at + TOLD_S:
             self._host.alarms.clear(Alarm.FEED)
@@ -366,7 +364,8 @@ class FeedClient:
         if self._host.leader is not None:
             self._host.alarms.clear(Alarm.STRANDED)
             return
-        attempts, since = self._links.admission.attempts, self._host.clock.utc_ms() - STRANDED_S * 1000
+        attempts = self._links.admission.attempts
+        since = self._host.clock.utc_ms() - self._host.timeouts.feed_isolation_timeout_s * 1000
         if attempts and attempts[-1].last_ms > since and self._alone:
             self._host.alarms.set(Alarm.STRANDED, other=attempts[-1].address)
 
@@ -392,7 +391,9 @@ class FeedClient:
 
     @property
     def _starved(self) -> bool:
-        return self._loop.time() > max(self._began, self._news_at) + STARVED_S
+        return (
+            self._loop.time() > max(self._began, self._news_at) + self._host.timeouts.feed_leader_fallback_s
+        )
 
     # --- one server ---
 
@@ -403,23 +404,23 @@ class FeedClient:
         try:
             await self._take_all(machine)
         except _LeftError as left:
-            self._avoid(machine, str(left))
+            self._avoid(machine, left.backoff_s)
         except PeerError as error:
             _log.info("machine %d does not feed this one: %s", machine, error)
             if error.code == BAD_ANSWER:
                 self._accuse(machine, "something else than a feed")
             else:
-                self._avoid(machine, "silent")
+                self._avoid(machine, self._host.timeouts.feed_unreachable_backoff_s)
         except (FalseFeedError, TrustError) as lie:
             self._accuse(machine, str(lie))
         finally:
             self._server.upstream = None
 
-    def _avoid(self, machine: int, reason: str) -> None:
-        self._avoided[machine] = self._loop.time() + AVOID_S[reason]
+    def _avoid(self, machine: int, backoff_s: float) -> None:
+        self._avoided[machine] = self._loop.time() + backoff_s
 
     def _accuse(self, machine: int, what: str) -> None:
-        self._avoid(machine, "false")
+        self._avoid(machine, self._host.timeouts.feed_invalid_backoff_s)
         self._lied_at = self._loop.time()
         self.lies[machine] += 1
         self._links.dropped.note(FALSE_FEED, machine)
@@ -427,16 +428,16 @@ class FeedClient:
         _log.error("machine %d gives a false feed: %s", machine, what)
 
     async def _take_all(self, machine: int) -> None:
-        current_until = self._loop.time() + CURRENT_S
+        current_until = self._loop.time() + self._host.timeouts.feed_stale_after_s
         reached = -1
         while self._host.leadership.unled:
             self._hold_to_word()
             decided = self._decided()
-            question = Feed(decided.index, decided.head, WAIT_MS, self._starved)
-            answer = await self._links.request(machine, question, SILENT_S)
+            question = Feed(decided.index, decided.head, self._host.timeouts.feed_poll_ms, self._starved)
+            answer = await self._links.request(machine, question, self._host.timeouts.feed_request_timeout_s)
             if isinstance(answer, FedElsewhere):
                 self._tips = [each for each in answer.machines if each != self._host.machine]
-                raise _LeftError("full")
+                raise _LeftError(self._host.timeouts.feed_busy_backoff_s)
             if isinstance(answer, FedSegments):
                 said = HeadAnnouncement.parse(answer.announcement)
                 if said.index > decided.index:
@@ -445,12 +446,12 @@ class FeedClient:
                         raise FalseFeedError("a segment that ends where none does")
                     if decided.index > reached:
                         reached = decided.index
-                        current_until = self._loop.time() + SEGMENT_S
+                        current_until = self._loop.time() + self._host.timeouts.feed_segment_timeout_s
                 await asyncio.sleep(IDLE_S)
             elif await self._take(decided, answer) or self._host.raft.commit > decided.index:
-                current_until = self._loop.time() + CURRENT_S
+                current_until = self._loop.time() + self._host.timeouts.feed_stale_after_s
             if self._loop.time() > current_until:
-                raise _LeftError("stale")
+                raise _LeftError(self._host.timeouts.feed_stale_backoff_s)
 
     # --- what it gives ---
 
@@ -471,7 +472,7 @@ class FeedClient:
             proven = said is not None and self._is_proven(said)
             if said is not None and self._contradicts(said):
                 if proven:
-                    raise _LeftError("stale")
+                    raise _LeftError(self._host.timeouts.feed_stale_backoff_s)
                 self._doubt(said)
         if said is None or not proven or not self._is_news(said):
             return False
@@ -514,7 +515,7 @@ class FeedClient:
         if not self._knows_nobody and self._unproven is None:
             self._doubt(said)
         self._unproven = said
-        self._proof_due = self._loop.time() + STRANDED_S
+        self._proof_due = self._loop.time() + self._host.timeouts.feed_isolation_timeout_s
         return False
 
     def _is_proven(self, said: HeadAnnouncement) -> bool:
@@ -542,7 +543,7 @@ class FeedClient:
                 raise FalseFeedError("an announcement of a machine that is no keeper")
         if record is not None and not record.active:
             raise FalseFeedError("an announcement of a machine that was taken out of the school")
-        raise _LeftError("stale")
+        raise _LeftError(self._host.timeouts.feed_stale_backoff_s)
 
     @property
     def _knows_nobody(self) -> bool:
@@ -555,8 +556,9 @@ class FeedClient:
     @property
     def _alone(self) -> bool:
         """Whether no keeper of this machine's ledger was heard since it began, nor for long."""
-        return self._loop.time() > self._began + STRANDED_S and not any(
-            self._links.heard_within(keeper, STRANDED_S) for keeper in self._ledger.keepers()
+        timeout_s = self._host.timeouts.feed_isolation_timeout_s
+        return self._loop.time() > self._began + timeout_s and not any(
+            self._links.heard_within(keeper, timeout_s) for keeper in self._ledger.keepers()
         )
 
     def _hold_to_word(self) -> None:

@@ -41,9 +41,7 @@ GIVEN_BYTES: Final = 512 * 1024
 AT_ONCE: Final = 4
 HELD_BYTES: Final = 8 << 20
 """Payload that came before its turn to be written; beyond it only what is next is asked for."""
-SILENT_S: Final = 10.0
 ASK_SOON_S: Final = 0.25
-GIVE_UP_S: Final = 10.0
 _log = logging.getLogger(__name__)
 
 T = TypeVar("T")
@@ -127,7 +125,8 @@ class Fetcher:
         self._storage = storage
         self._segments = storage.segments
         self._sources = sources
-        self.choice = SourceChoice(links, SILENT_S, choice)
+        self.timeouts = links.timeouts
+        self.choice = SourceChoice(links, self.timeouts.segment_peer_backoff_s, choice)
         self._configuration_of = configuration_of
         self._fetched = fetched
         self._failed = failed
@@ -186,7 +185,7 @@ class Fetcher:
             return await asyncio.to_thread(self._kept_spine, number, head)
         except SegmentDamaged:
             pass
-        give_up = time.monotonic() + GIVE_UP_S
+        give_up = time.monotonic() + self.timeouts.segment_stall_timeout_s
         while True:
             for machine in self.choice.among(self._sources):
                 spine = await self._ask(machine, GetSpine(number))
@@ -277,7 +276,7 @@ class _Bodies:
         self._writing = asyncio.Lock()
         self._news = asyncio.Event()
         self._configuring: list[tuple[int, bytes]] = []
-        self._give_up = time.monotonic() + GIVE_UP_S
+        self._give_up = time.monotonic() + self._fetcher.timeouts.segment_stall_timeout_s
 
     async def fetch(self) -> list[tuple[int, bytes]]:
         """Write all payloads into the draft; returns those in CONFIGURING, with their places. Raises
@@ -313,7 +312,7 @@ class _Bodies:
             if payloads:
                 whole = len(payloads) == stop - start
                 self._at_once = min(2 * self._at_once, MAX_BODIES) if whole else len(payloads)
-                self._give_up = time.monotonic() + GIVE_UP_S
+                self._give_up = time.monotonic() + self._fetcher.timeouts.segment_stall_timeout_s
                 await self._write(start, payloads)
             else:
                 await self._fetcher._nobody(self._number, self._give_up)

@@ -25,11 +25,8 @@ from lms_desktop.node.storage.segment_format import SegmentDamaged, SegmentUnrea
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Position
 
-PERIOD_S: Final = 2.0
 SCRUB_ROWS: Final = 128
 """Entries of `raft_log` checked each period, 2 ms of work: a pass over 20,000 takes five minutes."""
-SCRUB_EVERY: Final = 120
-"""Periods between two segments that are checked, 0.2 s of work each: a year's take seven hours."""
 _log = logging.getLogger(__name__)
 
 
@@ -70,7 +67,7 @@ class Upkeep:
         checked = asyncio.ensure_future(asyncio.to_thread(damaged, self._storage.path, stop))
         try:
             while True:
-                await asyncio.sleep(to_beat(PERIOD_S))
+                await asyncio.sleep(to_beat(self._host.timeouts.maintenance_interval_s))
                 if self._host.full:
                     continue
                 await self._tidy()
@@ -183,7 +180,7 @@ class Upkeep:
             self._row = 0
         self._round += 1
         count = storage.base.index // storage.segments.size
-        if count and self._round % SCRUB_EVERY == 0:
+        if count and self._round % self._host.timeouts.scrub_interval_rounds == 0:
             if self._broken >= 0:  # who has it may be on by now
                 await self._check(self._broken)
             self._segment = (self._segment + 1) % count

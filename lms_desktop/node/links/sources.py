@@ -9,7 +9,6 @@ from lms_desktop.node.errors import PeerError
 from lms_desktop.node.links.transport import PeerLinks
 from lms_desktop.protocol.calls import A, Request
 
-ANSWER_S: Final = 3.0
 LIAR_S: Final = 600.0
 BUSY_S: Final = 0.1
 
@@ -17,7 +16,7 @@ Sources = Callable[[], Sequence[int]]
 
 
 class SourceChoice:
-    """Asks machines. One that does not answer within three seconds rests for `silent_s`, one that is busy for
+    """Asks machines. One that does not answer in time rests for `silent_s`, one that is busy for
     a moment, and one whose bytes prove false for ten minutes."""
 
     def __init__(self, links: PeerLinks, silent_s: float, chance: random.Random | None = None) -> None:
@@ -39,7 +38,9 @@ class SourceChoice:
     async def ask(self, machine: int, request: Request[A]) -> A:
         """Its answer. Raises PeerError, and lets it rest."""
         try:
-            return await self._links.request(machine, request, ANSWER_S)
+            return await self._links.request(
+                machine, request, self._links.timeouts.transfer_request_timeout_s
+            )
         except PeerError as error:
             busy_s = BUSY_S * (1 + self.chance.random())
             self.rest(machine, busy_s if error.code == "busy" else self._silent_s)

@@ -31,6 +31,7 @@ from lms_desktop.node.machine.alarms import Alarms
 from lms_desktop.node.machine.identity import Identity
 from lms_desktop.node.machine.loop import Listeners
 from lms_desktop.node.machine.runs import Run, RunBook, RunVerdict
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.calls import (
     MAX_MESSAGE,
@@ -77,7 +78,6 @@ FILES_QUEUE = 8
 SERVED_PER_PEER = 16
 WAITING_PER_PEER = 64
 REDIAL_S = 1.0
-SHUT_OUT_S = 60.0
 ONLINE_MS: Final = 5_000
 """Who was heard within this time counts as there."""
 Place = tuple[str, int, int]
@@ -326,19 +326,20 @@ class PeerLinks:
     def __init__(
         self,
         context: Context,
-        loop: asyncio.AbstractEventLoop,
         admission: Admission,
         identity: Identity,
         now_ms: Callable[[], int],
         runs: RunBook | None = None,
         protocols: tuple[int, int] = PROTOCOLS,
+        timeouts: Timeouts = DEFAULT_TIMEOUTS,
     ) -> None:
+        self.timeouts = timeouts
         self.protocols = Protocols(protocols)
         """What is spoken with each machine."""
         self.runs = runs or RunBook()
         """The highest run heard of each machine."""
         self.context = context
-        self._loop = loop
+        self._loop = asyncio.get_running_loop()
         self.admission = admission
         self._identity = identity
         self._now_ms = now_ms
@@ -363,7 +364,7 @@ class PeerLinks:
         self.dropped = DropCounter()
         self.costs = Costs()
         self._on_broken = Listeners()
-        self._watch = Watch(loop, self._on_broken.tell)
+        self._watch = Watch(self._loop, self._on_broken.tell)
         self.place: Place = ("", 0, 0)
         """Where others reach this machine, as they are told."""
         admission.on_admitted(self._dial_at_once)
@@ -436,10 +437,10 @@ class PeerLinks:
         them: the others are back in a moment."""
         machine = self.admission.machine(key)
         self.dropped.note(EXCESSIVE, machine)
-        self.admission.shut_out(key, SHUT_OUT_S)
+        self.admission.shut_out(key, self.timeouts.peer_ban_s)
         if machine is not None:
             self._hang_up(machine)
-            self._redials[machine] = self._loop.call_later(SHUT_OUT_S, self._dial_kept)
+            self._redials[machine] = self._loop.call_later(self.timeouts.peer_ban_s, self._dial_kept)
         await self.rebind()
 
     async def connect_anew(self) -> None:

@@ -36,8 +36,6 @@ from lms_desktop.trust.envelope import Envelope, envelope_hash, make_payload, sp
 from lms_desktop.trust.primitives import CurveKeys, hash_, tag
 
 ANSWER_S: Final = 3.0
-TELL_S: Final = 5.0
-LOOK_S: Final = 1.0
 _KEY_TAG: Final = tag("restart-notice")
 _log = logging.getLogger(__name__)
 
@@ -107,7 +105,11 @@ class RestartNotices:
                     await self._tell_those_of_before()
             except Exception:  # a disk that fails now may not at the next round
                 _log.exception("the machines of an earlier epoch have to be told later")
-            await asyncio.sleep(TELL_S if self._host.is_leader else LOOK_S)
+            await asyncio.sleep(
+                self._host.timeouts.restart_notice_interval_s
+                if self._host.is_leader
+                else self._host.timeouts.restart_notice_poll_s
+            )
 
     async def _tell_those_of_before(self) -> None:
         """Each time anew: a machine that was started again has forgotten it."""

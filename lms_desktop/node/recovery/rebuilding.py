@@ -37,8 +37,6 @@ from lms_desktop.translation import N_
 KEPT: Final = 8
 """Folders of evidence."""
 REPORT: Final = "report.json"
-ANSWER_S: Final = 1.0
-HEAR_S: Final = 5.0
 LOOK_S: Final = 0.1
 _log = logging.getLogger(__name__)
 
@@ -126,7 +124,7 @@ class Rebuilding:
 
     async def _find_majority(self) -> None:
         """Ask until a majority stays, or it is clear that none will. Raises RequestRefused."""
-        me, deadline = self._host.machine, time.monotonic() + HEAR_S
+        me, deadline = self._host.machine, time.monotonic() + self._host.timeouts.rebuild_quorum_timeout_s
         while True:
             voters = self._host.raft.voters
             others = [machine for machine in voters if machine != me and machine not in self._broken()]
@@ -142,7 +140,9 @@ class Rebuilding:
     async def _ask(self, machine: int) -> bool | None:
         """Whether another voter stays; None where it does not answer."""
         try:
-            return await self._host.links.request(machine, StaysVoter(), ANSWER_S)
+            return await self._host.links.request(
+                machine, StaysVoter(), self._host.timeouts.rebuild_request_timeout_s
+            )
         except PeerError:
             return None
 

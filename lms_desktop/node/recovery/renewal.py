@@ -36,12 +36,8 @@ from lms_desktop.node.recovery.forgotten import Forgotten
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.peers import MAX_NAMED, GetKnownRun, KnownRun
 
-AGAIN_S: Final = 2.0
 VOTER_S: Final = 5.0
-OTHERS_S: Final = 30.0
 ANSWER_S: Final = 2.0
-STRANDED_S: Final = 30.0
-SAVE_S: Final = 1.0
 FORGIVE_S: Final = 10.0
 _log = logging.getLogger(__name__)
 
@@ -96,7 +92,8 @@ class Renewal:
                 await self._ask()
             except Exception:  # a full disk: the next round may end otherwise
                 _log.exception("this machine's runs could not be seen to")
-            await asyncio.sleep(AGAIN_S if not self._known else VOTER_S if self._host.votes else OTHERS_S)
+            interval_s = VOTER_S if self._host.votes else self._host.timeouts.renewal_learner_interval_s
+            await asyncio.sleep(interval_s if self._known else self._host.timeouts.renewal_retry_s)
 
     async def _ask(self) -> None:
         voters = self._host.voters
@@ -116,7 +113,7 @@ class Renewal:
         if counts:
             self._counted_at = now
         by_most = len(later) >= enough
-        if later and (by_most or now - self._counted_at > STRANDED_S):
+        if later and (by_most or now - self._counted_at > self._host.timeouts.renewal_quorum_timeout_s):
             self._give_way(max(later.values()), by_most=by_most)
             self._begin_again()
             await asyncio.Event().wait()  # until the node ends, which begins again
@@ -167,7 +164,7 @@ class Renewal:
 
     async def _keep(self) -> None:
         while True:
-            await asyncio.sleep(to_beat(SAVE_S))
+            await asyncio.sleep(to_beat(self._host.timeouts.run_save_interval_s))
             try:
                 self._name_forgetful()
                 self._forgive()

@@ -42,8 +42,6 @@ ASKED: Final = 8
 ANSWER_S: Final = 1.0
 AGAIN_S: Final = 0.25
 LOOK_S: Final = 0.05
-LOOKS: Final = 15
-SOMEBODY_S: Final = 5.0
 FED_S: Final = 60.0
 SAVE_S: Final = 30.0
 _log = logging.getLogger(__name__)
@@ -128,7 +126,7 @@ class RollbackCheck:
         """Until it is clear what others remember, and another voter told the time; or somebody leads."""
         if self._host.fitness.asks and not await self._is_led():
             loop = asyncio.get_running_loop()
-            give_up = loop.time() + SOMEBODY_S
+            give_up = loop.time() + self._host.timeouts.rollback_check_timeout_s
             while self._host.leader is None and loop.time() < give_up:
                 others = self._others()
                 answers = zip(others, await asyncio.gather(*map(self._ask, others)), strict=True)
@@ -144,7 +142,7 @@ class RollbackCheck:
 
     async def _is_led(self) -> bool:
         """Whether somebody leads, who has time to say so: a school that goes on is not disturbed."""
-        for _ in range(LOOKS):
+        for _ in range(round(self._host.timeouts.rollback_leader_wait_s / LOOK_S)):
             if self._host.leader is not None:
                 return True
             await asyncio.sleep(LOOK_S)

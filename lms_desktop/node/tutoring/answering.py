@@ -12,6 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from lms_desktop.node.errors import PeerError
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.tutoring.permission import Permission, TutorPermit
 from lms_desktop.node.tutoring.streams import Stream, Streams
 from lms_desktop.protocol.tutor import (
@@ -36,15 +37,11 @@ from lms_desktop.trust import wire
 from lms_desktop.trust.asks import REASON_LENGTH, UNSUPPORTED, Answer, Ask, QuotedPassage, Verdict
 from lms_desktop.trust.primitives import SigningKey
 
-DEADLINE_S = 120.0
 GRACE_S = 5.0
-VANISHED_S = 30.0
 PER_STUDENT = 3
 AT_ONCE = 160
 QUARANTINED = 256
 HANDED_BACK = 256
-MOVING_S = 3.0
-"""Until a question that was handed back counts at the other host."""
 
 
 @dataclass(slots=True)
@@ -85,7 +82,9 @@ class Answering:
         permission: Permission,
         send: Callable[[Order], bool],
         now_ms: Callable[[], int],
+        timeouts: Timeouts = DEFAULT_TIMEOUTS,
     ) -> None:
+        self._timeouts = timeouts
         self._machine = machine
         self._key = key
         self._cluster_id = cluster_id
@@ -131,7 +130,7 @@ class Answering:
         permit = self._permission.check(raw)
         stream = self.streams.open(ask.ask_id, owner)
         self._digests[ask.ask_id] = digest
-        question = OpenQuestion(permit, stream, time.monotonic() + DEADLINE_S)
+        question = OpenQuestion(permit, stream, time.monotonic() + self._timeouts.answer_deadline_s)
         self._questions[ask.ask_id] = question
         if _fingerprint(ask) in self._quarantine:
             self._fail(
@@ -198,7 +197,7 @@ class Answering:
                 return
             case Failed(code="cancelled") if question.leaving:
                 self._handed_back.append(news.id)
-                self._moving_until = time.monotonic() + MOVING_S
+                self._moving_until = time.monotonic() + self._timeouts.rebalance_cooldown_s
                 self._forget(question)
                 return
             case Failed() | Busy():
@@ -283,7 +282,7 @@ class Answering:
         for question in list(self._questions.values()):
             if now > question.deadline + (GRACE_S if question.sent else 0):
                 self._fail(question, "deadline", N_("The answer took too long. Ask again later."), True)
-            elif now - question.stream.polled > VANISHED_S:
+            elif now - question.stream.polled > self._timeouts.answer_abandoned_after_s:
                 self._cancel(question)
         self.streams.sweep()
         for ask_id in [each for each in self._digests if each not in self.streams]:

@@ -22,12 +22,9 @@ from lms_desktop.trust.wire import encode
 
 ELSEWHERE = ("timeout", "unreachable", "no_tutor")
 """Codes that say nothing of the question: another machine may answer it."""
-ANSWER_S = 4.0
 POLL_MS = 5_000
 AGAIN_S = 0.25
 VANISHED_S = 30.0
-DEADLINE_S = 300.0
-"""Of one question, however often it is handed over; the machine that answers has a shorter one."""
 STREAM_BYTES = 1 << 20
 _MESSAGE_BYTES = 64  # of memory, beside what it says
 
@@ -72,7 +69,9 @@ class Relay:
         if ask.ask_id in self.streams:  # it was handed in twice at once
             return
         stream = self.streams.open(ask.ask_id, self._me)
-        self._errands[ask.ask_id] = Errand(raw, ask.author, machine, stream, time.monotonic() + DEADLINE_S)
+        self._errands[ask.ask_id] = Errand(
+            raw, ask.author, machine, stream, time.monotonic() + self._links.timeouts.relay_deadline_s
+        )
         self._listen(machine)
 
     def cancel(self, ask_id: bytes) -> None:
@@ -126,7 +125,9 @@ class Relay:
         )
         for machine in machines:
             try:
-                taker = await self._links.request(machine, RelayAsk(raw, names), ANSWER_S)
+                taker = await self._links.request(
+                    machine, RelayAsk(raw, names), self._links.timeouts.relay_request_timeout_s
+                )
                 if taker == machine or not names:
                     return machine
                 with contextlib.suppress(PeerError):  # whatever that one says: this one may still take it
@@ -158,7 +159,9 @@ class Relay:
 
     async def _withdraw(self, machine: int, ask_id: bytes) -> None:
         with contextlib.suppress(PeerError):  # unpolled, it is cancelled there all the same
-            await self._links.request(machine, WithdrawAsk(ask_id), ANSWER_S)
+            await self._links.request(
+                machine, WithdrawAsk(ask_id), self._links.timeouts.relay_request_timeout_s
+            )
 
     # --- back ---
 
@@ -178,7 +181,9 @@ class Relay:
     async def _read(self, machine: int, errands: Sequence[Errand]) -> None:
         question = GetQuestionNews(tuple((each.stream.id, each.read) for each in errands), POLL_MS)
         try:
-            answer = await self._links.request(machine, question, POLL_MS / 1000 + ANSWER_S)
+            answer = await self._links.request(
+                machine, question, POLL_MS / 1000 + self._links.timeouts.relay_request_timeout_s
+            )
         except PeerError:
             return  # `tick` is told whether the machine is lost
         news = {each.ask_id: each.updates for each in answer}

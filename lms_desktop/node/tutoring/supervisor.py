@@ -21,16 +21,15 @@ from lms_desktop.node.errors import NodeError
 from lms_desktop.node.links.admission import Admission
 from lms_desktop.node.links.sockets import Context
 from lms_desktop.node.machine.loop import end
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.tutoring.process import WorkerProcess
 from lms_desktop.protocol.tutor import FAULT, Order, Ping, Pong, Ready, Report
 from lms_desktop.translation import N_
 
 LOOK_S = 0.2
 PING_S = 1.0
-SILENT_S = 5.0
 STARTING_S = 60.0
 STEP_MS = 30_000
-BACK_OFF_S = (1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 60.0)
 CRASHES = 3
 CRASHES_WITHIN_S = 300.0
 STILLBORN = 3
@@ -68,7 +67,9 @@ class Supervisor:
         on_report: Callable[[Report], None],
         on_ended: Callable[[bool], None],
         memory: int | None = None,
+        timeouts: Timeouts = DEFAULT_TIMEOUTS,
     ) -> None:
+        self._timeouts = timeouts
         self._loop = asyncio.get_running_loop()
         self._context = context
         self._admission = admission
@@ -165,7 +166,8 @@ class Supervisor:
             if fault:
                 self._crashes.append(time.monotonic())
                 self.crashed = DOWN if self.is_down else AGAIN
-                wait = BACK_OFF_S[min(self._waits, len(BACK_OFF_S) - 1)]
+                delays = self._timeouts.worker_restart_backoff_s
+                wait = delays[min(self._waits, len(delays) - 1)]
                 self._waits += 1
                 _log.error("the tutor's worker %s; the next one starts in %.0f s", fault, wait)
                 await self._pause(wait)
@@ -210,14 +212,15 @@ class Supervisor:
         return recent and time.monotonic() - self._crashes[0] < CRASHES_WITHIN_S
 
     async def _watch(self, worker: WorkerProcess, wanted: WorkerKind) -> str:
+        silent_s = self._timeouts.worker_heartbeat_timeout_s
         pings, next_ping, looked = 0, worker.started, worker.started
         limit = self._memory or (LIGHT_BYTES if worker.light else psutil.virtual_memory().total * 9 // 10)
         while not self._restart and self._wanted is wanted:
             now = time.monotonic()
-            if now - looked > SILENT_S / 2:  # this node itself stood still, and what was said meanwhile waits
+            if now - looked > silent_s / 2:  # this node itself stood still, and what was said meanwhile waits
                 worker.heard = now
             looked = now
-            patience = SILENT_S if self.ready is not None and self.ready.engine != LOADING else STARTING_S
+            patience = silent_s if self.ready is not None and self.ready.engine != LOADING else STARTING_S
             if worker.code is not None:
                 return f"ended with status {worker.code}"
             if now - worker.heard > patience:

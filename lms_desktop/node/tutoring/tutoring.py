@@ -25,7 +25,7 @@ from lms_desktop.node.tutoring.library import Library
 from lms_desktop.node.tutoring.model_copies import ModelCopies
 from lms_desktop.node.tutoring.permission import Permission
 from lms_desktop.node.tutoring.reading import Reading
-from lms_desktop.node.tutoring.relay import ANSWER_S, Relay
+from lms_desktop.node.tutoring.relay import Relay
 from lms_desktop.node.tutoring.streams import Stream, news
 from lms_desktop.node.tutoring.supervisor import DOWN, LOADING, Supervisor, WorkerKind
 from lms_desktop.protocol import local
@@ -65,12 +65,19 @@ class Tutoring:
         folder = me.folder / "tutor"
         folder.mkdir(mode=0o700, exist_ok=True)
         self._supervisor = Supervisor(
-            links.context, links.admission, folder, on_report=self._hear, on_ended=self._worker_ended
+            links.context,
+            links.admission,
+            folder,
+            on_report=self._hear,
+            on_ended=self._worker_ended,
+            timeouts=links.timeouts,
         )
         self._reading = Reading(Library(db, store, folder), self._supervisor.send)
         school, key = me.school.cluster_id, me.identity.signing
         permission = Permission(db, school, now_ms)
-        self.answering = Answering(machine, key, school, permission, self._supervisor.send, now_ms)
+        self.answering = Answering(
+            machine, key, school, permission, self._supervisor.send, now_ms, links.timeouts
+        )
         self.relay = Relay(machine, links, self.answerers)
         self._copies = ModelCopies(folder, links, self._meet)
         self._hosts: tuple[int, ...] = ()
@@ -185,7 +192,9 @@ class Tutoring:
         if machine == self.machine:
             self.wake()
         try:
-            state = await self._links.request(machine, GetWorkerState(course), ANSWER_S)
+            state = await self._links.request(
+                machine, GetWorkerState(course), self._links.timeouts.relay_request_timeout_s
+            )
         except PeerError as error:
             return TutorState(where, name, words=str(error), number=machine)
         read = next(((each.done, each.total) for each in state.courses if each.course == course), (0, 0))
@@ -270,7 +279,9 @@ class Tutoring:
         writers = set()
         for host in self._meet():
             with contextlib.suppress(PeerError):
-                state = await self._links.request(host, GetWorkerState(0), ANSWER_S)
+                state = await self._links.request(
+                    host, GetWorkerState(0), self._links.timeouts.relay_request_timeout_s
+                )
                 self._loads[host] = AT_ONCE if state.state == "down" else state.queued + state.active
                 if (state.engine, state.state) == ("generative", "ready"):
                     writers.add(host)

@@ -31,8 +31,6 @@ from lms_desktop.trust.envelope import Envelope, envelope_hash, make_payload
 from lms_desktop.trust.wire import decode
 
 TICK_S = 0.25
-AGAIN_S = 2.0
-RARELY_S = 30.0
 GAP_MS = 600_000
 LaneKey = tuple[int, bytes]
 _HOPELESS = frozenset({Code.MALFORMED, Code.UNKNOWN_AUTHOR, Code.BAD_SIGNATURE, Code.SEQ_USED})
@@ -46,11 +44,11 @@ class _OpenItems:
 
     __slots__ = ("following", "handed_in_at", "items", "patience_s")
 
-    def __init__(self) -> None:
+    def __init__(self, patience_s: float) -> None:
         self.items: dict[int, Item] = {}
         self.following = 0
         self.handed_in_at = 0.0
-        self.patience_s = AGAIN_S
+        self.patience_s = patience_s
 
     def rewind(self) -> None:
         """Begin again with the first that has no outcome."""
@@ -232,7 +230,7 @@ class Delivery:
         return lane is not None and item.envelope.seq in lane.items
 
     def _lane(self, item: Item) -> _OpenItems:
-        return self._lanes.setdefault(item.key[:2], _OpenItems())
+        return self._lanes.setdefault(item.key[:2], _OpenItems(self._host.timeouts.proposal_retry_s))
 
     def _mark(self, key: LaneKey) -> None:
         self._dirty.add(key)
@@ -244,7 +242,7 @@ class Delivery:
         """Another leader, or none: whatever has no outcome goes in again."""
         for key, lane in self._lanes.items():
             lane.rewind()
-            lane.patience_s = AGAIN_S
+            lane.patience_s = self._host.timeouts.proposal_retry_s
             self._mark(key)
 
     def _hand_in(self) -> None:
@@ -283,7 +281,7 @@ class Delivery:
                     self._settle(item, True, Code.SEQ_GAP, self._ledger.applied, self._ledger.stamp)
                 continue
             if lane.handed_in_at < now - lane.patience_s and lane.following != min(lane.items):
-                lane.patience_s = min(2 * lane.patience_s, RARELY_S)
+                lane.patience_s = min(2 * lane.patience_s, self._host.timeouts.proposal_retry_max_s)
                 self._settle_known(lane)
                 lane.rewind()
             if lane.following in lane.items:
@@ -343,7 +341,7 @@ class Delivery:
         )  # a void that came too late tells what it missed
         item.index, item.stamp = index, stamp
         lane = self._lanes[item.key[:2]]
-        lane.patience_s = AGAIN_S
+        lane.patience_s = self._host.timeouts.proposal_retry_s
         del lane.items[item.envelope.seq]
         if not lane.items:
             del self._lanes[item.key[:2]]

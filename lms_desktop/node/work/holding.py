@@ -35,15 +35,11 @@ from lms_desktop.school.submissions import Submission
 from lms_desktop.trust.envelope import MAX_TICKETS, Envelope
 
 COPIES: Final = 2
-LOOK_S: Final = 1.0
 ANSWER_S: Final = 5.0
-PATIENCE_S: Final = 30.0
 MAX_ITEMS: Final = 256
 MAX_OF_AUTHOR: Final = 32
 MAX_BYTES: Final = 2 << 30
 MAX_BYTES_OF_AUTHOR: Final = 1 << 30
-KEEP_MS: Final = 14 * 86_400_000
-TRIED_S: Final = 600.0
 FOLDER: Final = "held"
 _log = logging.getLogger(__name__)
 
@@ -71,7 +67,9 @@ class Holding:
         self._outbox = outbox
         self._keeping = keeping
         self._tell = tell
-        self._delivery = Delivery(self._held, host, proposals, keeping, lambda item: None, gap_ms=KEEP_MS)
+        self._delivery = Delivery(
+            self._held, host, proposals, keeping, lambda item: None, gap_ms=host.timeouts.handoff_retention_ms
+        )
         self._taking: dict[Key, Envelope] = {}
         self._seen: set[Key] = set()
         self._led_since: float | None = None
@@ -96,7 +94,7 @@ class Holding:
     async def _run(self) -> None:
         loop = asyncio.get_running_loop()
         while True:
-            await asyncio.sleep(to_beat(LOOK_S))
+            await asyncio.sleep(to_beat(self._host.timeouts.handoff_interval_s))
             try:
                 if self._host.leader is None:
                     self._led_since = None
@@ -197,13 +195,14 @@ class Holding:
         over = self._seen - self._held.items.keys()  # the delivery saw these to their end
         for item in self._held.items.values():
             settled = not item.open or self._ledger.outcome(*item.key) is not None
-            if settled or (led_s >= TRIED_S and self._host.clock.utc_ms() - item.queued_ms > KEEP_MS):
+            expired = self._host.clock.utc_ms() - item.queued_ms > self._host.timeouts.handoff_retention_ms
+            if settled or (expired and led_s >= self._host.timeouts.handoff_expiry_delay_s):
                 self._delivery.leave(item)
                 over.add(item.key)
         if over:
             await self._held.erase(over)
         self._seen = set(self._held.items)
-        if led_s >= PATIENCE_S:
+        if led_s >= self._host.timeouts.handoff_delay_s:
             self._delivery.resume()
 
 

@@ -36,7 +36,6 @@ from lms_desktop.trust.receipts import Ticket, is_safe, tickets_needed
 REFUSED = "refused"
 POLL_S = 0.25
 ANSWER_S = 5.0
-EXTRA_S = 5.0
 RETRY_S = (0.2, 0.5, 1.0, 2.0, 5.0)
 REFUSED_S = 30.0
 KEPT_AT_ONCE = 32
@@ -289,7 +288,11 @@ class _Job:
         now = asyncio.get_running_loop().time()
         if now < self._not_before or (held < needed and not self._refused):
             return
-        if held >= wanted or self._refused or now - self._since >= EXTRA_S:
+        if (
+            held >= wanted
+            or self._refused
+            or now - self._since >= keeping._host.timeouts.extra_attestation_wait_s
+        ):
             await keeping._outbox.sync(self._item)
             self.ready = True
             self._on_ready(self._item)

@@ -1,7 +1,7 @@
 """What is planned appears at its time: a keeper to which its key was sealed opens it and publishes it.
 
 They take turns, the leader first, whose clock stamps the entry. Whoever is off holds the others up for
-`TURN_S`, and where two hand it in at once, the class takes the first. Nothing comes too early by a clock that
+a delay, and where two hand it in at once, the class takes the first. Nothing comes too early by a clock that
 is ahead: the rules judge by the class's time.
 """
 
@@ -28,7 +28,6 @@ from lms_desktop.trust.primitives import SealingKey, random_bytes
 from lms_desktop.trust.sealing import SealingContext, open_, open_slot
 from lms_desktop.trust.wire import decode, encode
 
-TURN_S: Final = 10.0
 AGAIN_S: Final = 30.0
 """After it could not be opened, or was refused."""
 _log = logging.getLogger(__name__)
@@ -80,7 +79,7 @@ class Planned:
         """How long the others that could do it have first."""
         reached = {*self._host.links.online(), self._host.machine}
         keepers = sorted(_keepers(row) & reached, key=lambda machine: (machine != self._host.leader, machine))
-        return keepers.index(self._host.machine) * TURN_S
+        return keepers.index(self._host.machine) * self._host.timeouts.publish_stagger_s
 
     async def _publish(self, ready: list[DraftRow]) -> None:
         for row in ready:

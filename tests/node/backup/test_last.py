@@ -11,6 +11,7 @@ import pytest
 from lms_desktop.node.backup import last as module
 from lms_desktop.node.backup.last import LastBackup, load, save
 from lms_desktop.node.errors import PeerError
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.protocol.local import SchoolBackup
 from lms_desktop.protocol.peers import BackupDone, CompareBackups
 from lms_desktop.school import rulebook
@@ -57,13 +58,13 @@ def remembering(folder: Path, station: Station) -> LastBackup:
 
 
 def test_every_machine_learns_of_a_backup_by_a_keeper_and_knows_it_when_it_is_on_again(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path,
 ) -> None:
-    monkeypatch.setattr(module, "ASK_MS", 50)
+    timeouts = Timeouts(backup_sync_interval_ms=50)
     made = BackupDone(now_ms() - 5, 2)
 
     async def run() -> None:
-        async with stations(*NAMES) as machines:
+        async with stations(*NAMES, timeouts=timeouts) as machines:
             a, b, c = (remembering(tmp_path / str(each.number), each) for each in machines)
             save(tmp_path / "2", made)  # as `lms-desktop admin backup` does
 

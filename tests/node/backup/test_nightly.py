@@ -21,6 +21,7 @@ from lms_desktop.node.backup.nightly import Nightly
 from lms_desktop.node.backup.plan import BackupPlan
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.alarms import Alarms
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import BackupFound, BackupMade, BackupState, Covers, SetBackup
 from tests.node.backup.test_last import close_tables as close_tables
@@ -121,9 +122,8 @@ def test_a_job_gives_the_childs_result_or_its_words(monkeypatch: pytest.MonkeyPa
 
 def test_a_share_that_stalls_is_given_up(monkeypatch: pytest.MonkeyPatch) -> None:
     child(monkeypatch, 'import time; print(\'{"done": 1, "total": 2}\', flush=True); time.sleep(60)')
-    monkeypatch.setattr(jobs, "STALL_S", 0.5)
     with pytest.raises(JobFailed) as caught:
-        run_job()
+        asyncio.run(Job("backup", []).run(stall_timeout_s=0.5))
     assert caught.value.code == "backup_stalled"
 
 
@@ -136,7 +136,7 @@ def nightly(folder: Path, now: int, alarms: Alarms | None = None, *, is_out: boo
 def alone(folder: Path, now: int) -> LastBackup:
     """What a machine that hears no other knows of the school's last backup."""
     db = school_of({1: "A"}, keepers=(1,))
-    links: Any = SimpleNamespace(serve=lambda verb, handler: None, online=list)
+    links: Any = SimpleNamespace(serve=lambda verb, handler: None, online=list, timeouts=DEFAULT_TIMEOUTS)
     return LastBackup(folder, 1, db, links, lambda: now)
 
 

@@ -8,12 +8,11 @@ from typing import Any
 
 import pytest
 
-from lms_desktop.node.blobs import swarm as swarm_module
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.blobs.swarm import Swarm, Unavailable
 from lms_desktop.node.errors import DiskFull
-from lms_desktop.node.links import sources
 from lms_desktop.node.links.transport import Sender
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.protocol.calls import A, Request
 from lms_desktop.protocol.peers import GetChunk, GetHeld
 from lms_desktop.trust.manifest import Manifest
@@ -65,13 +64,11 @@ def count_served(machine: Machine) -> list[bytes]:
     return served
 
 
-def test_a_file_comes_from_several_holders_and_is_the_same(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(sources, "ANSWER_S", 60.0)  # who is late is not given up
+def test_a_file_comes_from_several_holders_and_is_the_same(tmp_path: Path) -> None:
+    timeouts = Timeouts(transfer_request_timeout_s=60.0)  # who is late is not given up
 
     async def story() -> None:
-        async with lab(tmp_path, 4) as machines:
+        async with lab(tmp_path, 4, timeouts=timeouts) as machines:
             ask_once_all_have_told(machines[3], 3)
             swarms = [Swarm(machine.store, machine.links) for machine in machines]
             for machine in machines[:3]:
@@ -157,11 +154,10 @@ def test_a_stalled_holder_is_dropped(tmp_path: Path) -> None:
 def test_a_cut_in_mid_transfer_is_survived_and_what_had_come_is_not_fetched_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(swarm_module, "GIVE_UP_S", 1.0)
-    monkeypatch.setattr(swarm_module, "SILENT_S", 0.2)
+    timeouts = Timeouts(blob_stall_timeout_s=1.0, blob_peer_backoff_s=0.2)
 
     async def story() -> None:
-        async with lab(tmp_path, 2) as machines:
+        async with lab(tmp_path, 2, timeouts=timeouts) as machines:
             swarms = [Swarm(machine.store, machine.links) for machine in machines]
             name, manifest = store_whole(machines[0].store, DATA, CHUNK)
             served = count_served(machines[0])
@@ -180,6 +176,7 @@ def test_a_cut_in_mid_transfer_is_survived_and_what_had_come_is_not_fetched_agai
             assert 0 < len(missing) < len(manifest.hashes)
             served.clear()
             machines[1].links.set_peers(peers)
+            swarms[1].timeouts = Timeouts(blob_stall_timeout_s=90.0)
             await swarms[1].fetch(name, lambda: [1])
             assert whole(machines[1].store, manifest) == DATA
             assert set(served) == set(missing)  # one that is slow to come may be asked for again

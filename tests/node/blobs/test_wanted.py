@@ -11,6 +11,7 @@ from lms_desktop.node.blobs import wanted
 from lms_desktop.node.blobs.store import KEEP_UNREFERENCED_S, stored_path
 from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.blobs.wanted import Replicator, Wanted
+from lms_desktop.node.machine.timeouts import Timeouts
 from tests.node.blobs.files import store_whole
 from tests.node.blobs.test_swarm import run
 from tests.node.lab import lab
@@ -69,15 +70,13 @@ def test_named_files_arrive_and_lost_ones_are_repaired(
     run(story())
 
 
-def test_what_is_named_no_more_is_missed_no_more(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_what_is_named_no_more_is_missed_no_more(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     """Else a keeper that catches up misses the files of drafts that are long gone, and never gets a vote."""
     caplog.set_level(logging.INFO, wanted.__name__)
-    monkeypatch.setattr(wanted, "RETRY_S", 0.05)
+    timeouts = Timeouts(blob_retry_interval_s=0.05)
 
     async def story() -> None:
-        async with lab(tmp_path, 2) as machines:
+        async with lab(tmp_path, 2, timeouts=timeouts) as machines:
             swarm, gone = Swarm(machines[1].store, machines[1].links), bytes(32)
             named = {gone: 7}
             keeper = Replicator(
@@ -102,10 +101,10 @@ def test_a_damaged_list_of_parts_does_not_keep_for_ever_what_nothing_names(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The machine need not hold that file, so nothing else would ever look for its list."""
-    monkeypatch.setattr(wanted, "DROP_EVERY_S", 0.05)
+    timeouts = Timeouts(blob_gc_interval_s=0.05)
 
     async def story() -> None:
-        async with lab(tmp_path, 2) as machines:
+        async with lab(tmp_path, 2, timeouts=timeouts) as machines:
             swarms = [Swarm(machine.store, machine.links) for machine in machines]
             store = machines[1].store
             named, manifest = store_whole(machines[0].store, b"named", 1_000)

@@ -7,7 +7,7 @@ import pytest
 
 from lms_desktop.node.consensus import proposals
 from lms_desktop.node.consensus.proposals import BUDGET_BYTES, DAY_S, Budget
-from lms_desktop.node.work import delivery
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.protocol.peers import Forwarded
 from lms_desktop.trust.envelope import make_payload
 from tests.node.classroom import classroom
@@ -33,11 +33,10 @@ def test_who_writes_too_much_waits_alone_and_loses_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(proposals, "BUDGET_BYTES", 1_000)
-    monkeypatch.setattr(delivery, "AGAIN_S", 0.2)
-    monkeypatch.setattr(delivery, "RARELY_S", 0.2)
+    timeouts = Timeouts(proposal_retry_s=0.2, proposal_retry_max_s=0.2)
 
     async def story() -> None:
-        async with classroom(tmp_path) as nodes:
+        async with classroom(tmp_path, timeouts=timeouts) as nodes:
             node, school = await nodes.follower(), nodes.school
             many = [keys_set(school, school.alice, number) for number in range(12)]
             await asyncio.gather(*(node.work._delivery.submit(each.raw, None, "keys") for each in many))

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.node.consensus import host
 from lms_desktop.node.consensus.applying import Applied, NotAccepted, Result
 from lms_desktop.node.consensus.judge import AHEAD_MS, SETTLED_MS
 from lms_desktop.node.ledger.clock import SetBack
 from lms_desktop.node.links.transport import NO_TERM, Sender
 from lms_desktop.node.machine.loop import SYSTEM, Clock
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import (
     NO_MATCH,
@@ -113,13 +113,11 @@ def test_a_lone_leader_accepts_nothing_and_forgets_nothing(tmp_path: Path) -> No
     run(main)
 
 
-def test_applied_rows_that_were_not_fsynced_are_applied_again(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(host, "FLUSH_S", 600.0)  # the log is durable, the last rows are not
+def test_applied_rows_that_were_not_fsynced_are_applied_again(tmp_path: Path) -> None:
+    timeouts = Timeouts(flush_delay_s=600.0)  # the log is durable, the last rows are not
 
     async def main() -> None:
-        async with seats(tmp_path, 1) as (seat,):
+        async with seats(tmp_path, 1, timeouts=timeouts) as (seat,):
             await leading([seat])
             await asyncio.gather(*(seat.propose(b"%d" % n) for n in range(10)))
             rows = seat.rows()

@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.feed import feed
-from lms_desktop.node.feed.feed import AVOID_S
 from lms_desktop.node.links.transport import FALSE_FEED
 from lms_desktop.node.machine.loop import SYSTEM, Clock
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.raft.types import SetClock
 from lms_desktop.node.storage.storage import Storage
 from lms_desktop.protocol.alarms import Alarm
@@ -37,10 +37,10 @@ def test_a_tree_grows_by_itself_and_the_leader_feeds_nobody(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(feed, "MAX_CLIENTS", 2)
-    monkeypatch.setattr(feed, "STARVED_S", 600.0)  # then the leader would feed them
+    timeouts = Timeouts(feed_leader_fallback_s=600.0)  # then the leader would feed them
 
     async def main() -> None:
-        async with feeding(tmp_path, 7) as lab:
+        async with feeding(tmp_path, 7, timeouts=timeouts) as lab:
             await lab.reached(await lab.write(3))
             fed = [lab.places[number] for number in lab.fed]
 
@@ -67,10 +67,10 @@ def test_in_a_quiet_school_all_machines_hear_on_that_it_is_led(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(feed, "MAX_CLIENTS", 1)
-    monkeypatch.setattr(feed, "STARVED_S", 600.0)
+    timeouts = Timeouts(feed_leader_fallback_s=600.0)
 
     async def main() -> None:
-        async with feeding(tmp_path, 3) as lab:
+        async with feeding(tmp_path, 3, timeouts=timeouts) as lab:
             await lab.reached(await lab.write())
             quiet, fed = now_ms(), [lab.places[number] for number in lab.fed]
 
@@ -113,13 +113,11 @@ def test_whoever_is_fed_by_a_machine_that_goes_is_fed_by_another(tmp_path: Path)
     run(main)
 
 
-def test_a_machine_that_knows_only_the_leader_is_fed_by_it(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(feed, "STARVED_S", 0.5)
+def test_a_machine_that_knows_only_the_leader_is_fed_by_it(tmp_path: Path) -> None:
+    timeouts = Timeouts(feed_leader_fallback_s=0.5)
 
     async def main() -> None:
-        async with feeding(tmp_path, 1) as lab:
+        async with feeding(tmp_path, 1, timeouts=timeouts) as lab:
             place, leader = lab.places[lab.fed[0]], await lab.leader()
             place.station.links.set_peers({leader.number: leader.station.peer()})
             await lab.reached(await lab.write())
@@ -129,13 +127,16 @@ def test_a_machine_that_knows_only_the_leader_is_fed_by_it(
 
 def test_machines_that_pass_nothing_on_starve_nobody(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(feed, "MAX_CLIENTS", 2)
-    monkeypatch.setattr(feed, "STARVED_S", 0.5)
-    monkeypatch.setattr(feed, "WAIT_MS", 200)
-    monkeypatch.setattr(feed, "SILENT_S", 0.8)
-    monkeypatch.setattr(feed, "AVOID_S", {**AVOID_S, "full": 0.1, "silent": 0.1})
+    timeouts = Timeouts(
+        feed_leader_fallback_s=0.5,
+        feed_poll_ms=200,
+        feed_request_timeout_s=0.8,
+        feed_busy_backoff_s=0.1,
+        feed_unreachable_backoff_s=0.1,
+    )
 
     async def main() -> None:
-        async with feeding(tmp_path, 5) as lab:
+        async with feeding(tmp_path, 5, timeouts=timeouts) as lab:
             leader = await lab.leader()
             *silent, late = lab.fed
             await lab.stop(late)
@@ -335,11 +336,11 @@ def test_an_announcement_of_a_machine_that_became_a_keeper_later_is_no_lie(tmp_p
     run(main)
 
 
-def test_a_source_that_repeats_what_was_true_is_left(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("lms_desktop.node.feed.feed.CURRENT_S", 0.3)
+def test_a_source_that_repeats_what_was_true_is_left(tmp_path: Path) -> None:
+    timeouts = Timeouts(feed_stale_after_s=0.3)
 
     async def main() -> None:
-        async with feeding(tmp_path, 2) as lab:
+        async with feeding(tmp_path, 2, timeouts=timeouts) as lab:
             stale, victim = (lab.places[number] for number in lab.fed)
             await lab.reached(await lab.write())
             await lab.stop(victim.number)
@@ -363,13 +364,11 @@ def test_a_source_that_repeats_what_was_true_is_left(tmp_path: Path, monkeypatch
     run(main)
 
 
-def test_who_leads_is_not_believed_of_a_machine_that_is_no_keeper(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("lms_desktop.node.feed.feed.CURRENT_S", 0.5)
+def test_who_leads_is_not_believed_of_a_machine_that_is_no_keeper(tmp_path: Path) -> None:
+    timeouts = Timeouts(feed_stale_after_s=0.5)
 
     async def main() -> None:
-        async with feeding(tmp_path, 2) as lab:
+        async with feeding(tmp_path, 2, timeouts=timeouts) as lab:
             stranger, victim = (lab.places[number] for number in lab.fed)
             await lab.reached(await lab.write())
             await lab.stop(victim.number)
@@ -394,13 +393,11 @@ def test_who_leads_is_not_believed_of_a_machine_that_is_no_keeper(
     run(main)
 
 
-def test_a_source_that_offers_segments_which_never_come_is_left(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("lms_desktop.node.feed.feed.SEGMENT_S", 1.0)
+def test_a_source_that_offers_segments_which_never_come_is_left(tmp_path: Path) -> None:
+    timeouts = Timeouts(feed_segment_timeout_s=1.0)
 
     async def main() -> None:
-        async with feeding(tmp_path, 2) as lab:
+        async with feeding(tmp_path, 2, timeouts=timeouts) as lab:
             source, victim = (lab.places[number] for number in lab.fed)
             voter = lab.places[VOTERS[0]]
             await lab.reached(await lab.write())
@@ -423,15 +420,11 @@ def test_a_source_that_offers_segments_which_never_come_is_left(
 
 
 @pytest.mark.parametrize("votes", [True, False])
-def test_a_machine_that_hears_no_keeper_believes_no_stranger(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, votes: bool
-) -> None:
-    monkeypatch.setattr("lms_desktop.node.feed.feed.STRANDED_S", 0.5)
-    monkeypatch.setattr("lms_desktop.node.consensus.leadership.UNLED_VOTER_MS", 300)
-    monkeypatch.setitem(AVOID_S, "stale", 0.2)
+def test_a_machine_that_hears_no_keeper_believes_no_stranger(tmp_path: Path, votes: bool) -> None:
+    timeouts = Timeouts(feed_isolation_timeout_s=0.5, voter_leader_timeout_ms=300, feed_stale_backoff_s=0.2)
 
     async def main() -> None:
-        async with feeding(tmp_path, 2) as lab:
+        async with feeding(tmp_path, 2, timeouts=timeouts) as lab:
             index = await lab.write()
             await lab.reached(index)
             leader = await lab.leader()

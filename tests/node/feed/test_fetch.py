@@ -15,6 +15,7 @@ from lms_desktop.node.feed import fetch
 from lms_desktop.node.feed.fetch import Fetcher, SegmentServer
 from lms_desktop.node.links import sources
 from lms_desktop.node.links.transport import Sender
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.storage.compaction import compact
 from lms_desktop.node.storage.storage import Storage
 from lms_desktop.protocol.calls import Request
@@ -84,9 +85,11 @@ class Away:
 
 
 @asynccontextmanager
-async def room(folder: Path, count: int) -> AsyncIterator[tuple[list[Station], list[Storage]]]:
+async def room(
+    folder: Path, count: int, timeouts: Timeouts = DEFAULT_TIMEOUTS
+) -> AsyncIterator[tuple[list[Station], list[Storage]]]:
     """Station 1 has nothing; the others hold the log, three segments of it moved."""
-    async with stations(*range(1, count + 1)) as made:
+    async with stations(*range(1, count + 1), timeouts=timeouts) as made:
         storages = []
         for station in made:
             path = folder / str(station.number)
@@ -152,16 +155,14 @@ async def test_a_position_within_a_segment_is_refused_and_no_donor_blamed(
 
 
 @on_a_loop
-async def test_donors_do_not_rest_for_long_over_a_position_that_nobody_proved(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(fetch, "SILENT_S", 0.1)
-    async with room(tmp_path, 2) as (made, storages):
+async def test_donors_do_not_rest_for_long_over_a_position_that_nobody_proved(tmp_path: Path) -> None:
+    timeouts = Timeouts(segment_peer_backoff_s=0.1)
+    async with room(tmp_path, 2, timeouts=timeouts) as (made, storages):
         away = Away(made[0], storages[0], [2])
-        with monkeypatch.context() as hasty:
-            hasty.setattr(fetch, "GIVE_UP_S", 0.3)
-            assert away.fetcher.want(replace(TARGET, head=bytes(32)), proven=False)
-            await until(lambda: away.failures)
+        away.fetcher.timeouts = Timeouts(segment_stall_timeout_s=0.3)
+        assert away.fetcher.want(replace(TARGET, head=bytes(32)), proven=False)
+        await until(lambda: away.failures)
+        away.fetcher.timeouts = timeouts
         away.failures.clear()
         await away.whole()
         assert not away.failures
@@ -169,9 +170,9 @@ async def test_donors_do_not_rest_for_long_over_a_position_that_nobody_proved(
 
 
 @on_a_loop
-async def test_a_silent_machine_is_dropped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sources, "ANSWER_S", 0.2)
-    async with room(tmp_path, 3) as (made, storages):
+async def test_a_silent_machine_is_dropped(tmp_path: Path) -> None:
+    timeouts = Timeouts(transfer_request_timeout_s=2.0)
+    async with room(tmp_path, 3, timeouts=timeouts) as (made, storages):
         asked = []
 
         async def keep_silent(_: object, question: object) -> None:
@@ -232,9 +233,9 @@ async def test_a_log_that_begins_otherwise_is_not_joined_to(tmp_path: Path) -> N
 
 
 @on_a_loop
-async def test_without_anybody_it_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(fetch, "GIVE_UP_S", 0.3)
-    async with room(tmp_path, 1) as (made, storages):
+async def test_without_anybody_it_says_so(tmp_path: Path) -> None:
+    timeouts = Timeouts(segment_stall_timeout_s=0.3)
+    async with room(tmp_path, 1, timeouts=timeouts) as (made, storages):
         away = Away(made[0], storages[0], [])
         await away.whole()
         assert isinstance(away.failures[0], fetch.SegmentUnavailable)
@@ -245,7 +246,7 @@ async def test_without_anybody_it_says_so(tmp_path: Path, monkeypatch: pytest.Mo
 async def test_a_segment_that_was_lost_is_healed(tmp_path: Path, part: str) -> None:
     async with room(tmp_path, 3) as (made, storages):
         away = Away(made[0], storages[1], [3])
-        away.fetcher.choice = sources.SourceChoice(made[1].links, fetch.SILENT_S)
+        away.fetcher.choice = sources.SourceChoice(made[1].links, DEFAULT_TIMEOUTS.segment_peer_backoff_s)
         whole = (tmp_path / "2" / "segments" / f"000001.{part}").read_bytes()
         (tmp_path / "2" / "segments" / f"000001.{part}").write_bytes(whole[:30])
         await away.fetcher.heal(1)
@@ -254,7 +255,7 @@ async def test_a_segment_that_was_lost_is_healed(tmp_path: Path, part: str) -> N
 
 
 @on_a_loop
-async def test_healing_keeps_to_what_was_erased_here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_healing_keeps_to_what_was_erased_here(tmp_path: Path) -> None:
     """A machine that has not applied the purge yet would bring the content back; a false one leaves out what
     nobody erased. Both are passed over."""
     school = School()
@@ -281,10 +282,9 @@ async def test_healing_keeps_to_what_was_erased_here(tmp_path: Path, monkeypatch
         away = Away(made[0], mine, [2, 3])
         away.fetcher._configuration_of = lambda entry: configuration(1)
         (tmp_path / "1" / "segments" / "000000.bodies").unlink()
-        with monkeypatch.context() as hasty:
-            hasty.setattr(fetch, "GIVE_UP_S", 0.3)
-            with pytest.raises(fetch.SegmentUnavailable):
-                await away.fetcher.heal(0)
+        away.fetcher.timeouts = Timeouts(segment_stall_timeout_s=0.3)
+        with pytest.raises(fetch.SegmentUnavailable):
+            await away.fetcher.heal(0)
         honest = Away(made[0], mine, [2, 3, 4])
         honest.fetcher._configuration_of = lambda entry: configuration(1)
         await honest.fetcher.heal(0)

@@ -7,6 +7,7 @@ import shutil
 import threading
 from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -15,10 +16,11 @@ import pytest
 
 from lms_desktop.node.consensus.applying import Applied, Result
 from lms_desktop.node.consensus.host import Host
-from lms_desktop.node.feed import fetch, upkeep
+from lms_desktop.node.feed import upkeep
 from lms_desktop.node.feed.fetch import SegmentServer
 from lms_desktop.node.feed.upkeep import Upkeep
 from lms_desktop.node.machine.loop import SYSTEM
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.raft.types import Settings
 from lms_desktop.node.storage.segment_files import FolderFiles
 from lms_desktop.node.storage.segment_format import SegmentDamaged, Spine
@@ -31,6 +33,7 @@ from tests.bench.opaque import Opaque
 from tests.node.stations import Station, acquaint, stops, until
 
 SIZE = 16
+FREQUENT = Timeouts(maintenance_interval_s=0.01, scrub_interval_rounds=2)
 SETTINGS = Settings(window_entries=24)
 
 
@@ -99,9 +102,9 @@ class Seat:
 
 
 @asynccontextmanager
-async def school(folder: Path, count: int) -> AsyncIterator[list[Seat]]:
+async def school(folder: Path, count: int, timeouts: Timeouts = FREQUENT) -> AsyncIterator[list[Seat]]:
     """Seats that all vote; the genesis lies on the first's disk only."""
-    stations = [Station(number) for number in range(1, count + 1)]
+    stations = [Station(number, timeouts=timeouts) for number in range(1, count + 1)]
     founders = [Server(each.number, each.identity.incarnation) for each in stations]
     acquaint(stations)
     made = [Seat(folder / str(each.number), each, founders) for each in stations]
@@ -112,12 +115,6 @@ async def school(folder: Path, count: int) -> AsyncIterator[list[Seat]]:
             await seat.close()
         for station in stations:
             await station.close()
-
-
-@pytest.fixture(autouse=True)
-def _often(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(upkeep, "PERIOD_S", 0.01)
-    monkeypatch.setattr(upkeep, "SCRUB_EVERY", 2)
 
 
 def _answer(done: asyncio.Future[Result], result: Result) -> None:
@@ -272,15 +269,12 @@ def test_a_segment_that_rots_is_kept_aside_until_it_is_healed(
     run(main)
 
 
-def test_a_segment_is_healed_by_a_machine_that_has_not_made_it_yet(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_segment_is_healed_by_a_machine_that_has_not_made_it_yet(tmp_path: Path) -> None:
     """That one was off since, and tries on and on to catch up by the segments of the others."""
-    monkeypatch.setattr(upkeep, "PERIOD_S", 0.5)
-    monkeypatch.setattr(fetch, "GIVE_UP_S", 1.0)
+    timeouts = replace(FREQUENT, maintenance_interval_s=0.5, segment_stall_timeout_s=1.0)
 
     async def main() -> None:
-        async with school(tmp_path, 3) as made:
+        async with school(tmp_path, 3, timeouts=timeouts) as made:
             await leading(made)
             lagging = next(seat for seat in made if not seat.host.is_leader)
             others = [seat for seat in made if seat is not lagging]
@@ -302,13 +296,11 @@ def test_a_segment_is_healed_by_a_machine_that_has_not_made_it_yet(
     run(main)
 
 
-def test_a_segment_that_nobody_can_heal_yet_is_set_aside_once(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(fetch, "GIVE_UP_S", 0.0)
+def test_a_segment_that_nobody_can_heal_yet_is_set_aside_once(tmp_path: Path) -> None:
+    timeouts = replace(FREQUENT, segment_stall_timeout_s=0.0)
 
     async def main() -> None:
-        async with school(tmp_path, 3) as (seat, *others):
+        async with school(tmp_path, 3, timeouts=timeouts) as (seat, *others):
             await fill([seat, *others], 2 * SIZE)
             await until(lambda: all(each.storage.base.index >= SIZE for each in (seat, *others)))
             asked = list[GetBodies]()
@@ -330,7 +322,7 @@ def test_a_segment_that_could_not_be_read_for_a_moment_stops_no_machine_that_is_
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As where a virus scanner holds the file: no other machine has a copy to heal it with."""
-    monkeypatch.setattr(upkeep, "SCRUB_EVERY", 1 << 30)
+    timeouts = replace(FREQUENT, scrub_interval_rounds=1 << 30)
     read, refused = FolderFiles.read, list[str]()
 
     def held(files: FolderFiles, name: str, start: int = 0, length: int = -1) -> bytes:
@@ -340,7 +332,7 @@ def test_a_segment_that_could_not_be_read_for_a_moment_stops_no_machine_that_is_
         return read(files, name, start, length)
 
     async def main() -> None:
-        async with school(tmp_path, 1) as (seat,):
+        async with school(tmp_path, 1, timeouts=timeouts) as (seat,):
             await fill([seat], 4 * SIZE)
             await until(lambda: seat.storage.base.index >= 2 * SIZE)
 
@@ -380,14 +372,12 @@ def test_what_rots_before_it_is_applied_again_is_healed_first(tmp_path: Path) ->
     run(main)
 
 
-def test_damage_met_while_applying_is_healed_and_the_machine_goes_on(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_damage_met_while_applying_is_healed_and_the_machine_goes_on(tmp_path: Path) -> None:
     """An entry has to read an earlier one, as a purge does; its segment is damaged."""
-    monkeypatch.setattr(upkeep, "SCRUB_EVERY", 1 << 30)  # nothing else finds it
+    timeouts = replace(FREQUENT, scrub_interval_rounds=1 << 30)  # nothing else finds it
 
     async def main() -> None:
-        async with school(tmp_path, 3) as made:
+        async with school(tmp_path, 3, timeouts=timeouts) as made:
             await fill(made, 4 * SIZE)
             await until(lambda: all(seat.storage.base.index >= 2 * SIZE for seat in made))
             seat, met = made[0], list[SegmentDamaged]()

@@ -10,12 +10,13 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.node.errors import PeerError
-from lms_desktop.node.links import costs, flood, transport
+from lms_desktop.node.links import costs, flood
 from lms_desktop.node.links.costs import Cost
 from lms_desktop.node.links.flood import Flood
 from lms_desktop.node.links.local import LocalServer
 from lms_desktop.node.links.transport import ENDLESS, EXCESSIVE, DroppedAlarm
 from lms_desktop.node.machine.alarms import Alarms
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import TimeoutNow
 from lms_desktop.protocol.peers import GetWhole
@@ -64,10 +65,13 @@ def test_who_costs_too_much_is_shut_out_for_a_while_and_named(
     asks: bool, most: Cost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(costs, "MOST", most)
-    monkeypatch.setattr(transport, "SHUT_OUT_S", 2.0)
+    timeouts = Timeouts(peer_ban_s=2.0)
 
     async def story() -> None:
-        async with stations(1, 2, 3) as (one, two, three), guarded(one, tmp_path, "files", []):
+        async with (
+            stations(1, 2, 3, timeouts=timeouts) as (one, two, three),
+            guarded(one, tmp_path, "files", []),
+        ):
             heard: set[int] = set()
             one.links.on(TimeoutNow, lambda sender, _: heard.add(sender.machine))
             one.links.serve(GetWhole, busy)

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -10,6 +11,7 @@ from typing import Any
 import pytest
 
 from lms_desktop.node.errors import RequestRefused
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.recovery import rebuilding
 from lms_desktop.node.recovery.rebuilding import Rebuilding
 from lms_desktop.protocol.alarms import Alarm
@@ -20,11 +22,7 @@ from tests.node.feed.gossips import Verdicts, gossips
 from tests.node.seats import Seat, leading, seats
 from tests.node.stations import until
 
-
-@pytest.fixture(autouse=True)
-def _soon(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(rebuilding, "LOOK_S", 0.01)
-    monkeypatch.setattr(rebuilding, "ANSWER_S", 60.0)  # who answers at all does so in time
+PATIENT = Timeouts(rebuild_request_timeout_s=60.0)  # a node that answers at all does so in time
 
 
 class Class:
@@ -58,7 +56,7 @@ class Class:
 @asynccontextmanager
 async def class_of(folder: Path, count: int, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Class]:
     monkeypatch.setattr(rebuilding, "ask_to_follow", lambda folder, school: None)
-    async with seats(folder, count) as made:
+    async with seats(folder, count, timeouts=PATIENT) as made:
         class_ = Class(made)
         await (await leading(made)).propose(b"x")
         await until(lambda: len({seat.machine.applied for seat in made}) == 1)
@@ -128,8 +126,9 @@ def test_a_machine_that_does_not_answer_does_not_count(
     async def main() -> None:
         async with class_of(tmp_path, 3, monkeypatch) as class_:
             class_.made[0].station.links.serve(StaysVoter, silent)
-            monkeypatch.setattr(rebuilding, "ANSWER_S", 0.2)
-            monkeypatch.setattr(rebuilding, "HEAR_S", 0.2)
+            class_.made[2].host.timeouts = Timeouts(
+                rebuild_request_timeout_s=0.2, rebuild_quorum_timeout_s=0.2
+            )
             with pytest.raises(RequestRefused, match="Too few other keepers"):
                 await class_.rebuild(3)
 
@@ -144,7 +143,7 @@ def test_a_machine_that_differs_counts_only_where_it_is_this_one_that_is_wrong(
             wrong: Verdicts = class_.verdicts[0]
             wrong.wrong = True
             await until(lambda: 1 in class_.gossips[-1].differing)
-            monkeypatch.setattr(rebuilding, "HEAR_S", 0.0)
+            class_.made[2].host.timeouts = replace(PATIENT, rebuild_quorum_timeout_s=0.0)
             with pytest.raises(RequestRefused, match="Too few other keepers"):
                 await class_.rebuild(3)
             wrong.wrong, class_.verdicts[-1].wrong = False, True

@@ -15,7 +15,7 @@ from lms_desktop.node.machine import runs
 from lms_desktop.node.machine.alarms import Alarms
 from lms_desktop.node.machine.identity import Identity
 from lms_desktop.node.machine.runs import RunBook
-from lms_desktop.node.recovery import renewal
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.recovery.renewal import Renewal
 from lms_desktop.protocol.peers import KnownRun
 from lms_desktop.trust.primitives import CurveKeys, SigningKey
@@ -44,8 +44,14 @@ class Voters:
         return KnownRun(boot, MINE.nonce if boot == BOOT else LATER, (), None)
 
 
-def asking(folder: Path, answers: dict[int, int | None], begin_again: Callable[[], None]) -> Renewal:
+def asking(
+    folder: Path,
+    answers: dict[int, int | None],
+    begin_again: Callable[[], None],
+    timeouts: Timeouts = DEFAULT_TIMEOUTS,
+) -> Renewal:
     host: Any = SimpleNamespace(machine=ME, voters=tuple(answers), votes=False, leader=2, alarms=Alarms())
+    host.timeouts = timeouts
     host.ledger, host.links = SimpleNamespace(machines=list), Voters(answers)
     me: Any = SimpleNamespace(folder=folder, identity=MINE)
     forgotten: Any = SimpleNamespace(holder=None)
@@ -87,15 +93,12 @@ def test_a_lie_is_no_answer_of_the_majority_that_sends_a_machine_away(tmp_path: 
     asyncio.run(story())
 
 
-def test_a_voter_of_old_is_told_by_those_that_are_left_once_the_others_are_gone(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(renewal, "AGAIN_S", 0.01)
-    monkeypatch.setattr(renewal, "STRANDED_S", 0.1)
+def test_a_voter_of_old_is_told_by_those_that_are_left_once_the_others_are_gone(tmp_path: Path) -> None:
+    timeouts = Timeouts(renewal_retry_s=0.01, renewal_quorum_timeout_s=0.1)
 
     async def story() -> None:
         again = asyncio.Event()
-        asks = asking(tmp_path, {ME: None, 2: 12, 3: 10, 4: None, 5: None}, again.set)
+        asks = asking(tmp_path, {ME: None, 2: 12, 3: 10, 4: None, 5: None}, again.set, timeouts=timeouts)
         asks.start()
         await until(again.is_set)
         await asks.close()
@@ -104,15 +107,12 @@ def test_a_voter_of_old_is_told_by_those_that_are_left_once_the_others_are_gone(
     asyncio.run(story())
 
 
-def test_who_counts_for_some_alone_takes_a_new_incarnation_while_somebody_leads(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(renewal, "AGAIN_S", 0.01)
-    monkeypatch.setattr(renewal, "STRANDED_S", 0.1)
+def test_who_counts_for_some_alone_takes_a_new_incarnation_while_somebody_leads(tmp_path: Path) -> None:
+    timeouts = Timeouts(renewal_retry_s=0.01, renewal_quorum_timeout_s=0.1)
 
     async def story() -> None:
         again = asyncio.Event()
-        asks = asking(tmp_path, {ME: None, 2: 12, 3: BOOT}, again.set)
+        asks = asking(tmp_path, {ME: None, 2: 12, 3: BOOT}, again.set, timeouts=timeouts)
         asks.start()
         await until(again.is_set)
         await asks.close()
@@ -123,9 +123,11 @@ def test_who_counts_for_some_alone_takes_a_new_incarnation_while_somebody_leads(
     asyncio.run(story())
 
 
-async def confirmed(folder: Path, again: asyncio.Event) -> tuple[Renewal, Any]:
+async def confirmed(
+    folder: Path, again: asyncio.Event, timeouts: Timeouts = DEFAULT_TIMEOUTS
+) -> tuple[Renewal, Any]:
     """One of three voters, whose run the leader, 2, knows, and 3 does not; and its host."""
-    asks = asking(folder, {ME: None, 2: BOOT, 3: 12}, again.set)
+    asks = asking(folder, {ME: None, 2: BOOT, 3: 12}, again.set, timeouts)
     asks._counted_at = math.inf
     await asyncio.wait_for(asks._ask(), 10)
     return asks, asks._host
@@ -133,14 +135,13 @@ async def confirmed(folder: Path, again: asyncio.Event) -> tuple[Renewal, Any]:
 
 @pytest.mark.parametrize("leader", [3, None, 2], ids=["it leads", "nobody leads", "the leader is silent"])
 def test_a_confirmed_run_begins_again_for_the_one_voter_that_is_needed(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, leader: int | None
+    tmp_path: Path, leader: int | None
 ) -> None:
-    monkeypatch.setattr(renewal, "STRANDED_S", 0.1)
-    monkeypatch.setattr(renewal, "OTHERS_S", 0.01)
+    timeouts = Timeouts(renewal_quorum_timeout_s=0.1, renewal_learner_interval_s=0.01)
 
     async def story() -> None:
         again = asyncio.Event()
-        asks, host = await confirmed(tmp_path, again)
+        asks, host = await confirmed(tmp_path, again, timeouts=timeouts)
         host.leader, host.links.answers[2] = leader, None
         asks.start()
         await until(again.is_set)
@@ -189,8 +190,7 @@ def test_who_was_driven_as_far_as_can_be_still_counts_at_every_voter(tmp_path: P
 def test_a_full_disk_ends_neither_the_asking_nor_the_keeping(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(renewal, "AGAIN_S", 0.01)
-    monkeypatch.setattr(renewal, "SAVE_S", 0.01)
+    timeouts = Timeouts(renewal_retry_s=0.01, run_save_interval_s=0.01)
 
     async def story() -> None:
         tries: list[int] = []
@@ -206,7 +206,7 @@ def test_a_full_disk_ends_neither_the_asking_nor_the_keeping(
             raise OSError("no space left on device")
 
         monkeypatch.setattr(identities, "renew_incarnation", full)
-        asks = asking(tmp_path, {2: 12, 3: 12}, lambda: None)
+        asks = asking(tmp_path, {2: 12, 3: 12}, lambda: None, timeouts=timeouts)
         monkeypatch.setattr(asks, "_forgive", forgive)
         asks.start()
         await until(lambda: len(tries) == 3 and len(kept) >= 3)

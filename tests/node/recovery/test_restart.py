@@ -21,7 +21,8 @@ from lms_desktop.node.machine import identity
 from lms_desktop.node.machine.alarms import Alarms
 from lms_desktop.node.machine.identity import Identity
 from lms_desktop.node.machine.lifecycle import Lifecycle, State
-from lms_desktop.node.recovery import aside, notices, restarting
+from lms_desktop.node.machine.timeouts import Timeouts
+from lms_desktop.node.recovery import aside, restarting
 from lms_desktop.node.recovery.notices import RestartNotices
 from lms_desktop.node.recovery.restarting import Restarting, RestartRefused, carry_out_order
 from lms_desktop.node.storage.storage import Storage
@@ -189,11 +190,8 @@ def test_a_machine_that_stays_out_is_told_what_happened(replica: Replica, in_pla
     assert "join again" in told
 
 
-def test_machines_are_told_again_and_one_that_cannot_be_ends_nothing(
-    replica: Replica, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(notices, "TELL_S", 0.0)
-    monkeypatch.setattr(notices, "LOOK_S", 0.0)
+def test_machines_are_told_again_and_one_that_cannot_be_ends_nothing(replica: Replica) -> None:
+    timeouts = Timeouts(restart_notice_interval_s=0.0, restart_notice_poll_s=0.0)
     school, told, rounds = School(), list[int](), list[int]()
     school.add_machine("B", 4)
     school.add_machine("C", 6)
@@ -215,7 +213,9 @@ def test_machines_are_told_again_and_one_that_cannot_be_ends_nothing(
             raise ValueError("no address")
         return True
 
-    host: Any = SimpleNamespace(is_leader=True, entry=entry, ledger=replica.ledger, links=links)
+    host: Any = SimpleNamespace(
+        is_leader=True, entry=entry, ledger=replica.ledger, links=links, timeouts=timeouts
+    )
     me: Any = SimpleNamespace(folder=Path(), school=SchoolFile(school.cluster_id, 2, 7, {}))
     voice: Any = SimpleNamespace(give=give)
     mouth = RestartNotices(me, host, voice, Lifecycle(State.MEMBER))

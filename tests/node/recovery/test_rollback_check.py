@@ -11,6 +11,7 @@ import pytest
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine import identity as identities
 from lms_desktop.node.machine.runs import Run, RunBook
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.recovery import rollback_check
 from lms_desktop.node.recovery.rollback_check import RollbackCheck
 from lms_desktop.protocol.peers import GetRemembered, Remembered
@@ -28,7 +29,10 @@ class Machine:
 
     machine, voters, votes = ME, (ME, SECOND, THIRD), True
 
-    def __init__(self, folder: Path, answers: dict[int, Remembered]) -> None:
+    def __init__(
+        self, folder: Path, answers: dict[int, Remembered], timeouts: Timeouts = DEFAULT_TIMEOUTS
+    ) -> None:
+        self.timeouts = timeouts
         self._answers = answers
         self.leader: int | None = None
         self.links, self.runs = self, RunBook()
@@ -95,13 +99,12 @@ def test_one_that_was_set_back_on_another_day_does_not_count(tmp_path: Path) -> 
     ids=["a voter's word", "a pupil's, and a voter has forgotten too", "set back alone", "a pupil's alone"],
 )
 def test_whose_word_lets_a_voter_keep_its_vote(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, answers: dict[int, Remembered], catches_up: bool
+    tmp_path: Path, answers: dict[int, Remembered], catches_up: bool
 ) -> None:
-    monkeypatch.setattr(rollback_check, "LOOKS", 0)
-    monkeypatch.setattr(rollback_check, "SOMEBODY_S", rollback_check.AGAIN_S)
+    timeouts = Timeouts(rollback_leader_wait_s=0, rollback_check_timeout_s=rollback_check.AGAIN_S)
 
     async def story() -> bool:
-        machine = Machine(tmp_path, answers)
+        machine = Machine(tmp_path, answers, timeouts=timeouts)
         machine.rollback_check.start()
         await until(lambda: machine.began_again.is_set() or not machine.fitness.asks)
         await machine.rollback_check.close()

@@ -14,8 +14,8 @@ from msgspec.structs import replace
 
 from lms_desktop.node.feed import fetch
 from lms_desktop.node.feed.fetch import SegmentServer
-from lms_desktop.node.links import sources
 from lms_desktop.node.links.transport import Sender
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.storage import segment_format as layout
 from lms_desktop.node.storage.compaction import compact, purge
 from lms_desktop.node.storage.segment_format import SegmentDamaged
@@ -89,12 +89,11 @@ def test_a_damaged_table_makes_nobody_read_the_whole_file(tmp_path: Path, entrie
 async def test_it_is_fetched_in_pieces_though_the_first_is_long_in_coming(
     tmp_path: Path, entries: Sequence[Entry], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(sources, "ANSWER_S", 0.5)
+    timeouts = Timeouts(transfer_request_timeout_s=0.5, segment_peer_backoff_s=0.0)
     monkeypatch.setattr(fetch, "MAX_BODIES", 4)
-    monkeypatch.setattr(fetch, "SILENT_S", 0.0)
     for number in (1, 2):
         (tmp_path / str(number)).mkdir()
-    async with stations(1, 2) as made:
+    async with stations(1, 2, timeouts=timeouts) as made:
         storage, theirs = opened(tmp_path / "1", SIZE), filled(tmp_path / "2", list(entries), SIZE)
         run(compact(theirs, configuration_of))
         server = SegmentServer(theirs, made[1].links)

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from lms_desktop.node.feed.gossip import PERIOD_S, Gossip, Self
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.tutoring.streams import ENDS
 from lms_desktop.node.tutoring.tutoring import Tutoring
 from lms_desktop.protocol.tutor import Answered, Update
@@ -41,6 +42,8 @@ GRAPHS = (
 FIRST = 13
 """The number of the first student who joins after the classroom's people; a slip has the next one."""
 ON_TOPIC = "Where does the smallest value of a heap stand?"
+PATIENT = Timeouts(worker_heartbeat_timeout_s=90.0)
+"""On a busy machine a low-priority worker may get no CPU for seconds; that must not restart it."""
 
 
 class TutoredNode(Node):
@@ -97,7 +100,7 @@ class Lesson:
         return node
 
     def start(self, number: int) -> TutoredNode:
-        node = TutoredNode(self.nodes.folder / str(number), self.school, number)
+        node = TutoredNode(self.nodes.folder / str(number), self.school, number, timeouts=self.nodes.timeouts)
         self.nodes.running[number] = node
         node.start(lambda _: acquaint([each.station for each in self.nodes.running.values()]))
         if (self.nodes.folder / str(number) / "blobs").exists():
@@ -163,6 +166,7 @@ async def lesson(
     hosts: Sequence[int] = (),
     students: int = 0,
     pages: Sequence[Sequence[str]] = (HEAPS, GRAPHS),
+    timeouts: Timeouts = PATIENT,
 ) -> AsyncIterator[Lesson]:
     """A class with one PDF of these pages, on the nodes of these numbers (all by default)."""
     school = Classroom()
@@ -181,7 +185,7 @@ async def lesson(
     more = [school.add_person(f"student{row}", Role.STUDENT, FIRST + 2 * row) for row in range(students)]
     if more:
         school.do(school.teacher, CourseEnrol(school.course, tuple(each.number for each in more)))
-    made = Lesson(Nodes(folder, school), pdf, more)
+    made = Lesson(Nodes(folder, school, timeouts), pdf, more)
     for number in numbers or VOTERS:
         made.start(number)
     try:

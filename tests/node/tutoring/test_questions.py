@@ -6,8 +6,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from lms_desktop.node.errors import PeerError
-from lms_desktop.node.tutoring import answering
-from lms_desktop.node.tutoring import answering as answering_module
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.tutoring.answering import Answering
 from lms_desktop.node.tutoring.permission import Permission
 from lms_desktop.node.tutoring.streams import ENDS
@@ -45,7 +44,7 @@ JUDGED = Judged(Verdict.ANSWERED, 700, 300, "", SOURCE)
 class Desk:
     """What answers questions, on a real ledger. `sent` is what the worker was told, while it listens."""
 
-    def __init__(self) -> None:
+    def __init__(self, timeouts: Timeouts = DEFAULT_TIMEOUTS) -> None:
         self.school = Classroom()
         self.replica = Replica()
         self.replica.apply(self.school.entries)
@@ -54,7 +53,9 @@ class Desk:
         self.sent: list[Order] = []
         self.listens = True
         key = self.school.machines[MACHINE]
-        self.answering = Answering(MACHINE, key, self.school.cluster_id, permission, self._send, now_ms)
+        self.answering = Answering(
+            MACHINE, key, self.school.cluster_id, permission, self._send, now_ms, timeouts
+        )
 
     def apply(self) -> None:
         """What was written in the school since."""
@@ -189,9 +190,9 @@ def test_the_last_that_wait_for_the_model_are_left_to_a_host_with_fewer(
     assert desk.cancelled() == [asked[number] for number in handed_back]
 
 
-def test_a_question_that_comes_back_is_not_handed_back_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(answering, "MOVING_S", 0.0)
-    desk = Desk()
+def test_a_question_that_comes_back_is_not_handed_back_again() -> None:
+    timeouts = Timeouts(rebalance_cooldown_s=0.0)
+    desk = Desk(timeouts=timeouts)
     desk.begin(desk.ask())
     ask_id = desk.ask()
     raw = desk.answering._questions[ask_id].ask.raw
@@ -265,19 +266,18 @@ def test_what_was_found_is_told_once_if_the_next_worker_finds_the_same() -> None
     assert (kinds.count(Judged), kinds.count(Quoted), kinds[-1]) == (1, 1, Answered)
 
 
-def test_a_question_ends_at_its_deadline_even_if_no_worker_comes(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(answering_module, "DEADLINE_S", 0.0)
-    desk = Desk()
+def test_a_question_ends_at_its_deadline_even_if_no_worker_comes() -> None:
+    timeouts = Timeouts(answer_deadline_s=0.0)
+    desk = Desk(timeouts=timeouts)
     desk.listens = False
     ask_id = desk.ask()
     desk.answering.tick()
     assert desk.failure(ask_id) == "deadline"
 
 
-def test_a_question_is_withdrawn_when_nobody_looks_for_its_answer(monkeypatch: pytest.MonkeyPatch) -> None:
-    desk = Desk()
+def test_a_question_is_withdrawn_when_nobody_looks_for_its_answer() -> None:
+    desk = Desk(Timeouts(answer_abandoned_after_s=-1.0))
     ask_id = desk.ask()
-    monkeypatch.setattr(answering_module, "VANISHED_S", -1.0)
     desk.answering.tick()
     assert desk.sent[-1] == Cancel(ask_id)
     assert desk.failure(ask_id) == "cancelled"

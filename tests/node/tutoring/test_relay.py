@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.node.errors import PeerError
-from lms_desktop.node.tutoring import relay as relay_module
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.tutoring import streams, tutoring
 from lms_desktop.node.tutoring.relay import Relay
 from lms_desktop.protocol.peers import GetQuestionNews, QuestionNews, RelayAsk
@@ -48,8 +48,8 @@ def host(station: Station, news: Tell) -> list[bytes]:
 
 
 @asynccontextmanager
-async def relaying() -> AsyncIterator[tuple[Relay, Station]]:
-    async with stations(SEAT, HOST) as (seat, other):
+async def relaying(timeouts: Timeouts = DEFAULT_TIMEOUTS) -> AsyncIterator[tuple[Relay, Station]]:
+    async with stations(SEAT, HOST, timeouts=timeouts) as (seat, other):
         relay = Relay(SEAT, seat.links, lambda _: [HOST])
         try:
             yield relay, other
@@ -129,10 +129,10 @@ def test_the_news_of_a_question_do_not_wait_for_those_of_an_earlier_one(
 ) -> None:
     news = streams.news
     monkeypatch.setattr(tutoring, "news", lambda read, _: news(read, 600.0))  # of the earlier one: none
-    monkeypatch.setattr(relay_module, "ANSWER_S", 600.0)
+    timeouts = Timeouts(relay_request_timeout_s=600.0)
 
     async def story() -> None:
-        async with lesson(tmp_path, 4, 6, hosts=[4]) as given:
+        async with lesson(tmp_path, 4, 6, hosts=[4], timeouts=timeouts) as given:
             seat, answering = given.node(6), given.node(4).tutoring.answering
             answering.held = True
             given.node(4).tutoring._watch_model = lambda: None  # type: ignore[method-assign]
@@ -159,13 +159,11 @@ def _nothing(_: Sequence[bytes]) -> tuple[QuestionNews, ...]:
 
 
 @pytest.mark.parametrize("news", [_without_end, _forgotten, _nothing])
-def test_a_host_that_never_ends_a_question_cannot_fill_this_machine(
-    news: Tell, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(relay_module, "DEADLINE_S", 2.0, raising=False)
+def test_a_host_that_never_ends_a_question_cannot_fill_this_machine(news: Tell) -> None:
+    timeouts = Timeouts(relay_deadline_s=2.0)
 
     async def story() -> None:
-        async with relaying() as (relay, other):
+        async with relaying(timeouts=timeouts) as (relay, other):
             question, polls = ask(), 0
 
             def counted(ids: Sequence[bytes]) -> tuple[QuestionNews, ...]:

@@ -10,13 +10,14 @@ import psutil
 import pytest
 
 from lms_desktop.node.errors import PeerError
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.tutoring import process as process_module
 from lms_desktop.node.tutoring import supervisor as supervisor_module
 from lms_desktop.node.tutoring.process import WorkerProcess
 from lms_desktop.node.tutoring.supervisor import Supervisor, WorkerKind
 from lms_desktop.protocol.tutor import Answered, Failed, Ready, Report
 from tests.node.stations import Station, until
-from tests.node.tutoring.school import Lesson, TutoredNode, ended, lesson, run
+from tests.node.tutoring.school import PATIENT, Lesson, TutoredNode, ended, lesson, run
 
 pytestmark = pytest.mark.slow
 
@@ -24,9 +25,9 @@ SEAT = 6
 
 
 @asynccontextmanager
-async def ready_seat(folder: Path) -> AsyncIterator[tuple[Lesson, TutoredNode]]:
+async def ready_seat(folder: Path, timeouts: Timeouts = PATIENT) -> AsyncIterator[tuple[Lesson, TutoredNode]]:
     """A student's machine whose light worker has answered a question already."""
-    async with lesson(folder, SEAT) as given:
+    async with lesson(folder, SEAT, timeouts=timeouts) as given:
         seat = given.node(SEAT)
         assert await answered(given, seat)
         yield given, seat
@@ -50,13 +51,11 @@ def test_a_killed_worker_is_replaced_and_nothing_is_lost(tmp_path: Path) -> None
     run(story())
 
 
-def test_a_worker_that_hangs_is_killed_and_its_questions_are_answered(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(supervisor_module, "SILENT_S", 3.0)
+def test_a_worker_that_hangs_is_killed_and_its_questions_are_answered(tmp_path: Path) -> None:
+    timeouts = Timeouts(worker_heartbeat_timeout_s=3.0)
 
     async def story() -> None:
-        async with ready_seat(tmp_path) as (given, seat):
+        async with ready_seat(tmp_path, timeouts=timeouts) as (given, seat):
             before = seat.worker
             assert before is not None
             psutil.Process(before).suspend()
@@ -66,13 +65,11 @@ def test_a_worker_that_hangs_is_killed_and_its_questions_are_answered(
     run(story())
 
 
-def test_a_worker_whose_connection_is_gone_is_replaced(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(supervisor_module, "SILENT_S", 3.0)
+def test_a_worker_whose_connection_is_gone_is_replaced(tmp_path: Path) -> None:
+    timeouts = Timeouts(worker_heartbeat_timeout_s=3.0)
 
     async def story() -> None:
-        async with ready_seat(tmp_path) as (given, seat):
+        async with ready_seat(tmp_path, timeouts=timeouts) as (given, seat):
             before, worker = seat.worker, seat.tutoring._supervisor._worker
             assert worker is not None
             worker._reader.close()
@@ -154,7 +151,7 @@ def test_a_worker_that_cannot_be_started_leaves_nothing_behind(
 def test_a_worker_that_takes_too_much_memory_is_replaced_ever_more_rarely(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(supervisor_module, "BACK_OFF_S", (0.1, 0.1, 30.0))
+    timeouts = Timeouts(worker_restart_backoff_s=(0.1, 0.1, 30.0))
 
     async def story() -> None:
         station = Station(1)
@@ -167,6 +164,7 @@ def test_a_worker_that_takes_too_much_memory_is_replaced_ever_more_rarely(
             on_report=lambda report: note(report),
             on_ended=faults.append,
             memory=1 << 20,
+            timeouts=timeouts,
         )
 
         def note(report: Report) -> None:
@@ -201,10 +199,10 @@ def test_a_tutor_that_does_not_start_is_told_and_not_waited_for(
 ) -> None:
     broken = [sys.executable, "-c", "raise SystemExit('no encoder here')"]
     monkeypatch.setattr(process_module, "child_command", lambda *_: broken)
-    monkeypatch.setattr(supervisor_module, "BACK_OFF_S", (0.1,))
+    timeouts = Timeouts(worker_restart_backoff_s=(0.1,))
 
     async def story() -> None:
-        async with lesson(tmp_path, SEAT) as given:
+        async with lesson(tmp_path, SEAT, timeouts=timeouts) as given:
             seat, ask = given.node(SEAT), given.ask()
             await seat.tutoring.relay.ask(ask.raw)
             (*_, end) = await ended(seat, ask.ask_id)
@@ -223,7 +221,12 @@ def test_a_worker_that_nobody_wants_ends_without_blame(tmp_path: Path) -> None:
         station = Station(1)
         faults: list[bool] = []
         supervisor = Supervisor(
-            station.context, station.admission, tmp_path, on_report=lambda _: None, on_ended=faults.append
+            station.context,
+            station.admission,
+            tmp_path,
+            on_report=lambda _: None,
+            on_ended=faults.append,
+            timeouts=PATIENT,
         )
         try:
             supervisor.want(WorkerKind.LIGHT)

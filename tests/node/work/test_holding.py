@@ -2,12 +2,14 @@
 
 from collections.abc import AsyncIterator, Coroutine
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from lms_desktop.node.errors import DiskFull, PeerError
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.work import holding
 from lms_desktop.node.work.outbox import Outbox
 from lms_desktop.protocol.local import ItemChanged
@@ -28,9 +30,9 @@ Tickets = tuple[tuple[int, bytes], ...]
 
 
 @asynccontextmanager
-async def without_quorum(folder: Path) -> AsyncIterator[Nodes]:
+async def without_quorum(folder: Path, timeouts: Timeouts = DEFAULT_TIMEOUTS) -> AsyncIterator[Nodes]:
     """One voter of three runs; two more of its machines are heard of by nobody."""
-    async with classroom(folder, HOLDER) as nodes:
+    async with classroom(folder, HOLDER, timeouts=timeouts) as nodes:
         await until(lambda: nodes.running[HOLDER].ledger.applied == len(nodes.school.entries))
         yield nodes
 
@@ -145,14 +147,12 @@ def test_a_machine_holds_so_many_items_and_bytes(
     run(story())
 
 
-def test_what_is_held_leaves_the_disk_when_it_has_its_outcome(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_what_is_held_leaves_the_disk_when_it_has_its_outcome(tmp_path: Path) -> None:
     """It may be erased from the ledger later, and nobody would look for it here."""
-    monkeypatch.setattr(holding, "LOOK_S", 0.05)
+    timeouts = Timeouts(handoff_interval_s=0.05)
 
     async def story() -> None:
-        async with without_quorum(tmp_path) as nodes:
+        async with without_quorum(tmp_path, timeouts=timeouts) as nodes:
             school, holder = nodes.school, nodes.running[HOLDER]
             secret = b"what nobody may read again"
             envelope = school.sign(school.lane(school.alice), WrappedKeysSet(secret))
@@ -173,10 +173,10 @@ def test_what_is_held_leaves_the_disk_when_it_has_its_outcome(
 
 
 def test_its_author_is_told_who_holds_it_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(holding, "LOOK_S", 0.05)
+    timeouts = Timeouts(handoff_interval_s=0.05)
 
     async def story() -> None:
-        async with without_quorum(tmp_path) as nodes:
+        async with without_quorum(tmp_path, timeouts=timeouts) as nodes:
             holder, alice = nodes.running[HOLDER], nodes.school.alice
             item = await holder.work._delivery.submit(wrapped(nodes.school, alice).raw, None, "keys")
             sent: list[int] = []
@@ -195,15 +195,12 @@ def test_its_author_is_told_who_holds_it_too(tmp_path: Path, monkeypatch: pytest
     run(story())
 
 
-def test_what_its_author_took_back_goes_in_from_no_holder(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_what_its_author_took_back_goes_in_from_no_holder(tmp_path: Path) -> None:
     """The machine that it was written on may be off when the class can write again."""
-    monkeypatch.setattr(holding, "LOOK_S", 0.05)
-    monkeypatch.setattr(holding, "PATIENCE_S", 0.0)
+    timeouts = Timeouts(handoff_interval_s=0.05, handoff_delay_s=0.0)
 
     async def story() -> None:
-        async with without_quorum(tmp_path) as nodes:
+        async with without_quorum(tmp_path, timeouts=timeouts) as nodes:
             school, holder = nodes.school, nodes.running[HOLDER]
             envelope, name = submission(nodes)
             author = Author(envelope.author, school.alice.key, envelope.lane)
@@ -226,10 +223,10 @@ def test_what_its_author_took_back_goes_in_from_no_holder(
 def test_every_machine_that_holds_it_is_told_that_it_was_taken_back(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(holding, "LOOK_S", 0.05)
+    timeouts = Timeouts(handoff_interval_s=0.05)
 
     async def story() -> None:
-        async with without_quorum(tmp_path) as nodes:
+        async with without_quorum(tmp_path, timeouts=timeouts) as nodes:
             holder, author = nodes.running[HOLDER], nodes.school.lane(nodes.school.alice)
             near = [4, 6]
 
@@ -274,14 +271,11 @@ def test_a_forged_ticket_is_not_kept(tmp_path: Path) -> None:
     run(story())
 
 
-def test_what_is_held_is_handed_in_beside_the_own_outbox_past_a_lane_with_a_gap(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(holding, "LOOK_S", 0.05)
-    monkeypatch.setattr(holding, "PATIENCE_S", 0.0)
+def test_what_is_held_is_handed_in_beside_the_own_outbox_past_a_lane_with_a_gap(tmp_path: Path) -> None:
+    timeouts = Timeouts(handoff_interval_s=0.05, handoff_delay_s=0.0)
 
     async def story() -> None:
-        async with without_quorum(tmp_path) as nodes:
+        async with without_quorum(tmp_path, timeouts=timeouts) as nodes:
             school, holder = nodes.school, nodes.running[HOLDER]
             gap = wrapped(school, school.lane(school.alice), seq=5)
             good = wrapped(school, school.bob)
@@ -292,16 +286,14 @@ def test_what_is_held_is_handed_in_beside_the_own_outbox_past_a_lane_with_a_gap(
             await until(lambda: holder.ledger.outcome(good.author, good.lane, good.seq) is not None)
             await until(lambda: held(nodes) == [gap.raw])
             assert not holder.outbox.items
-            monkeypatch.setattr(holding, "TRIED_S", 0.0)
-            monkeypatch.setattr(holding, "KEEP_MS", -1)
+            holder.host.timeouts = replace(timeouts, handoff_expiry_delay_s=0.0, handoff_retention_ms=-1)
             await until(lambda: not held(nodes))
 
     run(story())
 
 
 def test_a_disk_that_fails_once_does_not_end_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(holding, "LOOK_S", 0.05)
-    monkeypatch.setattr(holding, "PATIENCE_S", 0.0)
+    timeouts = Timeouts(handoff_interval_s=0.05, handoff_delay_s=0.0)
     failures: list[BaseException] = [DiskFull("full"), OSError("full"), RuntimeError("broken")]
     erase = Outbox.erase
 
@@ -313,7 +305,7 @@ def test_a_disk_that_fails_once_does_not_end_it(tmp_path: Path, monkeypatch: pyt
     monkeypatch.setattr(Outbox, "erase", failing)
 
     async def story() -> None:
-        async with without_quorum(tmp_path) as nodes:
+        async with without_quorum(tmp_path, timeouts=timeouts) as nodes:
             assert await hold(nodes, wrapped(nodes.school, nodes.school.alice))
             nodes.start(4)
             await until(lambda: not failures and not held(nodes))

@@ -2,10 +2,8 @@
 
 from pathlib import Path
 
-import pytest
-
 from lms_desktop.node.machine.loop import SYSTEM, Clock
-from lms_desktop.node.work import planned
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.school.announcements import Announcement, AnnouncementPublish
 from lms_desktop.school.drafts import DraftKeep, Plan, Unpublished, proof
 from lms_desktop.school.schema import packed
@@ -56,11 +54,11 @@ async def ticking(nodes: Nodes, *which: Node) -> None:
     await until(published)
 
 
-def test_two_keepers_at_once_publish_it_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(planned, "TURN_S", 0.0)
+def test_two_keepers_at_once_publish_it_once(tmp_path: Path) -> None:
+    timeouts = Timeouts(publish_stagger_s=0.0)
 
     async def story() -> None:
-        async with classroom(tmp_path) as nodes:
+        async with classroom(tmp_path, timeouts=timeouts) as nodes:
             await plan(nodes, now_ms(), *nodes.running)
             every = tuple(nodes.running.values())
             await ticking(nodes, *every)

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from lms_desktop.node.errors import PeerError
-from lms_desktop.node.work import delivery as delivery_module
+from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.work.delivery import GAP_MS
 from lms_desktop.node.work.outbox import Outbox, OutboxError
 from lms_desktop.node.work.outbox_file import Item
@@ -48,13 +48,11 @@ def test_a_followers_commands_take_effect_once_and_in_order(tmp_path: Path) -> N
     run(story())
 
 
-def test_a_submission_becomes_safe_and_its_receipt_is_true(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("lms_desktop.node.work.keeping.EXTRA_S", 60.0)  # both keepers' tickets are waited for
+def test_a_submission_becomes_safe_and_its_receipt_is_true(tmp_path: Path) -> None:
+    timeouts = Timeouts(extra_attestation_wait_s=60.0)  # both keepers' tickets are waited for
 
     async def story() -> None:
-        async with classroom(tmp_path) as nodes:
+        async with classroom(tmp_path, timeouts=timeouts) as nodes:
             node = await nodes.follower()
             data = random.Random(3).randbytes(3_500_000)
             envelope, name = hand_in(nodes.school, node, nodes.school.alice, data)
@@ -80,11 +78,11 @@ def test_a_submission_becomes_safe_and_its_receipt_is_true(
     run(story())
 
 
-def test_a_submission_survives_the_leader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("lms_desktop.node.work.keeping.EXTRA_S", 0.5)
+def test_a_submission_survives_the_leader(tmp_path: Path) -> None:
+    timeouts = Timeouts(extra_attestation_wait_s=0.5)
 
     async def story() -> None:
-        async with classroom(tmp_path) as nodes:
+        async with classroom(tmp_path, timeouts=timeouts) as nodes:
             leader = await nodes.leader()
             node = await nodes.follower()
             envelope, name = hand_in(nodes.school, node, nodes.school.alice, bytes(2_000_000))
@@ -220,13 +218,11 @@ def test_what_follows_a_missing_command_is_not_taken_and_ends_where_it_was(tmp_p
     run(story())
 
 
-def test_one_keeper_off_makes_it_accepted_first_and_safe_by_itself_later(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("lms_desktop.node.work.keeping.EXTRA_S", 0.5)
+def test_one_keeper_off_makes_it_accepted_first_and_safe_by_itself_later(tmp_path: Path) -> None:
+    timeouts = Timeouts(extra_attestation_wait_s=0.5)
 
     async def story() -> None:
-        async with classroom(tmp_path) as nodes:
+        async with classroom(tmp_path, timeouts=timeouts) as nodes:
             await nodes.leader()
             node = await nodes.follower()
             leader = await nodes.leader()
@@ -312,11 +308,11 @@ def test_who_may_not_submit_gets_no_ticket_and_is_told_so_by_the_ledger(tmp_path
     run(story())
 
 
-def test_a_lost_message_is_sent_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(delivery_module, "AGAIN_S", 0.2)
+def test_a_lost_message_is_sent_again(tmp_path: Path) -> None:
+    timeouts = Timeouts(proposal_retry_s=0.2)
 
     async def story() -> None:
-        async with classroom(tmp_path) as nodes:
+        async with classroom(tmp_path, timeouts=timeouts) as nodes:
             node = await nodes.follower()
             send = node.station.links.send
             lost = 0

@@ -1,0 +1,125 @@
+"""The timeouts and intervals that a node is started with."""
+
+from dataclasses import dataclass
+from typing import Final
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Timeouts:
+    """Timeouts and intervals, in seconds (`_s`) or milliseconds (`_ms`). The defaults are for production.
+
+    `Options.timeouts` reaches components as `links.timeouts` or `host.timeouts`; a component that has neither
+    takes a `timeouts` argument. Raft's own timers are in `raft.types.Settings`. A duration that no caller
+    needs to vary is a constant in its module.
+    """
+
+    # Consensus and transport
+    flush_delay_s: float = 0.05
+    """Longest delay before applied state is fsynced. The log itself is fsynced before it is acknowledged."""
+    voter_leader_timeout_ms: int = 5_000
+    """A voter that hears no leader for this long replicates from peers: it may have been demoted unawares."""
+    peer_ban_s: float = 60.0
+    """How long a peer that exceeded its rate limit is refused."""
+
+    # Learner replication
+    feed_poll_ms: int = 1_500
+    """How long an upstream peer holds a long poll. Must be shorter than `feed_request_timeout_s`."""
+    feed_request_timeout_s: float = 3.0
+    """How long a learner waits for its upstream peer to reply."""
+    feed_stale_after_s: float = 3.0
+    """Without a new head announcement for this long, a learner stops serving others and changes upstream."""
+    feed_segment_timeout_s: float = 30.0
+    """An upstream peer that offers segments is dropped if none has been fetched in this time."""
+    feed_leader_fallback_s: float = 10.0
+    """After this long without progress a learner may replicate from the leader."""
+    feed_isolation_timeout_s: float = 60.0
+    """A node that hears no known storage node for this long considers itself cut off."""
+    feed_busy_backoff_s: float = 1.0
+    """How long to avoid an upstream peer that has no free slot."""
+    feed_unreachable_backoff_s: float = 5.0
+    """How long to avoid an upstream peer that did not reply."""
+    feed_stale_backoff_s: float = 10.0
+    """How long to avoid an upstream peer whose announcements are old or cannot be verified."""
+    feed_invalid_backoff_s: float = 300.0
+    """How long to avoid an upstream peer that sent forged data."""
+
+    # Log segments and blobs
+    transfer_request_timeout_s: float = 3.0
+    """Timeout of one request for part of a segment or blob."""
+    segment_peer_backoff_s: float = 10.0
+    """How long to avoid a peer after a failed segment request."""
+    segment_stall_timeout_s: float = 10.0
+    """A segment download fails after this long without progress."""
+    maintenance_interval_s: float = 2.0
+    """Interval between rounds of log compaction, scrubbing and repair."""
+    scrub_interval_rounds: int = 120
+    """Maintenance rounds between the integrity checks of two segments."""
+    blob_peer_backoff_s: float = 2.0
+    """How long to avoid a peer after a failed blob request."""
+    blob_stall_timeout_s: float = 5.0
+    """A blob download fails after this long without progress."""
+    blob_retry_interval_s: float = 10.0
+    """Interval between attempts to replicate a missing blob."""
+    blob_gc_interval_s: float = 3_600.0
+    """Interval between garbage collections of unreferenced blobs."""
+
+    # Outbox and hinted handoff
+    proposal_retry_s: float = 2.0
+    """Initial delay before a command without an outcome is proposed again. It doubles on each retry."""
+    proposal_retry_max_s: float = 30.0
+    """Upper bound of that delay."""
+    extra_attestation_wait_s: float = 5.0
+    """How long a submission waits for one storage attestation more than it needs."""
+    handoff_interval_s: float = 1.0
+    """Interval between rounds of hinted handoff."""
+    handoff_delay_s: float = 30.0
+    """How long the cluster must have had a leader before a node proposes commands it holds for others."""
+    handoff_retention_ms: int = 14 * 86_400_000
+    """Age at which a held command without an outcome expires."""
+    handoff_expiry_delay_s: float = 600.0
+    """How long the cluster must have had a leader before expired commands are deleted."""
+    publish_stagger_s: float = 10.0
+    """Delay between the attempts of successive storage nodes to publish a scheduled item."""
+
+    # Backup and recovery
+    backup_sync_interval_ms: int = 60_000
+    """Interval at which nodes exchange the time of the latest backup."""
+    renewal_retry_s: float = 2.0
+    """Interval between requests to the voters to confirm this boot, until they have."""
+    renewal_learner_interval_s: float = 30.0
+    """Interval at which a learner checks that its boot is still confirmed."""
+    renewal_quorum_timeout_s: float = 30.0
+    """After this long unconfirmed, a minority's report of a later boot is enough to renew."""
+    run_save_interval_s: float = 1.0
+    """Interval at which the known boots of peers are saved."""
+    restart_notice_interval_s: float = 5.0
+    """Interval at which a leader notifies the nodes of an earlier epoch of a cluster restart."""
+    restart_notice_poll_s: float = 1.0
+    """Interval at which any other node checks whether it has become that leader."""
+    rollback_leader_wait_s: float = 0.75
+    """How long a starting voter waits for a leader before it asks peers whether its disk was rolled back."""
+    rollback_check_timeout_s: float = 5.0
+    """How long it keeps asking."""
+    rebuild_request_timeout_s: float = 1.0
+    """Timeout of one request to a voter to confirm that it stays available during a rebuild."""
+    rebuild_quorum_timeout_s: float = 5.0
+    """A rebuild is refused unless enough voters confirm in this time."""
+
+    # Tutor
+    relay_request_timeout_s: float = 4.0
+    """Timeout of one request to a tutor host, not counting a long poll."""
+    relay_deadline_s: float = 300.0
+    """Deadline of a question across all hosts. Must be longer than `answer_deadline_s`."""
+    answer_deadline_s: float = 120.0
+    """Deadline of a question on the host that answers it."""
+    answer_abandoned_after_s: float = 30.0
+    """A question is cancelled if nobody polls for its answer for this long."""
+    rebalance_cooldown_s: float = 3.0
+    """Time allowed for a redirected question to show in the other host's load."""
+    worker_heartbeat_timeout_s: float = 5.0
+    """A running worker that is silent for this long is restarted."""
+    worker_restart_backoff_s: tuple[float, ...] = (1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 60.0)
+    """Delays before successive restarts of a failing worker. The last one repeats."""
+
+
+DEFAULT_TIMEOUTS: Final = Timeouts()
