@@ -141,7 +141,7 @@ class DemoSchool:
             say(_("Founding the school on machine A"))
             administrator = await self.begin()
             say(_("Adding people"))
-            instructor, students = await self._add_people(administrator)
+            instructor, students = await self.add_people(administrator)
             say(_("Filling two courses; machines B and C join"))
             joining = asyncio.create_task(self._join_and_read(administrator))
             talked_of: dict[int, tuple[int, int]] = {}
@@ -149,7 +149,7 @@ class DemoSchool:
             async def fill(course: tuple[int, dict[str, Any]]) -> None:
                 talked_of[course[0]] = await self._seed_course(instructor, students, *course)
 
-            await for_each(enumerate(_courses(), start=1), fill, at_once=SIDE_BY_SIDE)
+            await for_each(enumerate(sample_courses(), start=1), fill, at_once=SIDE_BY_SIDE)
             await joining
             say(_("The tutor reads the pages; questions are asked and answered"))
             await talk(instructor, students, *talked_of[1])
@@ -172,7 +172,7 @@ class DemoSchool:
             host = next(row.machine for row in page.machines if row.name == seat.name)
             await machines.set_gpu_host(administrator, machine=host, on=True)
 
-    async def _add_people(self, administrator: Session) -> tuple[Session, list[Session]]:
+    async def add_people(self, administrator: Session) -> tuple[Session, list[Session]]:
         """Add the instructor and the students, and sign them in at the first seat."""
         sessions: dict[str, Session] = {}
 
@@ -289,7 +289,8 @@ def due_in_days(days: int, clock: str) -> int:
     return deadlines.from_local(at, ZONE)
 
 
-def _courses() -> list[dict[str, Any]]:
+def sample_courses() -> list[dict[str, Any]]:
+    """Return the bundled courses as `courses.json` describes them."""
     document = json.loads(resource("courses", "courses.json").read_text("utf-8"))
     courses: list[dict[str, Any]] = document["courses"]
     return courses

@@ -35,7 +35,7 @@ def _start() -> dict[str, float]:
     environment = {**child_environment(), "QT_QPA_PLATFORM": os.environ.get("QT_QPA_PLATFORM", "offscreen")}
     started = time.time()
     done = subprocess.run(
-        [sys.executable, "-m", "tests.bench.demo_started"],
+        [sys.executable, "-m", "tests.bench.demo_started", "--windowed"],
         env=environment,
         capture_output=True,
         text=True,

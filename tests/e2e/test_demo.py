@@ -1,53 +1,220 @@
-"""`lms-desktop demo`, by the command that people run."""
+"""`lms-desktop demo`, run as users run it. The first test is the default tier's end-to-end scenario."""
 
+import os
+import re
+import shutil
 import signal
 import subprocess
+import sys
+import sysconfig
 import time
+import venv
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import psutil
 import pytest
+from PIL import Image
 
-from lms_desktop.processes import child_command, child_environment
+from lms_desktop import verify
+from lms_desktop.processes import child_environment
+from lms_desktop.resources import resource
 
-pytestmark = pytest.mark.slow
-
-
-def test_what_cannot_work_is_refused_in_plain_words_before_anything_starts(tmp_path: Path) -> None:
-    file, school = tmp_path / "a file", tmp_path / "school"
-    file.touch()
-    (school / "A").mkdir(parents=True)
-    for words, folder, platform in (
-        ("Nothing can be written there", file / "below it", "offscreen"),
-        ("holds a school already", school, "offscreen"),
-        ("Qt does not start here", tmp_path / "new", "no such platform"),
-    ):
-        refused = subprocess.run(
-            child_command("demo", "--keep", str(folder)),
-            env=child_environment() | {"QT_QPA_PLATFORM": platform},
-            capture_output=True,
-            text=True,
-            timeout=100,
-        )
-        assert refused.returncode == 1, words
-        assert words in refused.stderr
-        assert len(refused.stderr.splitlines()) == 1
-        assert not refused.stdout
+SCREENSHOTS = ["1-course", "2-submitted", "3-failover", "4-grading", "5-graded", "6-tutor"]
+posix_only = pytest.mark.skipif(sys.platform == "win32", reason="uses POSIX signals or paths")
 
 
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
-def test_the_machines_end_with_the_demo_however_it_ends(tmp_path: Path, number: signal.Signals) -> None:
-    environment = child_environment() | {"TMPDIR": str(tmp_path), "QT_QPA_PLATFORM": "offscreen"}
-    with subprocess.Popen(child_command("demo"), env=environment) as demo:
-        deadline = time.monotonic() + 180
-        while len(list(tmp_path.glob("lms-demo-*/*/machine/link.json"))) < 3 and time.monotonic() < deadline:
+@contextmanager
+def start(
+    folder: Path, *arguments: str, python: str = sys.executable, **variables: str
+) -> Iterator[subprocess.Popen[str]]:
+    """Start the demo in `folder`, with no display or system fonts and with `folder/tmp` as its TMPDIR."""
+    (folder / "tmp").mkdir(exist_ok=True)
+    fonts = folder / "fonts.conf"
+    fonts.write_text(f"<fontconfig><cachedir>{folder / 'fonts'}</cachedir></fontconfig>")
+    environment = child_environment() | {"TMPDIR": str(folder / "tmp"), "FONTCONFIG_FILE": str(fonts)}
+    if sys.platform == "linux":  # elsewhere there is always a display, and only "offscreen" hides it
+        for name in ("DISPLAY", "WAYLAND_DISPLAY", "QT_QPA_PLATFORM"):
+            environment.pop(name, None)
+    with subprocess.Popen(
+        [python, "-m", "lms_desktop", "demo", *arguments],
+        cwd=folder,
+        env=environment | variables,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        encoding="utf-8",
+        start_new_session=True,
+    ) as demo:
+        try:
+            yield demo
+        finally:
+            demo.kill()
+
+
+def finish(demo: subprocess.Popen[str], status: int = 0) -> tuple[str, str]:
+    """Wait for the expected exit status, and return the remaining stdout and stderr."""
+    output, errors = demo.communicate()
+    assert demo.returncode == status, output + errors
+    assert "Traceback" not in errors
+    return output, errors
+
+
+def read_until(demo: subprocess.Popen[str], text: str) -> str:
+    """Return the next line of stdout that contains `text`."""
+    assert demo.stdout is not None
+    line = next((line for line in demo.stdout if text in line), None)
+    assert line is not None, demo.communicate()
+    return line
+
+
+@pytest.fixture
+def materials(tmp_path: Path) -> str:
+    folder = tmp_path / "Oceans"
+    (folder / "Week 1").mkdir(parents=True)
+    shutil.copy(resource("courses", "reefs.pdf"), folder / "Week 1")
+    (folder / "broken.pdf").write_text("not a PDF")
+    return str(folder)
+
+
+def test_without_a_display_the_scenario_survives_the_leader_and_saves_its_evidence(tmp_path: Path) -> None:
+    earlier = tmp_path / "demo-output" / "run-1" / "receipt.pdf"
+    earlier.parent.mkdir(parents=True)
+    earlier.write_text("from an earlier run")
+    with start(tmp_path, "--keep", "nodes") as demo:
+        output, _ = finish(demo)
+
+    assert re.findall(r"^\[(\d)/7\]", output, re.MULTILINE) == list("1234567")
+    pids = dict(re.findall(r"Node (\w): process (\d+)", output))
+    assert len(set(pids.values())) == 3
+    assert not any(psutil.pid_exists(int(pid)) for pid in pids.values())
+    (killed,) = re.findall(r"Killed node (\w)", output)
+    (leader,) = re.findall(r"Node (\w) is the new leader", output)
+    assert leader != killed
+    assert "Mia Larsen received 18/20" in output
+    answer = output.partition("Answer, quoted from the course:")[2]
+    assert re.search(r"\[1\] Counting the Cost.*, page \d", answer)
+    assert "middle" in answer
+
+    saved = tmp_path / "demo-output" / "run-2"
+    assert output.endswith(f"{saved}\n")
+    assert earlier.read_text() == "from an earlier run"
+    screenshots = sorted(saved.glob("*.png"))
+    assert [path.stem for path in screenshots] == SCREENSHOTS
+    assert len({path.read_bytes() for path in screenshots}) == len(SCREENSHOTS)
+    for path in screenshots:
+        with Image.open(path) as image:
+            assert image.size == (1366, 768)
+            assert image.getcolors(256) is None, f"{path.name} is blank"
+    data = tmp_path / "nodes" / leader / "machine"
+    assert (
+        verify.main([str(saved / "receipt.pdf"), f"--file={saved / 'homework.pdf'}", f"--data={data}"]) == 0
+    )
+
+
+@pytest.mark.slow
+def test_with_an_unusable_display_the_tutor_cites_the_users_materials(tmp_path: Path, materials: str) -> None:
+    with start(tmp_path, "--materials", materials, "--output", "out", DISPLAY=":9999") as demo:
+        output, _ = finish(demo)
+    assert re.search(r"Skipped\. The file is not a PDF\.\s+- broken\.pdf", output)
+    assert "Material: Week 1 / reefs" in output
+    assert re.search(r"\[1\] reefs, page \d", output)
+    assert (tmp_path / "out" / "run-1" / "6-tutor.png").exists()
+
+
+@posix_only
+@pytest.mark.slow
+def test_the_windowed_demo_takes_materials_and_a_question(tmp_path: Path, materials: str) -> None:
+    arguments = ("--windowed", "--materials", materials, "--question", "Why do corals bleach?")
+    with start(tmp_path, *arguments, QT_QPA_PLATFORM="offscreen") as demo:
+        assert "Why do corals bleach?" in read_until(demo, "Question:")
+        assert "reefs, page" in read_until(demo, "[1]")
+        demo.terminate()
+        finish(demo)
+
+
+@posix_only
+@pytest.mark.slow
+def test_without_the_encoder_both_modes_say_how_to_add_the_tutor(tmp_path: Path, materials: str) -> None:
+    prefix = tmp_path / "venv"  # the encoder is installed per environment; this one borrows only the packages
+    venv.create(prefix, symlinks=True)
+    (packages,) = prefix.glob("lib/*/site-packages")
+    (packages / "borrowed.pth").write_text(sysconfig.get_path("purelib"))
+    python = str(prefix / "bin" / "python")
+    command = f"{python} -m lms_desktop tutor get"
+    with start(tmp_path, "--headless", python=python) as demo:
+        output, _ = finish(demo)
+    assert "received 18/20" in output
+    assert command in output
+    with start(
+        tmp_path, "--windowed", "--materials", materials, python=python, QT_QPA_PLATFORM="offscreen"
+    ) as demo:
+        read_until(demo, command)
+        read_until(demo, "Assignment:")
+        demo.terminate()
+        finish(demo)
+
+
+@pytest.mark.slow
+def test_a_failed_step_is_named_and_sets_the_exit_status(tmp_path: Path) -> None:
+    with start(tmp_path) as demo:
+        read_until(demo, "[1/7]")
+        (tmp_path / "demo-output" / "run-1").rmdir()
+        _, errors = finish(demo, 1)
+    assert "Step 2 (Publishing the course) failed" in errors
+    assert not list(tmp_path.glob("tmp/lms-demo-*"))
+
+
+@posix_only
+@pytest.mark.slow
+@pytest.mark.parametrize("moment", ["[1/7]", "4-grading.png"])
+def test_ctrl_c_stops_the_scenario_and_all_its_processes(tmp_path: Path, moment: str) -> None:
+    with start(tmp_path) as demo:
+        read_until(demo, moment)
+        children = psutil.Process(demo.pid).children(recursive=True)
+        os.killpg(demo.pid, signal.SIGINT)
+        finish(demo, 130)
+    assert not psutil.wait_procs(children, 90)[1]
+    assert not list(tmp_path.glob("tmp/lms-demo-*"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (["--keep", "file/below"], "Nothing can be written there"),
+        (["--keep", "school"], "holds a school already"),
+        (["--windowed"], "Qt does not start here"),
+        (["--output", "file"], "Choose another folder with --output"),
+        (["--materials", "missing"], "The folder cannot be read"),
+        (["--materials", "school"], "The folder has no usable files"),
+    ],
+)
+def test_unusable_arguments_are_refused_before_any_node_starts(
+    tmp_path: Path, arguments: list[str], message: str
+) -> None:
+    (tmp_path / "file").touch()
+    (tmp_path / "school" / "A").mkdir(parents=True)
+    with start(tmp_path, *arguments, QT_QPA_PLATFORM="no such platform") as demo:
+        output, errors = finish(demo, 1)
+    assert message in errors
+    assert len(errors.splitlines()) == 1
+    assert "[1/7]" not in output
+
+
+@posix_only
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["SIGTERM", "SIGKILL"])
+def test_the_nodes_end_with_the_windowed_demo_however_it_ends(tmp_path: Path, name: str) -> None:
+    with start(tmp_path, "--windowed", QT_QPA_PLATFORM="offscreen") as demo:
+        while len(list(tmp_path.glob("tmp/lms-demo-*/*/machine/link.json"))) < 3:
             assert demo.poll() is None
             time.sleep(0.05)
         nodes = psutil.Process(demo.pid).children(recursive=True)
         assert len(nodes) >= 3
-        demo.send_signal(number)
-    _, alive = psutil.wait_procs(nodes, 90)
-    assert not alive
-    if number is not signal.SIGKILL:
+        demo.send_signal(signal.Signals[name])
+        demo.communicate()
+    assert not psutil.wait_procs(nodes, 90)[1]
+    if name == "SIGTERM":
         assert demo.returncode == 0
-        assert not list(tmp_path.iterdir())
+        assert not list((tmp_path / "tmp").iterdir())

@@ -135,7 +135,7 @@ def test_with_its_add_on_it_writes_answers(bundle: Path, tmp_path: Path) -> None
 
 
 def test_the_demo_opens_and_needs_no_library_that_the_bundle_carries(bundle: Path, tmp_path: Path) -> None:
-    with start(bundle, tmp_path, "demo") as demo:
+    with start(bundle, tmp_path, "demo", "--windowed") as demo:
         try:
             nodes = children(demo, 3)
             foreign = {library for process in (demo.pid, *nodes) for library in from_outside(bundle, process)}

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from PySide6.QtCore import QCoreApplication, QEvent, QPoint
+from PySide6.QtCore import QPoint
 from PySide6.QtGui import QColor, QPainter
 from PySide6.QtWidgets import QDialog, QWidget
 
+from lms_desktop.views.frame.offscreen import grab
 from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.screen.page import Place
 from lms_desktop.views.widgets.dialogs import Dialog
@@ -29,9 +30,7 @@ class Camera:
         """Write `widget`, with `dialog` over its middle."""
         if self._wanted and not any(part in name for part in self._wanted):
             return
-        for _pass in range(3):  # what has just changed is laid out, from the inside to the areas around it
-            QCoreApplication.sendPostedEvents(None, QEvent.Type.LayoutRequest)
-        picture = widget.grab()
+        picture = grab(widget)
         if dialog is not None:
             painter = QPainter(picture)
             painter.fillRect(widget.rect(), QColor(0, 0, 0, 96))

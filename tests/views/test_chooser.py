@@ -70,7 +70,7 @@ def test_the_demo_does_not_wait_for_a_tutor_that_cannot_run(run: Runner, monkeyp
 def test_ctrl_c_ends_the_demo_whole(tmp_path: Path, moment: str) -> None:
     """A terminal interrupts all processes of the command at once."""
     demo = subprocess.Popen(
-        child_command("demo"),
+        child_command("demo", "--windowed"),
         env={**child_environment(), "QT_QPA_PLATFORM": "offscreen", "TMPDIR": str(tmp_path)},
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

@@ -22,6 +22,7 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.work import claims, receipts
 from lms_desktop.client.work.assignment import AssignmentDetails, assignment_page
 from lms_desktop.client.work.lost_work import LostWork
+from lms_desktop.demo.cluster import verify_on
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
 from lms_desktop.demo.seats import Seat
 from lms_desktop.node.links import school_file
@@ -35,7 +36,6 @@ from lms_desktop.views.frame.inbox import place_of
 from lms_desktop.views.screen.page import Place
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, eventually, hand_in, open_classroom
-from tests.e2e.story.handing_in import verify_on
 from tests.e2e.test_admin import admin
 from tests.node.stations import Station
 from tests.views.actor import Actor

@@ -11,10 +11,10 @@ from PySide6.QtWidgets import QApplication, QLabel, QPushButton, QScrollBar
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.questions import questions as api
+from lms_desktop.demo.cluster import until
 from lms_desktop.school.questions import QuestionRow, QuestionState
 from lms_desktop.views.questions.thread import ThreadView
 from lms_desktop.views.screen.page import Place
-from tests.e2e.story.cast import until
 from tests.views import talks
 from tests.views.actor import Actor
 from tests.views.gate import faults

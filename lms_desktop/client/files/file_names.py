@@ -66,7 +66,7 @@ def _portable_path(name: str) -> list[str]:
 def _portable_part(part: str) -> str:
     """A part with its ending whole; one that begins with a dot (`.gitignore`) still does."""
     dot = "." if part.startswith(".") and part.strip(". ") else ""
-    name = PurePosixPath(portable(part, longest=len(part.encode()) + 1))
+    name = PurePosixPath(portable(part, longest=len(part.encode(errors="replace")) + 1))
     whole = len(name.name.encode()) < PART_BYTES
     return dot + (name.name if whole else portable(name.stem, end=name.suffix))
 

@@ -464,6 +464,8 @@ class CoursePage(Page):
             self.tabs.addTab(part, title)
         if place.item == "announcements":
             self.tabs.setCurrentWidget(self.announcements)
+        elif place.item == "materials":
+            self.tabs.setCurrentWidget(self.materials)
         self._wanted = place.item if isinstance(place.item, int) else 0  # one of its people
         if self._wanted:
             self.tabs.setCurrentWidget(self.people)

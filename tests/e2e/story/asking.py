@@ -12,11 +12,12 @@ from lms_desktop.client.questions import tutor
 from lms_desktop.client.questions.exchanges import Exchange
 from lms_desktop.client.questions.tutor import Asking, Token, TutorAnswered, TutorFailed, Update
 from lms_desktop.client.session import Session
+from lms_desktop.demo.cluster import until
 from lms_desktop.demo.school import ADMINISTRATOR, INSTRUCTOR
 from lms_desktop.demo.seats import Seat
 from lms_desktop.school.materials import Material
 from lms_desktop.trust.asks import Verdict
-from tests.e2e.story.cast import Cast, StoryFailed, expect, until
+from tests.e2e.story.cast import Cast, StoryFailed, expect
 from tests.e2e.story.handing_in import MIA
 from tests.e2e.story.modelling import add_model, can_generate
 from tests.tutor import scans

@@ -9,6 +9,7 @@ from lms_desktop.client.grading import grading
 from lms_desktop.client.questions import questions
 from lms_desktop.client.work import submit
 from lms_desktop.client.work.assignment import assignment_page
+from lms_desktop.demo.cluster import until, verify_on
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.demo.seats import Seat
 from lms_desktop.protocol.local import NodeStatus
@@ -16,9 +17,9 @@ from lms_desktop.resources import resource
 from lms_desktop.school.assignments import AssignmentRow
 from lms_desktop.school.materials import MaterialRow
 from tests.e2e.lab import holds, only_file, sha256_of
-from tests.e2e.story.cast import Cast, expect, until
+from tests.e2e.story.cast import Cast, expect
 from tests.e2e.story.declining import TO_INSTRUCTOR
-from tests.e2e.story.handing_in import MIA, YUSUF, ZOFIA, verify, verify_on
+from tests.e2e.story.handing_in import MIA, YUSUF, ZOFIA, verify
 from tests.e2e.story.marking import CORRECTED, GRADES
 from tests.e2e.story.opening import MATERIAL, TASK
 from tests.e2e.story.replying import REPLY

@@ -1,19 +1,14 @@
 """Who and what the story is played with: the seats, the people's sessions, and what is found on the way."""
 
-import asyncio
-from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from lms_desktop.client import signin
 from lms_desktop.client.session import Session
+from lms_desktop.demo.cluster import find_leader
 from lms_desktop.demo.school import SEATS
-from lms_desktop.demo.seats import PATIENCE_S, Seat, close_seats, make_seats
-
-_POLL_S = 0.05
-
-T = TypeVar("T")
+from lms_desktop.demo.seats import Seat, close_seats, make_seats
 
 
 class StoryFailed(Exception):
@@ -24,18 +19,6 @@ def expect(holds: bool, message: str) -> None:
     """Raise StoryFailed with the message unless the claim holds."""
     if not holds:
         raise StoryFailed(message)
-
-
-async def until(look: Callable[[], Awaitable[T | None]], message: str) -> T:
-    """Look until there is something (not None, not False). Raises StoryFailed(message) past the deadline."""
-    try:
-        async with asyncio.timeout(PATIENCE_S):
-            while True:
-                if found := await look():
-                    return found
-                await asyncio.sleep(_POLL_S)
-    except TimeoutError:
-        raise StoryFailed(message) from None
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,19 +82,9 @@ class Cast:
         self.sessions[login] = session
         return session
 
-    async def leader(self, *, besides: int | None = None) -> Seat:
-        """The seat that leads now, once all running machines agree; not the machine `besides`."""
-
-        async def look() -> Seat | None:
-            running = [seat for seat in self.school_seats if seat.alive]
-            statuses = [await seat.status() for seat in running]
-            leading = [
-                seat for seat, status in zip(running, statuses, strict=True) if status.role == "leader"
-            ]
-            agreed = {status.leader for status in statuses}
-            return leading[0] if len(leading) == 1 and len(agreed) == 1 and agreed != {besides} else None
-
-        return await until(look, "The machines do not agree on a leader.")
+    async def leader(self) -> Seat:
+        """The seat that leads now, once all running machines agree."""
+        return await find_leader(self.school_seats)
 
     def kill(self, seat: Seat) -> None:
         """Kill a seat's node with SIGKILL and note its process id."""

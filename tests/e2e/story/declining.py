@@ -4,11 +4,12 @@ from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.errors import BadInput, CannotOpen
 from lms_desktop.client.questions import conversations, questions, tutor
 from lms_desktop.client.sealed import QuestionContent
+from lms_desktop.demo.cluster import until
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.school.questions import QuestionRow
 from lms_desktop.trust.asks import Verdict
 from tests.e2e.story.asking import QUESTION, answers_on, ask
-from tests.e2e.story.cast import Cast, StoryFailed, expect, until
+from tests.e2e.story.cast import Cast, StoryFailed, expect
 from tests.e2e.story.handing_in import MIA, YUSUF, ZOFIA
 
 OFF_TOPIC = "Who is going to win the football on Saturday?"

@@ -4,7 +4,6 @@ import asyncio
 import hashlib
 import json
 import os
-import subprocess
 from pathlib import Path
 
 from lms_desktop.client.courses import course
@@ -13,9 +12,10 @@ from lms_desktop.client.home import today
 from lms_desktop.client.session import Session
 from lms_desktop.client.work import receipts, submit
 from lms_desktop.client.work.assignment import assignment_page
+from lms_desktop.demo.cluster import until, verify_on
 from lms_desktop.demo.school import STUDENTS
-from lms_desktop.demo.seats import PATIENCE_S, Seat
-from lms_desktop.processes import child_command, child_environment
+from lms_desktop.demo.seats import Seat
+from lms_desktop.processes import child_environment
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.resources import resource
 from lms_desktop.school import deadlines
@@ -24,7 +24,7 @@ from lms_desktop.school.submissions import SubmissionRow
 from tests.client.pdfs import grow_pdf, unlike_any_other
 from tests.e2e.app_that_hands_in import COMMAND
 from tests.e2e.lab import only_file, sha256_of
-from tests.e2e.story.cast import Cast, StoryFailed, expect, until
+from tests.e2e.story.cast import Cast, StoryFailed, expect
 from tests.e2e.story.opening import MATERIAL
 
 MIA, YUSUF, ZOFIA = (student.login for student in STUDENTS)
@@ -113,15 +113,6 @@ async def verify(cast: Cast, receipt: Path, seat: Seat) -> None:
     forged.unlink()
 
 
-async def verify_on(receipt: Path, seat: Seat) -> tuple[int, str]:
-    """The exit status of `lms-desktop verify` on a machine, and what it said."""
-    command = child_command("verify", "--data", str(seat.data), str(receipt))
-    done = await asyncio.to_thread(
-        subprocess.run, command, env=child_environment(), capture_output=True, text=True, timeout=PATIENCE_S
-    )
-    return done.returncode, (done.stdout + done.stderr).strip()
-
-
 def _tampered(receipt: Path) -> bytes:
     """The machine-readable receipt of a PDF with one bit of the file's SHA-256 (its last field) changed."""
     from pypdf import PdfReader
@@ -149,7 +140,7 @@ async def kill_leader(cast: Cast) -> None:
     item = await submit.follow(session, item=item, until=ItemState.ACCEPTED, on_step=kill_in_mid_upload)
     expect(not leader.alive, "The upload was over before the leader could be killed.")
     expect(item.state in (ItemState.ACCEPTED, ItemState.SAFE), f"The submission is only {item.state}.")
-    after = (await (await cast.leader(besides=before)).status()).leader
+    after = (await (await cast.leader()).status()).leader
     cast.report.leaders.append({"before": before, "after": after})
     await leader.restart()
     item = await submit.follow(session, item=item)

@@ -8,12 +8,13 @@ from lms_desktop.client.home import today
 from lms_desktop.client.sealed import GradeContent
 from lms_desktop.client.session import Session
 from lms_desktop.client.work.assignment import MyGrade, assignment_page, mark_grade_seen
+from lms_desktop.demo.cluster import until
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.school.grades import GradeRelease, GradeRow, GradeSlot
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.sealed import Slot
 from tests.e2e.lab import only_file
-from tests.e2e.story.cast import Cast, StoryFailed, expect, until
+from tests.e2e.story.cast import Cast, StoryFailed, expect
 from tests.e2e.story.handing_in import MIA, YUSUF, ZOFIA
 from tests.e2e.story.opening import POINTS
 

@@ -15,6 +15,7 @@ from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
 from lms_desktop.config import Provisioning
+from lms_desktop.demo.cluster import until
 from lms_desktop.demo.school import (
     ADMINISTRATOR,
     INSTRUCTOR,
@@ -32,7 +33,7 @@ from lms_desktop.school.courses import Course
 from lms_desktop.school.materials import Material
 from lms_desktop.trust.keyring import STAFF_WORDS, STUDENT_WORDS
 from tests.e2e.lab import sha256_of
-from tests.e2e.story.cast import Cast, StoryFailed, expect, until
+from tests.e2e.story.cast import Cast, StoryFailed, expect
 
 POINTS = 2000
 REFUSAL_S = 2.0

@@ -7,13 +7,14 @@ from lms_desktop.client.errors import BadInput, TutorOff
 from lms_desktop.client.home import today
 from lms_desktop.client.questions import questions, tutor, tutor_settings
 from lms_desktop.client.session import Session
+from lms_desktop.demo.cluster import until
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.school import deadlines
 from lms_desktop.school.questions import QuestionState, ReplyRow
 from lms_desktop.school.tutor import TutorMode
 from lms_desktop.trust.asks import Verdict
 from tests.e2e.story.asking import QUESTION, ask
-from tests.e2e.story.cast import Cast, StoryFailed, expect, until
+from tests.e2e.story.cast import Cast, StoryFailed, expect
 from tests.e2e.story.declining import FROM_ZOFIA, TO_INSTRUCTOR
 from tests.e2e.story.handing_in import MIA, YUSUF, ZOFIA
 

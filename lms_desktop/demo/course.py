@@ -1,0 +1,162 @@
+"""A single demo course, built from the bundled sample or from a user's folder."""
+
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from lms_desktop.client.courses import course as courses
+from lms_desktop.client.courses import materials
+from lms_desktop.client.courses.materials import NewMaterial
+from lms_desktop.client.files.preflight import inspect
+from lms_desktop.client.session import Sent, Session
+from lms_desktop.client.timeouts import INTERACTIVE
+from lms_desktop.client.work import submit
+from lms_desktop.demo.console import report
+from lms_desktop.demo.materials import derive_question, folder_title, scan_folder
+from lms_desktop.demo.school import ASKED, DemoSchool, due_in_days, sample_courses
+from lms_desktop.demo.seats import PATIENCE_S, DemoError
+from lms_desktop.demo.tutoring import ask_tutor, has_encoder, host_tutor
+from lms_desktop.protocol.local import ItemState, OutboxItem
+from lms_desktop.resources import resource
+from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.courses import Course
+from lms_desktop.translation import _
+
+POINTS = 2_000  # hundredths of a point
+
+
+@dataclass(frozen=True, slots=True)
+class DemoCourse:
+    """What the instructor publishes, and what the student submits and asks.
+
+    Attributes:
+        sections: Materials by section title; those under "" come before the first section.
+        submission: The name and content of the student's file.
+    """
+
+    title: str
+    sections: Mapping[str, Sequence[NewMaterial]]
+    assignment: str
+    instructions: str
+    attachments: Sequence[Path]
+    submission: tuple[str, bytes]
+    question: str
+
+
+def sample_course(question: str | None) -> DemoCourse:
+    """Load the first bundled course. Call it outside an event loop."""
+    sample = sample_courses()[0]
+    assignment = sample["assignments"][0]
+    chapters = [
+        NewMaterial(chapter["title"], (asyncio.run(inspect(resource("courses", chapter["file"]))),))
+        for chapter in sample["materials"]
+    ]
+    return DemoCourse(
+        title=sample["title"],
+        sections={"": chapters},
+        assignment=assignment["title"],
+        instructions=assignment["text"],
+        attachments=[resource("courses", assignment["file"])],
+        submission=("homework.pdf", resource("courses", assignment["samples"][0]).read_bytes()),
+        question=question or ASKED,
+    )
+
+
+def folder_course(folder: Path, question: str | None, *, exclude: Path) -> DemoCourse:
+    """Build a course from a folder, and print what was skipped and why. Call it outside an event loop.
+
+    Raises:
+        DemoError: The folder cannot be read or has no usable files.
+    """
+    report(_("Checking the files in {folder}").format(folder=folder))
+    scan = asyncio.run(scan_folder(folder.resolve(), exclude=exclude.resolve()))
+    for line in scan.summary():
+        report(line, indent=1)
+    if not scan.materials:
+        raise DemoError(
+            _("The folder has no usable files."),
+            where=str(folder),
+            next_step=_("Give --materials a folder that contains your course files."),
+        )
+    question = question or derive_question(scan.materials)
+    return DemoCourse(
+        title=folder_title(scan.folder.name) or _("Course"),
+        sections=scan.sections,
+        assignment=_("Reading notes"),
+        instructions=_("Submit your notes on this week's reading."),
+        attachments=[],
+        submission=("notes.txt", f"{scan.materials[0].title}\n\n{question}\n".encode()),
+        question=question,
+    )
+
+
+async def publish(instructor: Session, students: Sequence[Session], content: DemoCourse) -> tuple[int, int]:
+    """Create the course, enrol the students, and publish and print its materials and assignment.
+
+    Returns:
+        The IDs of the course and the assignment.
+
+    Raises:
+        ClientError: A write was rejected or not replicated in time.
+    """
+
+    async def committed(sent: Sent) -> int:
+        await wait_for_write(instructor, sent.item)
+        return sent.made
+
+    course = await committed(await courses.create_course(instructor, Course(content.title, "DEMO", "")))
+    await courses.enrol(instructor, course=course, students=tuple(each.person.number for each in students))
+    report(_("Course: {title}").format(title=content.title), indent=1)
+    for title, section in sorted(content.sections.items()):
+        if title:
+            await committed(await materials.begin_section(instructor, course=course, title=title))
+        _ids, batch = await materials.publish(instructor, course=course, materials=section)
+        for material, sent in zip(section, batch.sent, strict=True):
+            await committed(sent)
+            name = f"{title} / {material.title}" if title else material.title
+            report(_("Material: {title}").format(title=name), indent=1)
+    due = due_in_days(3, "17:00")
+    details = Assignment(content.assignment, content.instructions, None, due, instructor.zone, POINTS)
+    assignment = await committed(
+        await courses.add_assignment(instructor, course=course, content=details, paths=content.attachments)
+    )
+    report(_("Assignment: {title}").format(title=content.assignment), indent=1)
+    return course, assignment
+
+
+async def wait_for_write(session: Session, item: OutboxItem, state: ItemState = ItemState.ACCEPTED) -> None:
+    """Wait until a write is committed or, with `ItemState.SAFE`, a submission's files are replicated too.
+
+    Raises:
+        ClientError: The write was rejected or not replicated in time.
+    """
+    item = await submit.follow(session, item=item, until=state, timeout_s=PATIENCE_S)
+    if item.state is not state:
+        raise DemoError(_("A change did not reach the other nodes in time."), where=item.label)
+
+
+class SingleCourseSchool(DemoSchool):
+    """The windowed demo's school with one given course instead of the bundled ones."""
+
+    def __init__(self, folder: Path, content: DemoCourse) -> None:
+        super().__init__(folder, timeouts=INTERACTIVE)
+        self._content = content
+
+    async def seed(self, say: Callable[[str], None]) -> None:
+        """Publish the course and ask its question, telling `say` each stage. Raises ClientError."""
+        say(_("Founding the school on machine A"))
+        try:
+            administrator = await self.found()
+        except TimeoutError as error:
+            raise DemoError(_("The machines took too long to get ready.")) from error
+        say(_("Adding people"))
+        instructor, students = await self.add_people(administrator)
+        say(_("Publishing the course"))
+        course, _assignment = await publish(instructor, students, self._content)
+        if has_encoder():
+            say(_("Asking the tutor"))
+            await host_tutor(administrator, self.seats[0])
+            await ask_tutor(students[0], course, self._content.question)
+        for session in (administrator, instructor, *students):
+            session.sign_out()

@@ -1,0 +1,110 @@
+"""Asking the tutor in the demo and printing its answer."""
+
+import asyncio
+import os
+import shlex
+import subprocess
+import textwrap
+import time
+
+from lms_desktop.client.courses import sources
+from lms_desktop.client.machines import machines
+from lms_desktop.client.questions import tutor
+from lms_desktop.client.questions.exchanges import Exchange
+from lms_desktop.client.session import Session
+from lms_desktop.demo.console import report
+from lms_desktop.demo.seats import DemoError, Seat
+from lms_desktop.processes import child_command
+from lms_desktop.translation import _
+from lms_desktop.trust.asks import Verdict
+from lms_desktop.tutor.published import MINILM, MINILM_FOLDER
+
+INDEX_TIMEOUT_S = 600.0
+PROGRESS_S = 10.0
+POLL_S = 0.25
+LINE_WIDTH = 88
+
+
+def has_encoder() -> bool:
+    """Return whether the encoder, which the tutor needs, has been downloaded."""
+    return all((MINILM_FOLDER / file.name).is_file() for file in MINILM.files)
+
+
+def encoder_advice() -> str:
+    """Say how to download the encoder, with a command that works without activating the environment."""
+    join = subprocess.list2cmdline if os.name == "nt" else shlex.join
+    advice = _("The tutor is unavailable because its encoder is not installed. To add it later, run:")
+    return f"{advice}\n  {join(child_command('tutor', 'get', MINILM.name))}"
+
+
+async def host_tutor(administrator: Session, seat: Seat) -> None:
+    """Make one node the tutor's host, so that the others do not index the course as well."""
+    machine = (await seat.link.hello()).machine
+    assert machine is not None
+    await machines.set_gpu_host(administrator, machine=machine, on=True)
+
+
+async def ask_tutor(student: Session, course: int, question: str) -> Exchange:
+    """Wait for the course to be indexed, ask a question, and print the answer with its citations.
+
+    A question that the tutor declines as off topic is a normal result.
+
+    Raises:
+        ClientError: The tutor is down or did not finish its answer.
+    """
+    await _wait_for_index(student, course)
+    report(_("Question: {question}").format(question=question), indent=1)
+    exchange = await _ask(student, course, question, confirmed=False)
+    if exchange.verdict is Verdict.BORDERLINE:
+        report(_("The tutor asks whether this is about the course, and the student confirms."), indent=1)
+        exchange = await _ask(student, course, question, confirmed=True)
+    _print_answer(exchange)
+    return exchange
+
+
+async def _wait_for_index(student: Session, course: int) -> None:
+    total = len(await sources.documents(student, course=course))
+    started = reported = time.monotonic()
+    while True:
+        state = await tutor.state(student, course=course)
+        if state.state == "down":
+            raise DemoError(state.words)
+        if state.state == "ready" and state.total >= total:
+            break
+        now = time.monotonic()
+        if now - started > INDEX_TIMEOUT_S:
+            report(_("Indexing is not finished. The tutor uses what it has read so far."), indent=1)
+            break
+        if now - reported > PROGRESS_S:
+            reported = now
+            report(_("Indexing: {done} of {total} documents").format(done=state.done, total=total), indent=1)
+        await asyncio.sleep(POLL_S)
+    if state.words:  # which documents it could not read, and why
+        report(textwrap.fill(state.words, LINE_WIDTH), indent=1)
+
+
+async def _ask(student: Session, course: int, question: str, *, confirmed: bool) -> Exchange:
+    asking = tutor.ask(
+        student, course=course, conversation=tutor.new_conversation(), text=question, confirmed=confirmed
+    )
+    result = [update async for update in asking][-1]
+    if isinstance(result, tutor.TutorAnswered):
+        return result.exchange
+    raise DemoError(result.words if isinstance(result, tutor.TutorFailed) else _("The tutor is busy."))
+
+
+def _print_answer(exchange: Exchange) -> None:
+    if exchange.records is not None:
+        report("\n".join(exchange.records.lines), indent=1)
+    elif exchange.text and (exchange.care or not exchange.extractive or not exchange.sources):
+        report(textwrap.fill(exchange.text, LINE_WIDTH), indent=1)
+    elif exchange.verdict is not Verdict.ANSWERED:
+        report(_("The tutor declined the question. {reason}").format(reason=exchange.reason), indent=1)
+        return
+    elif exchange.reason:
+        report(textwrap.fill(exchange.reason, LINE_WIDTH), indent=1)
+    if exchange.sources:
+        report(_("Answer, quoted from the course:"), indent=1)
+    for number, source in enumerate(exchange.sources, start=1):
+        report(f"[{number}] {source.place}", indent=1)
+        report(textwrap.fill(source.quote, LINE_WIDTH), indent=2)
