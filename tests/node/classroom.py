@@ -18,7 +18,6 @@ from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.links.local import LocalServer
 from lms_desktop.node.links.school_file import SchoolFile, ThisMachine
 from lms_desktop.node.machine.identity import Identity
-from lms_desktop.node.machine.loop import SYSTEM
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.storage.storage import Storage
 from lms_desktop.node.tutoring.tutoring import Tutoring
@@ -99,7 +98,7 @@ class Node:
             self.storage.commit()
         self.ledger = Ledger(self.storage.db, self.storage, pinned=self.school.cluster_id)
         server = Server(self.number, self.station.identity.incarnation)
-        self.host = Host(self.storage, self.ledger, server, self.station.links, SYSTEM, stops)
+        self.host = Host(self.storage, self.ledger, server, self.station.links, self.station.clock, stops)
         self.local = LocalServer(self.station.context, loop, self.station.identity.curve, self.folder)
         publish = self.local.publish
 

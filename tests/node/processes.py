@@ -199,6 +199,11 @@ class Process:
         return self.status.role
 
     @property
+    def votes(self) -> bool:
+        """Whether it is a voter. On a busy machine any voter may be elected at any time."""
+        return self.role in ("leader", "voter")
+
+    @property
     def alarm(self) -> str:
         return self.status.alarm
 
@@ -297,7 +302,7 @@ class Lab:
             file = self.provisioning(first)
             for other in others:
                 other.call(JoinSchool(file))
-            until(lambda: all(machine.role in ("leader", "voter") for machine in self.machines))
+            until(lambda: all(machine.votes for machine in self.machines))
         return self
 
     def leader(self) -> Process:

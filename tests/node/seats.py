@@ -8,7 +8,7 @@ from typing import Any
 
 from lms_desktop.node.consensus.applying import Result
 from lms_desktop.node.consensus.host import Host
-from lms_desktop.node.machine.loop import SYSTEM, Clock
+from lms_desktop.node.machine.loop import Clock
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.storage.storage import Storage
 from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardState, Server
@@ -19,11 +19,13 @@ from tests.node.stations import Station, acquaint, stops, until
 class Seat:
     """One host on one station, with its own folder. `stop_now` keeps only what was fsynced."""
 
-    def __init__(self, folder: Path, station: Station, founders: list[Server], clock: Clock = SYSTEM) -> None:
+    def __init__(
+        self, folder: Path, station: Station, founders: list[Server], clock: Clock | None = None
+    ) -> None:
         self.folder = folder
         self.station = station
         self.founders = founders
-        self.clock = clock
+        self.clock = clock or station.clock
         folder.mkdir(parents=True, exist_ok=True)
         self.open()
 
@@ -61,7 +63,7 @@ class Seat:
 
 @asynccontextmanager
 async def seats(
-    folder: Path, count: int, clock: Clock = SYSTEM, timeouts: Timeouts = DEFAULT_TIMEOUTS
+    folder: Path, count: int, clock: Clock | None = None, timeouts: Timeouts = DEFAULT_TIMEOUTS
 ) -> AsyncIterator[list[Seat]]:
     stations = [Station(number, timeouts=timeouts) for number in range(1, count + 1)]
     founders = [Server(each.number, each.identity.incarnation) for each in stations]
@@ -77,7 +79,12 @@ async def seats(
 
 
 async def leading(made: list[Seat]) -> Seat:
-    await until(lambda: any(seat.host.is_leader for seat in made))
+    """The leader, once all these nodes follow it: until then one of them may still start an election."""
+
+    def is_followed(leader: Seat) -> bool:
+        return all(seat.host.leader == leader.station.number for seat in made)
+
+    await until(lambda: any(map(is_followed, made)))
     return next(seat for seat in made if seat.host.is_leader)
 
 

@@ -11,16 +11,44 @@ import zmq
 from lms_desktop.node.links.admission import Admission, AllowList
 from lms_desktop.node.links.transport import PeerLinks
 from lms_desktop.node.machine.identity import Identity
+from lms_desktop.node.machine.loop import SYSTEM, Clock, to_beat
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.protocol.peers import PROTOCOLS, Header, Peer
 from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes
 
 SCHOOL = bytes(range(32))
 LOCAL = "tcp://127.0.0.1:*"
+WAIT_S = 90.0
+"""Deadline for anything that is expected to happen, however busy the machine is."""
+
+
+class LoopTime:
+    """Monotonic time that pauses while the event loop is stalled.
+
+    In-process nodes share one loop. On the system clock, a slow fsync or a busy machine would expire every
+    election timer at once and depose the leader in the middle of a test.
+    """
+
+    TICK_S = 0.05
+    MAX_STEP_MS = 75
+
+    def __init__(self) -> None:
+        self._tick_ms = self._system_ms = SYSTEM.monotonic_ms()
+        self._tick()
+
+    def now_ms(self) -> int:
+        return self._tick_ms + min(SYSTEM.monotonic_ms() - self._system_ms, self.MAX_STEP_MS)
+
+    def close(self) -> None:
+        self._timer.cancel()
+
+    def _tick(self) -> None:
+        self._tick_ms, self._system_ms = self.now_ms(), SYSTEM.monotonic_ms()
+        self._timer = asyncio.get_running_loop().call_later(to_beat(self.TICK_S), self._tick)
 
 
 class Station:
-    """One machine's links, listening."""
+    """One machine's links, listening, and the `clock` for its host."""
 
     def __init__(
         self,
@@ -32,6 +60,8 @@ class Station:
         timeouts: Timeouts = DEFAULT_TIMEOUTS,
     ) -> None:
         self.number = number
+        self._time = LoopTime()
+        self.clock = Clock(self._time.now_ms, now_ms)
         self.identity = identity or Identity(
             SigningKey.generate(), CurveKeys.generate(), random_bytes(16), boot, random_bytes(16), ()
         )
@@ -62,6 +92,7 @@ class Station:
         return Peer(self.identity.curve.public, "127.0.0.1", self.port, self.files_port)
 
     async def close(self) -> None:
+        self._time.close()
         await self.links.close()
         self.admission.close()
         self.context.destroy(linger=0)
@@ -87,7 +118,7 @@ def acquaint(all_: list[Station]) -> None:
         station.links.set_peers({each.number: each.peer() for each in all_ if each is not station})
 
 
-async def until(condition: Callable[[], object], seconds: float = 90.0) -> None:
+async def until(condition: Callable[[], object], seconds: float = WAIT_S) -> None:
     """Wait for a condition, with a deadline."""
     began = time.monotonic()
     while not condition():

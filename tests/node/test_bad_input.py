@@ -22,7 +22,7 @@ from lms_desktop.protocol.local import ListDropped, Status, Submit
 from lms_desktop.protocol.peers import GetKnownRun, Header
 from lms_desktop.trust.primitives import CurveKeys, random_bytes
 from lms_desktop.trust.wire import encode
-from tests.node.processes import WAIT_S, Lab, Process, lab, until
+from tests.node.processes import WAIT_S, Lab, Process, until
 
 pytestmark = pytest.mark.slow
 
@@ -86,7 +86,7 @@ class Impostor:
             dialler.setsockopt(option, value)
         dialler.connect(f"tcp://127.0.0.1:{self._ports[port]}")
         try:
-            assert monitor.poll(10_000), "no handshake"
+            assert monitor.poll(int(WAIT_S * 1000)), "no handshake"
             yield dialler
         finally:
             dialler.disable_monitor()
@@ -94,17 +94,15 @@ class Impostor:
             dialler.close()
 
 
-@pytest.fixture(scope="module")
-def school(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+@pytest.fixture
+def school(three: Lab) -> Lab:
     """Three voters, the third of which is switched off: its keys are the impostor's."""
-    with lab(tmp_path_factory.mktemp("lab"), "ABC") as made:
-        made.agree()
-        made.machines[2].kill()
-        made.leader()
-        yield made
+    three.machines[2].kill()
+    three.leader()
+    return three
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def impostor(school: Lab) -> Impostor:
     return Impostor(school, school.machines[2], school.machines[0])
 
@@ -190,9 +188,7 @@ def test_a_frame_beyond_the_limit_ends_its_connection_alone(
     school.add_person(target, f"large{port}")
 
 
-def test_verbs_with_any_fields_do_no_harm(school: Lab, impostor: Impostor) -> None:
-    seed = random.randrange(1 << 30)
-    print("seed", seed)
+def test_verbs_with_any_fields_do_no_harm(school: Lab, impostor: Impostor, seed: int) -> None:
     dice = random.Random(seed)
     target = school.machines[0]
 
@@ -233,7 +229,6 @@ def test_old_messages_played_again_change_nothing(school: Lab, impostor: Imposto
     impostor.ask(frames(header, call(1, GetKnownRun(confirmed=True))), frames(later, call(2, GetKnownRun())))
     impostor.send("consensus", *votes)
     until(lambda: dropped(target).get(transport.SUPERSEDED, 0) >= 50)
-    impostor.header = later
     assert "its disk was set back" in told(target) or "a disk was set back" in told(target)
     school.add_person(target, "afterreplay")
     assert target.state[0] > state[0]

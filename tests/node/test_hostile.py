@@ -15,7 +15,7 @@ from tests.node.blobs.files import store_whole
 from tests.node.classroom import VOTERS, Classroom, Nodes, classroom
 from tests.node.feeding import Place, feeding
 from tests.node.ledger_kit import Author
-from tests.node.stations import until
+from tests.node.stations import WAIT_S, until
 from tests.node.work.handing_in import everywhere, hand_in, keys_set, run
 
 
@@ -28,7 +28,7 @@ def test_a_machine_cannot_hold_up_a_lane_with_commands_that_nobody_signed(tmp_pa
             forged = [keys_set(nodes.school, impostor, number) for number in range(3)]
             genuine = [keys_set(nodes.school, alice, number) for number in range(3)]
             payloads = [make_payload(each.raw) for each in (*forged, *genuine)]
-            hostile.station.links.send(leader.number, Forwarded(tuple(payloads)))
+            await until(lambda: hostile.station.links.send(leader.number, Forwarded(tuple(payloads))))
             for each in genuine:  # nothing hands them in a second time
                 await everywhere(nodes, each)
 
@@ -49,7 +49,7 @@ def test_a_keeper_takes_no_file_that_its_author_may_not_bring(tmp_path: Path) ->
                 envelope = school.sign(school.lane(author), command, seq=seq)
                 request = Keep(envelope.raw, manifest.encode())
                 with pytest.raises(PeerError) as refused:
-                    await node.station.links.request(keeper.number, request, 5.0)
+                    await node.station.links.request(keeper.number, request, WAIT_S)
                 return refused.value.code
 
             assert await refusal(school.alice, 1_000) == "refused"
@@ -114,7 +114,7 @@ def test_a_machine_is_known_to_have_what_keepers_signed_whatever_it_claims(tmp_p
                 status = MachineStatus(
                     1 << 40, bytes(32), bytes(32), "voter", 0, 0, "1", 0, "127.0.0.1", 1, 1, (), word
                 )
-                hostile.station.links.send(voter.number, status)
+                await until(partial(hostile.station.links.send, voter.number, status))
                 await until(partial(_has_told, voter, pupils, word))
                 assert voter.gossip.reached().get(pupils, 0) <= honest
                 assert voter.gossip.applied(pupils) == voter.ledger.applied, "nobody is shown as behind it"

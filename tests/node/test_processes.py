@@ -32,13 +32,6 @@ pytestmark = pytest.mark.slow
 TWO_HOURS_MS = 2 * 3600 * 1000
 
 
-@pytest.fixture(scope="module")
-def three(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    """Three voters; each test leaves them running and in agreement."""
-    with lab(tmp_path_factory.mktemp("lab"), "ABC") as made:
-        yield made
-
-
 @pytest.fixture
 def single(tmp_path: Path) -> Iterator[Lab]:
     """One machine with a school of its own."""
@@ -60,34 +53,15 @@ def led(made: Lab) -> tuple[Process, list[Process]]:
     return leader, [machine for machine in made.machines if machine is not leader]
 
 
-def test_a_write_on_any_machine_reaches_all(three: Lab) -> None:
-    for number, machine in enumerate(three.machines):
-        three.add_person(machine, f"any{number}")
-    three.agree()
-
-
-def test_a_killed_leader_is_replaced_and_comes_back(three: Lab) -> None:
-    leader, (other, *_) = led(three)
-    three.add_person(other, "before")
-    leader.kill()
-    three.add_person(other, "without")
-    assert three.leader() is not leader
-    leader.start()
-    three.agree()
-    until(lambda: leader.role in ("leader", "voter"))
-
-
-def test_all_killed_at_once_and_started_in_any_order(three: Lab) -> None:
-    seed = random.randrange(1 << 30)
-    print("seed", seed)
-    three.add_person(three.machines[0], f"night{seed}")
+def test_all_killed_at_once_and_started_in_any_order(three: Lab, seed: int) -> None:
+    three.add_person(three.machines[0], "night")
     applied = three.agree()
     for machine in three.machines:
         machine.kill()
     for machine in random.Random(seed).sample(three.machines, 3):
         machine.start()
     three.agree(applied)
-    three.add_person(three.machines[1], f"morning{seed}")
+    three.add_person(three.machines[1], "morning")
 
 
 def test_a_stopped_leader_hands_over(three: Lab) -> None:
@@ -139,7 +113,7 @@ def test_a_damaged_ledger_is_set_aside_and_fetched_anew(three: Lab) -> None:
     until(lambda: "was damaged" in machine.alarm)
     (aside,) = [each for each in machine.data.glob(storage.FILE + ".damaged-*") if each.name[-1].isdigit()]
     assert aside.read_bytes() == damaged
-    until(lambda: machine.role == "voter")
+    until(lambda: machine.votes)
     three.add_person(machine, "healed")
     three.agree()
     leader = three.leader()
@@ -241,7 +215,7 @@ def test_a_state_that_differs_from_the_voters_stops_applying(three: Lab) -> None
     db.commit()
     db.close()
     machine.start()
-    until(lambda: machine.role == "voter")
+    until(lambda: machine.votes)
     three.add_person(three.leader(), "differs")
     until(lambda: "differs from that of the voters" in machine.alarm)
     applied, _, _ = machine.state
@@ -266,7 +240,7 @@ def test_a_state_that_differs_from_the_voters_stops_applying(three: Lab) -> None
     until(lambda: online(machine) == 3)
     machine.call(three.order(machine, Rebuild()))
     three.agree()
-    until(lambda: machine.role == "voter")
+    until(lambda: machine.votes)
     (kept,) = machine.data.glob("before-*")
     assert (kept / storage.FILE).exists()
     assert (machine.data / "machine.key").exists()

@@ -3,39 +3,18 @@ nothing lost that was acknowledged."""
 
 import json
 import shutil
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from lms_desktop.node.machine import identity, runs
 from lms_desktop.node.storage import storage
-from lms_desktop.protocol.local import Identify, ListMachines
+from lms_desktop.protocol.local import Identify
 from lms_desktop.school.people import PersonRow
-from tests.node.processes import Lab, Process, lab, until
+from tests.node.processes import Lab, Process, until
 
 pytestmark = pytest.mark.slow
-
-
-@pytest.fixture(scope="module")
-def three(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    """Three voters; each test leaves them running and in agreement."""
-    with lab(tmp_path_factory.mktemp("lab"), "ABC") as made:
-        yield made
-
-
-@pytest.fixture(autouse=True)
-def three_vote_again(three: Lab) -> None:
-    """What the test before did to a voter is over: who loses two of three at once has lost the majority. The
-    others hear of its new life a moment later, so each is asked itself."""
-    running = [each for each in three.machines if each.running]
-    until(lambda: sum(each.role in ("leader", "voter") for each in running) == 3)
-
-
-def voting(machine: Process) -> list[int]:
-    """The machines that vote and are on, as that one sees it."""
-    seen = machine.call(ListMachines()).machines
-    return [each.machine for each in seen if each.online and each.role in ("leader", "voter")]
 
 
 def copy_of(machine: Process, name: str) -> Path:
@@ -77,7 +56,7 @@ def test_a_voter_whose_folder_was_put_back_comes_back_in_a_new_life(three: Lab) 
     machine.stop()
     image = copy_of(machine, "image")
     machine.start()
-    until(lambda: machine.role == "voter")
+    until(lambda: machine.votes)
     three.add_person(machine, "afterimage")
     three.agree()
     before = life(machine)
@@ -85,7 +64,7 @@ def test_a_voter_whose_folder_was_put_back_comes_back_in_a_new_life(three: Lab) 
     put_back(machine, image)
     machine.start()
     reborn(machine, before)
-    until(lambda: machine.role == "voter")
+    until(lambda: machine.votes)
     three.agree()
     assert "afterimage" in people(machine)
     leader = three.leader()
@@ -111,7 +90,7 @@ def test_only_the_ledger_put_back_is_noticed_at_once(three: Lab) -> None:
     shutil.copy(image / storage.FILE, machine.data / storage.FILE)
     machine.start()
     reborn(machine, before)
-    until(lambda: machine.role == "voter")
+    until(lambda: machine.votes)
     three.agree()
 
 
@@ -122,7 +101,7 @@ def test_a_machine_set_back_at_each_boot_is_named_to_it(three: Lab) -> None:
     before = life(machine)
     machine.start()
     for time in range(runs.FORGETS):
-        until(lambda: machine.role == "voter")
+        until(lambda: machine.votes)
         three.add_person(machine, f"frozen{time}")  # so it was heard
         machine.stop()
         put_back(machine, image)
@@ -130,7 +109,7 @@ def test_a_machine_set_back_at_each_boot_is_named_to_it(three: Lab) -> None:
         reborn(machine, before)
     leader = three.leader()
     until(lambda: "forget at each reboot" in leader.alarm and f"“{machine.name}”" in leader.alarm)
-    until(lambda: machine.role == "voter")
+    until(lambda: machine.votes)
     three.agree()
 
 
@@ -148,7 +127,7 @@ def test_two_voters_elect_a_leader_though_one_knows_another_start_of_the_other(t
     until(lambda: json.loads((forgot.data / identity.FILE).read_text())["confirmed"] == boot)
     third.kill()
     doubter.start()
-    until(lambda: doubter.role == "voter" and forgot.role == "voter")
+    until(lambda: doubter.votes and forgot.votes)
     until(lambda: "leader" in (forgot.role, doubter.role))
     three.add_person(forgot, "heardagain")
     assert life(forgot) == before
@@ -158,11 +137,11 @@ def test_two_voters_elect_a_leader_though_one_knows_another_start_of_the_other(t
 
 def test_a_copy_that_runs_beside_its_original_becomes_a_machine_of_its_own(three: Lab) -> None:
     machine = follower(three)
-    until(lambda: machine.role == "voter")
+    until(lambda: machine.votes)
     machine.stop()
     copy = copy_of(machine, "copy-of-it")
     machine.start()
-    until(lambda: machine.role == "voter")
+    until(lambda: machine.votes)
     three.agree()
     number = number_of(machine)
     twin = three.add("T")
@@ -179,11 +158,11 @@ def test_a_copy_that_runs_beside_its_original_becomes_a_machine_of_its_own(three
 
 def test_a_disk_in_another_computer_becomes_a_machine_of_its_own(three: Lab) -> None:
     machine = follower(three)
-    until(lambda: machine.role == "voter")
+    until(lambda: machine.votes)
     machine.stop()
     copy = copy_of(machine, "moved-disk")
     machine.start()
-    until(lambda: machine.role == "voter")
+    until(lambda: machine.votes)
     document = json.loads((copy / identity.FILE).read_text())
     document["hardware"] = [bytes([6] * 32).hex()]
     (copy / identity.FILE).write_text(json.dumps(document))
@@ -208,7 +187,7 @@ def test_starts_that_are_cut_short_are_no_disk_set_back(three: Lab) -> None:
         until(lambda: (machine.data / "link.json").exists())
         machine.kill()
     machine.start()
-    until(lambda: machine.role == "voter")
+    until(lambda: machine.votes)
     assert life(machine) == before
     three.agree()
 
@@ -223,7 +202,6 @@ def wipe_all(machine: Process) -> None:
     machine.data.mkdir()
 
 
-# The last test here: a keeper that lost its key comes back as another machine, so two of three vote after it.
 @pytest.mark.parametrize("wipe", [wipe_ledger, wipe_all])
 def test_a_wiped_machine_has_everything_again(three: Lab, wipe: Callable[[Process], None]) -> None:
     machine = follower(three)

@@ -2,6 +2,7 @@
 
 import shutil
 from collections.abc import Iterator
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -44,10 +45,11 @@ from tests.node.blobs.files import manifest_of
 from tests.node.processes import WAIT_S, Lab, Process, Refused, lab, until
 
 
-@pytest.fixture(scope="module")
-def school(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+@pytest.fixture
+def school(tmp_path: Path) -> Iterator[Lab]:
     """One machine with a school of its own."""
-    with lab(tmp_path_factory.mktemp("school"), "A") as made:
+    with lab(tmp_path, "A") as made:
+        made.add_person(made.leader(), "barrier")  # the entries of its election are applied
         yield made
 
 
@@ -78,8 +80,7 @@ OF_EVERY_NODE = [
 ]
 
 
-@pytest.mark.parametrize("request_", OF_EVERY_NODE, ids=lambda each: each.__name__)
-def test_arguments_of_another_shape_are_named_as_such(school: Lab, request_: type[Request[Any]]) -> None:
+def test_arguments_of_another_shape_are_named_as_such(school: Lab) -> None:
     machine = school.machines[0]
     wrong: list[list[Any]] = [
         [[[]]],
@@ -88,9 +89,10 @@ def test_arguments_of_another_shape_are_named_as_such(school: Lab, request_: typ
         [None, None],
         ["a", 1, 2, 3, 4],
     ]
-    for arguments in wrong:
-        code = refused(machine, [request_.__name__, *arguments])
-        assert code == "malformed", (arguments, code)
+    assert OF_EVERY_NODE
+    for request, arguments in product(OF_EVERY_NODE, wrong):
+        code = refused(machine, [request.__name__, *arguments])
+        assert code == "malformed", (request, arguments, code)
 
 
 def test_who_the_node_is_and_how_it_stands(school: Lab) -> None:

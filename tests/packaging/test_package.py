@@ -121,7 +121,7 @@ def test_the_story_holds_with_no_python_at_hand(bundle: Path, tmp_path: Path) ->
     assert "the tutor quotes pages" in played.stdout
 
 
-@pytest.mark.skipif(find_spec("torch") is None, reason="the test's model is made by torch")
+@pytest.mark.llm
 def test_with_its_add_on_it_writes_answers(bundle: Path, tmp_path: Path) -> None:
     """A model of the hub's is added, made smaller for processors, and asked."""
     place = tmp_path / "opt" / "lms-desktop"

@@ -15,10 +15,6 @@ from lms_desktop.tutor.models import ModelError
 from tests.tutor.courses import ask
 from tests.tutor.model_folders import write_model
 
-ADDON = pytest.mark.skipif(
-    not loading.has_gpu_engine(), reason="the add-on for GPUs (torch, transformers) is not installed"
-)
-
 
 def test_models_are_added_listed_chosen_and_removed(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
@@ -95,7 +91,7 @@ def test_an_unknown_verb_is_refused_with_the_verbs(
     assert "add-model" in capsys.readouterr().err
 
 
-@ADDON
+@pytest.mark.llm
 def test_a_sample_model_is_made_added_loaded_and_answers(tmp_path: Path) -> None:
     told: list[str] = []
     sample.make_sample_model(tmp_path / "sample", told.append, seconds=0.5)

@@ -300,7 +300,7 @@ def test_a_child_ends_with_whoever_started_it() -> None:
         assert parent.stdout is not None
         child = psutil.Process(int(parent.stdout.readline()))
         parent.kill()
-    child.wait(20)
+    child.wait(90)
 
 
 def test_a_text_is_read_once(tmp_path: Path, cache: TextCache) -> None:

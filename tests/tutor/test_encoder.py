@@ -1,7 +1,5 @@
 """The encoder: equal to sentence-transformers, the same alone as in a batch, particular about its model."""
 
-import importlib.metadata
-import importlib.util
 import json
 import random
 import shutil
@@ -57,10 +55,7 @@ def test_the_vocabulary_stays_on_the_disk(encoder: NumpyEncoder) -> None:
     assert process.memory_info().rss - before < 30e6
 
 
-@pytest.mark.skipif(
-    importlib.util.find_spec("sentence_transformers") is None,
-    reason="the model add-on (sentence-transformers) is not installed",
-)
+@pytest.mark.llm
 def test_it_equals_sentence_transformers_which_stay_off_the_network(
     encoder: NumpyEncoder, texts: list[str], tmp_path: Path
 ) -> None:

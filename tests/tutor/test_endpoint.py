@@ -5,7 +5,6 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
-from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -23,18 +22,14 @@ from tests.patience import WAIT_S
 from tests.tutor.model_folders import write_llama_reciter
 from tests.tutor.test_generation import SOURCE, question
 
-SERVED = pytest.mark.skipif(
-    any(find_spec(name) is None for name in ("torch", "transformers", "fastapi", "uvicorn", "openai")),
-    reason="transformers' server is not installed",
-)
 CHAT = "{% for message in messages %}{{ message['content'] }}{% endfor %}"
 TEXT = "Reefs grow in warm and clear water. They bleach when it is too warm for long. "
 
 
-@pytest.fixture(scope="module")
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[subprocess.Popen[bytes], str, str]]:
+@pytest.fixture
+def server(tmp_path: Path) -> Iterator[tuple[subprocess.Popen[bytes], str, str]]:
     """transformers' server with a model that recites, its address, and the model's name there."""
-    folder = write_llama_reciter(tmp_path_factory.mktemp("models") / "reciter", TEXT * 40, CHAT)
+    folder = write_llama_reciter(tmp_path / "reciter", TEXT * 40, CHAT)
     (port,) = free_ports(1)
     command = [sys.executable, "-m", "transformers.cli.transformers", "serve", str(folder)]
     with subprocess.Popen(
@@ -64,7 +59,7 @@ def steps(endpoint: Endpoint) -> Iterator[AskUpdate]:
         yield from endpoint.step()
 
 
-@SERVED
+@pytest.mark.llm
 def test_it_answers_is_stopped_and_breaks_off(
     server: tuple[subprocess.Popen[bytes], str, str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

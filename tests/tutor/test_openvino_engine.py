@@ -21,11 +21,6 @@ from lms_desktop.tutor.scheduler import OutOfMemory, RowInput
 from tests.tutor.model_folders import write_llama_reciter, write_model
 from tests.tutor.test_generation import SOURCE, asked, guessed, hub_tokenizer, made, scheduled
 
-ADDONS = pytest.mark.skipif(
-    not (loading.has_processor_engine() and loading.has_gpu_engine()),
-    reason="the tutor's add-ons (openvino, torch) are not installed",
-)
-
 
 def saved(architecture: str, folder: Path) -> Any:
     """A tiny model of this kind, as the hub has them, in `folder`."""
@@ -74,7 +69,7 @@ def regrets(model: Any, prompt: list[int], answer: list[int]) -> list[float]:
     return list(((scores.max(1).values - scores[range(len(answer)), answer]) / scores.std(1)).tolist())
 
 
-@ADDONS
+@pytest.mark.llm
 @pytest.mark.parametrize("architecture", sorted(models.ON_PROCESSORS))
 def test_every_kind_of_model_chooses_as_transformers_does_but_for_near_ties(
     architecture: str, tmp_path: Path
@@ -90,7 +85,7 @@ def test_every_kind_of_model_chooses_as_transformers_does_but_for_near_ties(
     assert max(found) < 0.5, "a token by chance has about 3"
 
 
-@ADDONS
+@pytest.mark.llm
 def test_a_guess_is_kept_as_far_as_it_is_right(tmp_path: Path) -> None:
     saved("LlamaForCausalLM", tmp_path)
     batch, prompt = opened(tmp_path, 4 * BLOCK), list(range(5, 5 + BLOCK - 3))  # the wrong one ends a block
@@ -98,7 +93,7 @@ def test_a_guess_is_kept_as_far_as_it_is_right(tmp_path: Path) -> None:
     assert guessed(batch, prompt, answer) == [answer[:3], answer[3:]]
 
 
-@ADDONS
+@pytest.mark.llm
 def test_rows_that_ended_make_room_for_others(tmp_path: Path) -> None:
     saved("LlamaForCausalLM", tmp_path)
     batch = opened(tmp_path, 3 * BLOCK)
@@ -110,7 +105,7 @@ def test_rows_that_ended_make_room_for_others(tmp_path: Path) -> None:
     assert [token] == batch.forward([RowInput(rows[0], [5, 6, 7])])
 
 
-@ADDONS
+@pytest.mark.llm
 def test_rows_that_begin_alike_share_what_was_read(tmp_path: Path) -> None:
     saved("LlamaForCausalLM", tmp_path)
     batch = opened(tmp_path, 15 * BLOCK)
@@ -133,7 +128,7 @@ def test_rows_that_begin_alike_share_what_was_read(tmp_path: Path) -> None:
     assert len({*batch.row(15 * BLOCK).blocks}) == 15 >= len(blocks), "all are free again"
 
 
-@ADDONS
+@pytest.mark.llm
 def test_a_model_that_is_added_for_processors_is_made_smaller_and_answers(tmp_path: Path) -> None:
     text = "Reefs grow in warm and clear water [4]. They bleach when it is too warm for long. Many of them li"
     source = write_llama_reciter(tmp_path / "reciter", text)
@@ -152,14 +147,14 @@ def test_a_model_that_is_added_for_processors_is_made_smaller_and_answers(tmp_pa
     ]
 
 
-@ADDONS
+@pytest.mark.llm
 def test_a_vocabulary_that_is_kept_in_two_forms_counts_once(tmp_path: Path) -> None:
     model = saved("LlamaForCausalLM", tmp_path / "model")
     facts = models.add_model(tmp_path / "model", tmp_path / "tutor", for_processor=True)
     assert facts.parameters == pytest.approx(model.num_parameters(), rel=0.01)
 
 
-@ADDONS
+@pytest.mark.llm
 def test_what_needs_another_form_stays_as_it_is(tmp_path: Path) -> None:
     saved("LlamaForCausalLM", tmp_path / "model")
     place = tmp_path / "model" / "config.json"
@@ -168,7 +163,7 @@ def test_what_needs_another_form_stays_as_it_is(tmp_path: Path) -> None:
     assert not models.add_model(tmp_path / "model", tmp_path / "tutor", for_processor=True).quantized
 
 
-@ADDONS
+@pytest.mark.llm
 def test_openvino_cannot_tell_its_maker_of_a_school(tmp_path: Path) -> None:
     saved("LlamaForCausalLM", tmp_path)
     opened(tmp_path, BLOCK)

@@ -131,9 +131,7 @@ def test_passages_are_verbatim_in_order_and_leave_nothing_out(text: str) -> None
         )
 
 
-def test_passages_of_prose_have_about_150_words() -> None:
-    seed = random.randrange(1 << 32)
-    print(f"seed {seed}")
+def test_passages_of_prose_have_about_150_words(seed: int) -> None:
     source = random.Random(seed)
     words = ["water", "stone", "the", "of", "measure", "between", "river", "in", "flows", "under", "bridges"]
     for length in range(300, 2000, 100):

@@ -16,7 +16,6 @@ from lms_desktop.tutor import models, trial
 from lms_desktop.tutor.command import main
 from tests.tutor import pdfs, scans
 from tests.tutor.model_folders import write_reciter
-from tests.tutor.test_generation import ADDON
 
 BLEACHING = "Corals bleach when the water is too warm for long: the polyps expel their algae."
 TASK = "Task 1. Name the three zones of a coral reef."
@@ -81,7 +80,7 @@ def test_without_a_file_to_write_it_prints_a_table(
     assert told.endswith("answer: 1\n")
 
 
-@ADDON
+@pytest.mark.llm
 def test_the_language_model_of_this_machine_answers_too(folder: Path, tmp_path: Path) -> None:
     models.add_model(write_reciter(tmp_path / "mini", BLEACHING), tmp_path / "data" / "tutor")
     questions = asked(tmp_path, "question\nWhy do corals bleach in warm water?\n", "utf-8")

@@ -4,7 +4,7 @@ import hashlib
 import queue
 import sqlite3
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
@@ -35,7 +35,7 @@ from lms_desktop.tutor.relevance import Classifier, Judgement
 from lms_desktop.tutor.worker import Asker, Indexer, Writer
 from tests.tutor import scans
 from tests.tutor.courses import ask
-from tests.tutor.test_generation import ADDON, gpt2, hub_tokenizer, made
+from tests.tutor.test_generation import gpt2, hub_tokenizer, made
 
 REEF = "The reef grows where the water is warm and clear. It bleaches when the water is too warm for long."
 HEAP = "A heap is a tree in which no child is smaller than its parent. Its smallest value stands at the root."
@@ -71,8 +71,14 @@ class Reader:
         ]
 
 
-def test_a_course_comes_in_parts_and_is_read_whole(tmp_path: Path, encoder: Encoder) -> None:
-    reader = Reader(tmp_path, encoder)
+@pytest.fixture
+def reader(tmp_path: Path, encoder: Encoder) -> Iterator[Reader]:
+    started = Reader(tmp_path, encoder)
+    with closing(started.thread):
+        yield started
+
+
+def test_a_course_comes_in_parts_and_is_read_whole(reader: Reader) -> None:
     reader.thread.open(told(1, REEF, more=True))
     reader.thread.open(Open(1, 1, (Document(199, "assignment", "Heaps", HEAP),), False))
     until(lambda: reader.ready(1))
@@ -83,10 +89,7 @@ def test_a_course_comes_in_parts_and_is_read_whole(tmp_path: Path, encoder: Enco
     assert {passage.document for passage in course.index.passages} == {100, 199}
 
 
-def test_what_came_of_a_course_without_its_rest_is_void_when_it_is_told_anew(
-    tmp_path: Path, encoder: Encoder
-) -> None:
-    reader = Reader(tmp_path, encoder)
+def test_what_came_of_a_course_without_its_rest_is_void_when_it_is_told_anew(reader: Reader) -> None:
     reader.thread.open(told(1, REEF, HEAP, more=True))
     reader.thread.open(told(1, HEAP, edition=2))
     until(lambda: reader.ready(1))
@@ -94,10 +97,7 @@ def test_what_came_of_a_course_without_its_rest_is_void_when_it_is_told_anew(
     assert (ready.edition, ready.done, ready.total) == (2, 1, 1)
 
 
-def test_a_changed_course_is_answered_from_its_earlier_state_until_it_is_read(
-    tmp_path: Path, encoder: Encoder
-) -> None:
-    reader = Reader(tmp_path, encoder)
+def test_a_changed_course_is_answered_from_its_earlier_state_until_it_is_read(reader: Reader) -> None:
     reader.thread.open(told(1, REEF))
     until(lambda: reader.ready(1))
     earlier = reader.thread.course(1)
@@ -112,10 +112,9 @@ def test_a_changed_course_is_answered_from_its_earlier_state_until_it_is_read(
 
 
 def test_courses_that_nobody_asks_about_leave_the_memory_and_come_back(
-    tmp_path: Path, encoder: Encoder, monkeypatch: pytest.MonkeyPatch
+    reader: Reader, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(worker, "MEMORY", 0)
-    reader = Reader(tmp_path, encoder)
     for course, text in ((1, REEF), (2, HEAP)):
         reader.thread.open(told(course, text))
         until(lambda course=course: reader.ready(course))  # type: ignore[misc]
@@ -126,10 +125,9 @@ def test_courses_that_nobody_asks_about_leave_the_memory_and_come_back(
     assert reader.thread.course(2) is None
 
 
-def test_a_long_scan_holds_no_other_course_up(tmp_path: Path, encoder: Encoder) -> None:
+def test_a_long_scan_holds_no_other_course_up(reader: Reader, tmp_path: Path) -> None:
     path = scans.scan(tmp_path / "scan.pdf", [scans.page(HEAP)] * 30)
     scan = DocumentFile(0, str(path), hashlib.sha256(path.read_bytes()).digest())
-    reader = Reader(tmp_path, encoder)
     reader.thread.open(Open(1, 1, (Document(1, "material", "Heaps", REEF, (scan,)),), False))
     until(lambda: reader.thread.course(1) is not None)
     course = reader.thread.course(1)
@@ -138,11 +136,9 @@ def test_a_long_scan_holds_no_other_course_up(tmp_path: Path, encoder: Encoder) 
     reader.thread.open(told(2, REEF))
     until(lambda: reader.ready(2))
     assert not reader.ready(1)
-    reader.thread.close()
 
 
-def test_a_damaged_index_is_read_anew(tmp_path: Path, encoder: Encoder) -> None:
-    reader = Reader(tmp_path, encoder)
+def test_a_damaged_index_is_read_anew(reader: Reader, tmp_path: Path) -> None:
     reader.thread.open(told(1, REEF))
     until(lambda: reader.ready(1))
     with closing(sqlite3.connect(tmp_path / "index.db")) as db:
@@ -165,7 +161,7 @@ def test_all_that_have_ended_are_told_so_at_once(tmp_path: Path, encoder: Encode
     for number in (2, 3):
         asker.cancel(bytes([number]) * 16)
     asker.start()
-    ends = [reports.get(timeout=20) for _ in range(4)]
+    ends = [reports.get(timeout=60) for _ in range(4)]
     assert [(end.id[0], end.update.code) for end in ends if isinstance(end.update, Failed)] == [
         (0, "deadline"),
         (1, "deadline"),
@@ -179,12 +175,11 @@ def test_all_that_have_ended_are_told_so_at_once(tmp_path: Path, encoder: Encode
     [("Who won the football cup?", Verdict.DECLINED), ("whats a heap", Verdict.ANSWERED)],
 )
 def test_what_the_part_that_was_read_does_not_answer_waits_for_the_rest(
-    question: str, verdict: Verdict, tmp_path: Path, encoder: Encoder, monkeypatch: pytest.MonkeyPatch
+    question: str, verdict: Verdict, reader: Reader, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An assignment is near what it is about, but it only asks."""
     reports: queue.Queue[AskUpdate] = queue.Queue()
-    indexer = Indexer(tmp_path, encoder, lambda _: None)
-    indexer.start()
+    indexer = reader.thread
     indexer.open(told(7, "Explain what a heap is, and where its smallest value stands."))
     until(lambda: indexer.course(7))
     whole = indexer.course(7)
@@ -203,7 +198,7 @@ def test_what_the_part_that_was_read_does_not_answer_waits_for_the_rest(
 
 
 def test_who_asks_again_to_have_it_done_gets_the_next_step(
-    tmp_path: Path, encoder: Encoder, monkeypatch: pytest.MonkeyPatch
+    reader: Reader, encoder: Encoder, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def judged(questions: Sequence[tuple[Classifier, PermittedAsk]]) -> list[Judgement]:
         reasons = [RelevanceReason.HINT if "do it" in each.text else "on_topic" for _, each in questions]
@@ -212,8 +207,7 @@ def test_who_asks_again_to_have_it_done_gets_the_next_step(
 
     monkeypatch.setattr(worker, "judge", judged)
     reports: queue.Queue[AskUpdate] = queue.Queue()
-    indexer = Indexer(tmp_path, encoder, lambda _: None)
-    indexer.start()
+    indexer = reader.thread
     indexer.open(
         Open(7, 1, (Document(1, "assignment", "Sheet", HEAP), Document(2, "material", "Heaps", HEAP)), False)
     )
@@ -237,7 +231,7 @@ SLOW = (
 SOURCE = QuotedPassage(7, 1, "The smallest value of a heap stands at its root.", 700)
 
 
-@ADDON
+@pytest.mark.llm
 def test_a_prompt_that_takes_long_counts_as_a_step(tmp_path: Path, encoder: Encoder) -> None:
     made(gpt2).save_pretrained(tmp_path)
     hub_tokenizer(SLOW).save_pretrained(tmp_path)

@@ -11,7 +11,6 @@ import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
-from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -255,7 +254,7 @@ def test_a_room_that_resets_at_boot_gets_guest_seats(
     assert status == 0, log
 
 
-@pytest.mark.skipif(find_spec("torch") is None, reason="the test's model is made by torch")
+@pytest.mark.llm
 def test_with_its_add_on_it_writes_answers(
     made: list[Path], computer: Computer, options: str, tmp_path: Path
 ) -> None:

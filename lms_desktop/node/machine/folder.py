@@ -16,6 +16,7 @@ import psutil
 from lms_desktop import files
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.node.errors import FolderInUse, NetworkFolder, RoamingFolder
+from lms_desktop.node.machine.loop import SYSTEM, Clock
 from lms_desktop.translation import N_
 
 LOCK_FILE = "lock.db"
@@ -170,9 +171,9 @@ def replace_file(path: Path, data: bytes, mode: int) -> None:
     sync_folder(path.parent)
 
 
-def set_aside(path: Path) -> Path:
+def set_aside(path: Path, clock: Clock = SYSTEM) -> Path:
     """Rename a damaged file, and what belongs to it if it is a database; returns its new name."""
-    aside = dated(path.with_name(path.name + ".damaged"))
+    aside = dated(path.with_name(path.name + ".damaged"), clock)
     for suffix in ("", "-wal", "-shm"):
         part = path.with_name(path.name + suffix)
         if part.exists():
@@ -180,9 +181,9 @@ def set_aside(path: Path) -> Path:
     return aside
 
 
-def dated(path: Path) -> Path:
+def dated(path: Path, clock: Clock = SYSTEM) -> Path:
     """`path` with the time at its end, in UTC, as nothing is called yet, so that it replaces nothing."""
-    stamped = path.with_name(path.name + time.strftime("-%Y%m%d-%H%M%S", time.gmtime()))
+    stamped = path.with_name(path.name + time.strftime("-%Y%m%d-%H%M%S", time.gmtime(clock.utc_ms() // 1000)))
     again = (stamped.with_name(f"{stamped.name}-{count}") for count in itertools.count(2))
     return next(name for name in itertools.chain([stamped], again) if not name.exists())
 

@@ -27,6 +27,7 @@ from lms_desktop.node.feed.gossip import Gossip
 from lms_desktop.node.links.local import LocalServer
 from lms_desktop.node.links.school_file import ThisMachine
 from lms_desktop.node.machine.folder import dated, replace_file
+from lms_desktop.node.machine.loop import SYSTEM, Clock
 from lms_desktop.node.recovery.aside import ask_to_follow
 from lms_desktop.protocol.alarms import Alarm, Duty
 from lms_desktop.protocol.local import Rebuild
@@ -170,13 +171,13 @@ def _too_few(leaving: Sequence[str]) -> RequestRefused:
     )
 
 
-def keep(folder: Path, facts: dict[str, Any]) -> None:
+def keep(folder: Path, facts: dict[str, Any], clock: Clock = SYSTEM) -> None:
     """Write what shows a difference, unless it was kept before, and delete what is one folder too many.
     Raises OSError."""
     known = {each: _read(each) for each in sorted(folder.glob("evidence-*"))}
     if any(_of(told) == _of(facts) for told in known.values()):
         return
-    there = dated(folder / "evidence")
+    there = dated(folder / "evidence", clock)
     there.mkdir(mode=0o700)
     replace_file(there / REPORT, json.dumps(facts, indent=1).encode("ascii"), 0o600)
     first = next(

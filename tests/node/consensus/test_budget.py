@@ -12,6 +12,7 @@ from lms_desktop.protocol.peers import Forwarded
 from lms_desktop.trust.envelope import make_payload
 from tests.node.classroom import classroom
 from tests.node.ledger_kit import Author
+from tests.node.stations import until
 from tests.node.work.handing_in import everywhere, keys_set, run
 
 
@@ -65,7 +66,7 @@ def test_a_machine_fills_the_log_with_forgeries_at_its_own_cost(
             genuine = keys_set(school, school.alice, 1)
             before = leader.ledger.applied
             payloads = [make_payload(each.raw) for each in (*forged, genuine)]
-            hostile.station.links.send(leader.number, Forwarded(tuple(payloads)))
+            await until(lambda: hostile.station.links.send(leader.number, Forwarded(tuple(payloads))))
             await everywhere(nodes, genuine)
             assert leader.ledger.applied - before < len(forged)
 

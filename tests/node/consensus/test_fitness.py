@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import time
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +11,7 @@ from lms_desktop.node.consensus.fitness import FORK_TOLD_MS, Fitness
 from lms_desktop.node.consensus.judge import OwnClock
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine.alarms import Alarms
-from lms_desktop.node.machine.loop import SYSTEM
+from lms_desktop.node.machine.loop import SYSTEM, Clock
 from lms_desktop.node.raft.types import Divergence
 from lms_desktop.node.recovery.rebuilding import KEPT, REPORT, keep
 from lms_desktop.protocol.alarms import Alarm
@@ -196,16 +195,14 @@ def facts(applied: int, life: str) -> dict[str, Any]:
     return {"alarms": {"differs": "words"}, "incarnation": life, "applied": applied, "head": "", "digest": ""}
 
 
-def test_evidence_is_bounded_and_the_first_of_a_life_stays(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    names = iter(range(1000, 2000))
-    monkeypatch.setattr(time, "strftime", lambda *_: f"-{next(names)}")
+def test_evidence_is_bounded_and_the_first_of_a_life_stays(tmp_path: Path) -> None:
+    times_ms = iter(range(0, DAY_MS, 1000))
+    clock = Clock(SYSTEM.monotonic_ms, lambda: next(times_ms))
     for applied in range(3):
-        keep(tmp_path, facts(applied, "before a rebuild"))
+        keep(tmp_path, facts(applied, "before a rebuild"), clock)
     for applied in range(100, 100 + 2 * KEPT):
-        keep(tmp_path, facts(applied, "now"))
-        keep(tmp_path, facts(applied, "now"))  # as after the next start
+        keep(tmp_path, facts(applied, "now"), clock)
+        keep(tmp_path, facts(applied, "now"), clock)  # as after the next start
     kept = evidence(tmp_path)
     assert len(kept) == KEPT
     assert kept == [100, *range(100 + KEPT + 1, 100 + 2 * KEPT)]

@@ -26,7 +26,7 @@ from lms_desktop.protocol.consensus import (
 from lms_desktop.trust.wire import decode
 from tests.bench.opaque import chain
 from tests.node.seats import Seat, leading, run, seats
-from tests.node.stations import Station, until
+from tests.node.stations import LoopTime, Station, until
 
 
 def limit_pages(seat: Seat, more: int | None) -> None:
@@ -73,11 +73,11 @@ def test_a_term_far_ahead_is_entered_and_one_that_would_be_the_last_is_not(tmp_p
             liar = next(seat for seat in made if seat is not leader)
             me, links = leader.station.number, leader.station.links
             last, far = (1 << 63) - 1, 1 << 40
-            assert liar.station.links.send(me, VoteReply(last, False, False, NO_MATCH))
+            await until(lambda: liar.station.links.send(me, VoteReply(last, False, False, NO_MATCH)))
             await until(lambda: links.dropped.senders[NO_TERM] == {liar.station.number})
             assert leader.host.raft.term < far
             assert liar.station.links.send(me, VoteReply(far, False, False, NO_MATCH))
-            await until(lambda: leader.host.raft.term > far)
+            await until(lambda: all(seat.host.raft.term > far for seat in made))
             result = await (await leading(made)).propose(b"x")
             assert isinstance(result, Applied)
 
@@ -253,7 +253,7 @@ def test_stamps_of_a_leader_that_is_ahead(tmp_path: Path, ahead_s: int) -> None:
         async with seats(tmp_path, 3) as made:
             leader = await leading(made)
             await leader.propose(b"x")
-            leader.host.clock = Clock(SYSTEM.monotonic_ms, lambda: SYSTEM.utc_ms() + offset[0])
+            leader.host.clock = Clock(leader.host.clock.monotonic_ms, lambda: SYSTEM.utc_ms() + offset[0])
             offset[0] = ahead_s * 1000
             done: list[Result] = []
             leader.host.propose(b"ahead", done.append)
@@ -312,7 +312,8 @@ def test_the_classes_time_goes_back_once_its_clocks_are_right_again(tmp_path: Pa
 
     async def main() -> None:
         ahead = [2 * 3_600_000]
-        clock = Clock(lambda: SYSTEM.monotonic_ms() + SETTLED_MS, lambda: SYSTEM.utc_ms() + ahead[0])
+        uptime = LoopTime()
+        clock = Clock(lambda: uptime.now_ms() + SETTLED_MS, lambda: SYSTEM.utc_ms() + ahead[0])
         async with seats(tmp_path, machines, clock) as made:
             leader = await leading(made)
             await leader.propose(b"all are on")

@@ -12,7 +12,7 @@ from lms_desktop.protocol.local import CatchUp
 from lms_desktop.trust.primitives import CurveKeys
 from tests.node.feed.test_upkeep import Seat, fill, leading, school
 from tests.node.links.test_local import App
-from tests.node.stations import until
+from tests.node.stations import WAIT_S, until
 
 
 def confirming(seat: Seat, folder: Path) -> tuple[LinearizableReads, LocalServer]:
@@ -33,7 +33,7 @@ def test_every_machine_confirms_what_was_accepted_and_nobody_without_a_majority(
                 await fill(made, 1)
                 accepted = leader.host.applied
                 for seat, (each, _) in zip(made, asked, strict=True):
-                    assert await each.confirm() >= accepted, number
+                    assert await each.confirm(WAIT_S) >= accepted, number
                     assert seat.host.applied >= accepted
                     assert seat.rows() == leader.rows()
             server = asked[made.index(leader)][1]

@@ -26,7 +26,7 @@ from lms_desktop.trust.signed import HeadAnnouncement
 from tests.node.classroom import VOTERS
 from tests.node.feeding import Feeding, Place, feeding
 from tests.node.ledger_kit import Author
-from tests.node.stations import now_ms, until
+from tests.node.stations import WAIT_S, now_ms, until
 
 
 def run(main: Callable[[], Coroutine[None, None, None]]) -> None:
@@ -87,7 +87,7 @@ def test_who_is_fed_takes_the_time_that_was_set_right(tmp_path: Path) -> None:
     async def main() -> None:
         async with feeding(tmp_path, 1) as lab:
             leader = await lab.leader()
-            leader.host.clock = Clock(SYSTEM.monotonic_ms, lambda: now_ms() + 100_000)
+            leader.host.clock = Clock(leader.host.clock.monotonic_ms, lambda: now_ms() + 100_000)
             await lab.reached(await lab.write())
             leader.host.clock = SYSTEM
             leader.host.step(SetClock(now_ms(), b""))
@@ -179,9 +179,9 @@ def test_who_has_other_records_is_told_so_also_of_what_lies_in_segments(
             await voter.upkeep._tidy()
             await until(lambda: voter.host.raft.log.base.index >= 8)
             ours = voter.storage.head_at(5)
-            answer = await links.request(voter.number, Feed(5, ours, 0, False), 30)
+            answer = await links.request(voter.number, Feed(5, ours, 0, False), WAIT_S)
             assert isinstance(answer, FedSegments)
-            answer = await links.request(voter.number, Feed(5, bytes(32), 0, False), 30)
+            answer = await links.request(voter.number, Feed(5, bytes(32), 0, False), WAIT_S)
             assert isinstance(answer, FedEntries)
             said = HeadAnnouncement.parse(answer.announcement or b"")
             assert (said.index, said.head) == (5, ours)
@@ -518,7 +518,7 @@ def test_malformed_questions_are_refused(tmp_path: Path) -> None:
                 Feed(1, bytes(32), 0, 0),  # type: ignore[arg-type]
             ):
                 with pytest.raises(PeerError) as refusal:
-                    await links.request(VOTERS[0], question, 5.0)
+                    await links.request(VOTERS[0], question, WAIT_S)
                 assert refusal.value.code == "malformed"
 
     run(main)

@@ -19,7 +19,6 @@ from lms_desktop.node.consensus.host import Host
 from lms_desktop.node.feed import upkeep
 from lms_desktop.node.feed.fetch import SegmentServer
 from lms_desktop.node.feed.upkeep import Upkeep
-from lms_desktop.node.machine.loop import SYSTEM
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.raft.types import Settings
 from lms_desktop.node.storage.segment_files import FolderFiles
@@ -82,7 +81,7 @@ class Seat:
             self.machine.head = self.storage.head_at(self.machine.applied)
         ledger: Any = self.machine
         server, links = Server(self.station.number, self.station.identity.incarnation), self.station.links
-        self.host = Host(self.storage, ledger, server, links, SYSTEM, stops, SETTINGS)
+        self.host = Host(self.storage, ledger, server, links, self.station.clock, stops, SETTINGS)
         others = [each.machine for each in self.founders if each.machine != self.station.number]
         links.online = lambda: others  # type: ignore[method-assign]  # who votes only hears its leader
         self.upkeep = Upkeep(self.host, self.begin_again)

@@ -1,7 +1,5 @@
 """The class's time goes back once its clocks are right again, and what was written meanwhile with it."""
 
-from collections.abc import Iterator
-
 import pytest
 
 from lms_desktop.node.ledger.clock import SetBack
@@ -57,9 +55,8 @@ class Lab:
 
 
 @pytest.fixture
-def lab() -> Iterator[Lab]:
-    yield Lab()
-    Replica.close_all()
+def lab() -> Lab:
+    return Lab()
 
 
 @pytest.mark.parametrize("ahead", [2 * HOUR, YEARS])

@@ -2,7 +2,6 @@
 
 import random
 import sqlite3
-from collections.abc import Iterator
 from pathlib import Path
 
 import msgspec
@@ -30,12 +29,6 @@ from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.trust.receipts import Ticket
 from lms_desktop.trust.wire import encode
 from tests.node.ledger_kit import Author, Replica, School
-
-
-@pytest.fixture(autouse=True)
-def _close_replicas() -> Iterator[None]:
-    yield
-    Replica.close_all()
 
 
 @pytest.fixture

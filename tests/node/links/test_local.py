@@ -7,6 +7,7 @@ import sys
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
 from pathlib import Path
+from random import Random
 from typing import Any
 
 import msgpack
@@ -217,7 +218,7 @@ def test_garbage_and_other_versions_are_answered_and_the_link_lives(tmp_path: Pa
                 encode((1, Echo(""), 2)),
                 b"\x92\x01\x92\xa4Echo\x80",
                 b"\x92\xcc\x01\x92\xa4Echo\xa0",
-                os.urandom(1000).replace(b"\x92", b"\x00"),
+                Random(1).randbytes(1000).replace(b"\x92", b"\x00"),
             ):
                 await app.socket.send(VERSION + garbage)
                 reply = await app.receive()

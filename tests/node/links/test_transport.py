@@ -27,7 +27,7 @@ from lms_desktop.protocol.consensus import TimeoutNow
 from lms_desktop.protocol.peers import Forwarded, GetKnownRun, GetSponsor, KnownRun, Peer
 from lms_desktop.trust.primitives import CurveKeys
 from lms_desktop.trust.wire import encode
-from tests.node.stations import SCHOOL, Station, acquaint, stations, until
+from tests.node.stations import SCHOOL, WAIT_S, Station, acquaint, stations, until
 
 
 class Double(Request[int]):
@@ -85,8 +85,8 @@ def test_messages_and_requests_between_machines() -> None:
             two.links.serve(Double, double)
             await delivered(one, two, inbox, 5)
             assert inbox.messages[0][0].machine == 1
-            assert await one.links.request(2, Double(21), 5) == 42
-            answers = await asyncio.gather(*(one.links.request(2, Double(n), 5) for n in range(16)))
+            assert await one.links.request(2, Double(21), WAIT_S) == 42
+            answers = await asyncio.gather(*(one.links.request(2, Double(n), WAIT_S) for n in range(16)))
             assert answers == [n * 2 for n in range(16)]
 
     run(main())
@@ -128,7 +128,7 @@ def test_a_refusal_and_an_unknown_request_come_back_as_codes() -> None:
             two.links.serve(Double, refuse)
             for request, code in ((Double(1), "no_room"), (GetSponsor(), "unknown_verb")):
                 with pytest.raises(PeerError) as failure:
-                    await one.links.request(2, request, 5)
+                    await one.links.request(2, request, WAIT_S)
                 assert failure.value.code == code
 
     run(main())
@@ -139,7 +139,7 @@ def test_an_answer_of_another_form_is_none() -> None:
         async with stations(1, 2) as (one, two):
             two.links.serve(Double, lambda *_: "two")  # type: ignore[arg-type]
             with pytest.raises(PeerError) as failure:
-                await one.links.request(2, Double(1), 5)
+                await one.links.request(2, Double(1), WAIT_S)
             assert failure.value.code == BAD_ANSWER
 
     run(main())
@@ -319,10 +319,10 @@ def test_a_join_token_may_only_join() -> None:
             one.links.serve(GetSponsor, note)
             one.links.serve(Double, note)
             token.links.set_peers({1: one.peer()})
-            await token.links.request(1, GetSponsor(), 5)
+            await token.links.request(1, GetSponsor(), WAIT_S)
             assert [(sender.machine, sender.token) for sender in seen] == [(0, 9)]
             with pytest.raises(PeerError) as refusal:
-                await token.links.request(1, Double(1), 5)
+                await token.links.request(1, Double(1), WAIT_S)
             assert refusal.value.code == "not_allowed"
             assert one.links.dropped[OUT_OF_PLACE] == 1
             assert len(seen) == 1
@@ -409,7 +409,7 @@ def test_garbage_on_the_files_port_is_counted() -> None:
                 await push(socket, [header, body])
             await until(lambda: one.links.dropped[MALFORMED] == 4)
             with pytest.raises(PeerError) as failure:
-                await two.links.request(1, Double(1), 5)
+                await two.links.request(1, Double(1), WAIT_S)
             assert failure.value.code == "unknown_verb"
             socket.close(linger=0)
 
@@ -499,9 +499,9 @@ def test_of_two_processes_in_one_run_the_first_counts_and_the_other_may_only_ask
             known = KnownRun(3, bytes(16), (), None)
             one.links.serve(GetKnownRun, lambda *_: known)
             one.links.serve(Double, lambda *_: 1)
-            assert await two.links.request(1, GetKnownRun(), 5.0) == known
+            assert await two.links.request(1, GetKnownRun(), WAIT_S) == known
             with pytest.raises(PeerError) as refusal:
-                await two.links.request(1, Double(1), 5.0)
+                await two.links.request(1, Double(1), WAIT_S)
             assert refusal.value.code == "superseded"
 
     run(main())

@@ -9,7 +9,7 @@ from lms_desktop.node.errors import PeerError
 from lms_desktop.node.links.transport import UNKNOWN_VERSION, Protocols, Sender, sentence
 from lms_desktop.protocol.calls import Request
 from lms_desktop.protocol.consensus import TimeoutNow
-from tests.node.stations import Station, acquaint, until
+from tests.node.stations import WAIT_S, Station, acquaint, until
 
 
 class Echo(Request[tuple[int, int]]):
@@ -59,9 +59,9 @@ def test_the_next_version_speaks_the_old_protocol_with_the_old_and_the_new_with_
             await until(settled)
             assert set(old.heard) == {(1, 8)}
             assert (1, 7) in next_.heard
-            assert await next_.links.request(1, Echo(5), 5.0) == (1, 5)
-            assert await next_.links.request(3, Echo(5), 5.0) == (2, 5)
-            assert await old.links.request(2, Echo(5), 5.0) == (1, 5)
+            assert await next_.links.request(1, Echo(5), WAIT_S) == (1, 5)
+            assert await next_.links.request(3, Echo(5), WAIT_S) == (2, 5)
+            assert await old.links.request(2, Echo(5), WAIT_S) == (1, 5)
             assert not any(station.links.protocols.apart for station in (old, next_, other))
         finally:
             await close(old, next_, other)
@@ -86,10 +86,10 @@ def test_machines_without_a_common_protocol_say_so_on_both_sides(caplog: pytest.
             assert old.links.dropped[UNKNOWN_VERSION]
             assert old.links.protocols.apart == {2: (2, 3)}
             with pytest.raises(PeerError, match="Update LMS Desktop on this machine") as refused:
-                await old.links.request(2, Echo(5), 5.0)
+                await old.links.request(2, Echo(5), WAIT_S)
             assert refused.value.code == "no_common_protocol"
             with pytest.raises(PeerError, match="Update LMS Desktop on machine 1"):
-                await far.links.request(1, Echo(5), 5.0)
+                await far.links.request(1, Echo(5), WAIT_S)
             assert not old.tell(2, 7)
         finally:
             await close(old, far)

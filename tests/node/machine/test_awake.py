@@ -13,6 +13,7 @@ import pytest
 from lms_desktop.node.machine import awake as module
 from lms_desktop.node.machine.awake import Awake
 from tests.node.processes import until
+from tests.node.stations import WAIT_S
 
 FAKE = """#!/bin/sh
 echo $$ "$@" > {told}
@@ -74,7 +75,7 @@ def test_a_refusal_is_logged_once(told: Path, caplog: pytest.LogCaptureFixture) 
     for _ in range(2):
         awake.hold(True)
         assert awake._child is not None
-        assert awake._child.wait(10) == 1
+        assert awake._child.wait(WAIT_S) == 1
         awake.hold(False)
     assert len(caplog.messages) == 1
 

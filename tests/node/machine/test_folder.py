@@ -4,7 +4,6 @@ import os
 import stat
 import subprocess
 import sys
-import time
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -12,6 +11,7 @@ import pytest
 
 from lms_desktop.node.errors import FolderInUse, NetworkFolder, RoamingFolder
 from lms_desktop.node.machine.folder import DataFolder, refuse_network, replace_file, set_aside
+from lms_desktop.node.machine.loop import SYSTEM, Clock
 
 
 @dataclass
@@ -97,14 +97,12 @@ def test_a_file_is_replaced_with_its_mode_whatever_the_umask(tmp_path: Path) -> 
         assert stat.S_IMODE(path.stat().st_mode) == 0o644
 
 
-def test_what_is_set_aside_in_the_same_second_replaces_nothing(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(time, "strftime", lambda *_: "-20260104-073000")
+def test_what_is_set_aside_in_the_same_second_replaces_nothing(tmp_path: Path) -> None:
+    clock = Clock(SYSTEM.monotonic_ms, lambda: 1_767_511_800_000)
     kept = []
     for content in ("first", "second", "third"):
         (tmp_path / "x.db").write_text(content)
         (tmp_path / "x.db-wal").write_text(f"{content} log")
-        kept.append(set_aside(tmp_path / "x.db"))
+        kept.append(set_aside(tmp_path / "x.db", clock))
     assert [path.read_text() for path in kept] == ["first", "second", "third"]
     assert kept[1].with_name(kept[1].name + "-wal").read_text() == "second log"

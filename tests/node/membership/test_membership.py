@@ -11,7 +11,6 @@ from lms_desktop.node.feed.gossip import Gossip, Self
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.links.school_file import SchoolFile, ThisMachine
 from lms_desktop.node.machine.identity import Identity
-from lms_desktop.node.machine.loop import SYSTEM
 from lms_desktop.node.membership.membership import STEADY_TICKS, Membership
 from lms_desktop.node.storage.storage import Storage
 from lms_desktop.protocol.consensus import HardState, Server
@@ -36,7 +35,7 @@ class Seat:
         self.storage.commit()
         self.ledger = Ledger(self.storage.db, self.storage, pinned=school.cluster_id)
         server = Server(station.number, station.identity.incarnation)
-        self.host = Host(self.storage, self.ledger, server, station.links, SYSTEM, stops)
+        self.host = Host(self.storage, self.ledger, server, station.links, station.clock, stops)
         self.gossip = Gossip(self.host, lambda: Self("keeper", self.holds_upto(), 0))
         self.host.start()
 

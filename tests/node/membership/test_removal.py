@@ -1,7 +1,6 @@
 """What a removed machine believes of those that tell it, and what becomes of the work that waits on it."""
 
 import asyncio
-from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
@@ -30,9 +29,8 @@ from tests.node.work.test_reopening import OPEN, fill
 
 
 @pytest.fixture
-def replica() -> Iterator[Replica]:
-    yield Replica()
-    Replica.close_all()
+def replica() -> Replica:
+    return Replica()
 
 
 def listening(

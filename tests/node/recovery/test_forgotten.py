@@ -1,6 +1,6 @@
 """Who finds out that most voters forgot something, whom it believes, and for how long it is known."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -44,9 +44,8 @@ class Class:
 
 
 @pytest.fixture
-def school() -> Iterator[Class]:
-    yield Class()
-    Replica.close_all()
+def school() -> Class:
+    return Class()
 
 
 class Node:

@@ -19,7 +19,7 @@ from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.recovery.renewal import Renewal
 from lms_desktop.protocol.peers import KnownRun
 from lms_desktop.trust.primitives import CurveKeys, SigningKey
-from tests.node.stations import until
+from tests.node.stations import WAIT_S, until
 
 ME, BOOT = 1, 7
 LATER = bytes([9]) * 16
@@ -129,7 +129,7 @@ async def confirmed(
     """One of three voters, whose run the leader, 2, knows, and 3 does not; and its host."""
     asks = asking(folder, {ME: None, 2: BOOT, 3: 12}, again.set, timeouts)
     asks._counted_at = math.inf
-    await asyncio.wait_for(asks._ask(), 10)
+    await asyncio.wait_for(asks._ask(), WAIT_S)
     return asks, asks._host
 
 
@@ -159,7 +159,7 @@ def test_one_voter_makes_nobody_begin_again_while_another_leads(tmp_path: Path, 
         asks, host = await confirmed(tmp_path, again)
         host.leader = leader
         asks._counted_at = -math.inf
-        await asyncio.wait_for(asks._ask(), 10)
+        await asyncio.wait_for(asks._ask(), WAIT_S)
         assert not again.is_set()
 
     asyncio.run(story())
@@ -171,7 +171,7 @@ def test_a_copy_that_one_voter_has_heard_since_is_not_driven_out(tmp_path: Path)
         asks, host = await confirmed(tmp_path, again)
         host.leader, host.links.answers = None, {2: 12, 3: None}
         asks._counted_at = -math.inf
-        await asyncio.wait_for(asks._ask(), 10)
+        await asyncio.wait_for(asks._ask(), WAIT_S)
         assert not again.is_set()
 
     asyncio.run(story())

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import shutil
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -46,9 +46,8 @@ LIFE = bytes([6]) * 16
 
 
 @pytest.fixture
-def replica() -> Iterator[Replica]:
-    yield Replica()
-    Replica.close_all()
+def replica() -> Replica:
+    return Replica()
 
 
 def restart(school: School, *, author: int = 1, epoch: int = 2, machine: int = 3) -> SchoolRestart:

@@ -21,7 +21,6 @@ from tests.node.tutoring.school import (
     run,
 )
 from tests.tutor.model_folders import write_reciter
-from tests.tutor.test_generation import ADDON
 
 HOST, SEAT = 4, 6
 
@@ -40,7 +39,7 @@ async def loaded(host: TutoredNode) -> None:
     await until(lambda: host.tutoring.state().engine == "generative")
 
 
-@ADDON
+@pytest.mark.llm
 def test_an_answer_streams_is_withdrawn_and_survives_its_worker(tmp_path: Path, tiny: Path) -> None:
     async def story() -> None:
         async with lesson(tmp_path, HOST, SEAT, hosts=[HOST]) as given:
@@ -85,7 +84,7 @@ def test_an_answer_streams_is_withdrawn_and_survives_its_worker(tmp_path: Path, 
     run(story())
 
 
-@ADDON
+@pytest.mark.llm
 def test_a_host_without_a_model_gets_that_of_another_host(tmp_path: Path, tiny: Path) -> None:
     async def story() -> None:
         async with lesson(tmp_path, HOST, SEAT, hosts=[HOST, SEAT]) as given:
@@ -99,7 +98,7 @@ def test_a_host_without_a_model_gets_that_of_another_host(tmp_path: Path, tiny: 
     run(story())
 
 
-@ADDON
+@pytest.mark.llm
 def test_what_waits_at_one_host_is_answered_by_another_that_is_free(tmp_path: Path, tiny: Path) -> None:
     async def story() -> None:
         async with lesson(tmp_path, HOST, SEAT, hosts=[HOST, SEAT]) as given:
@@ -116,7 +115,7 @@ def test_what_waits_at_one_host_is_answered_by_another_that_is_free(tmp_path: Pa
     run(story())
 
 
-@ADDON
+@pytest.mark.llm
 def test_a_model_that_does_not_load_leaves_the_passages_and_is_told(tmp_path: Path, tiny: Path) -> None:
     async def story() -> None:
         async with lesson(tmp_path, HOST, hosts=[HOST]) as given:

@@ -14,7 +14,7 @@ from lms_desktop.trust.asks import Answer, Ask, Verdict
 from lms_desktop.trust.envelope import make_payload
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.primitives import random_bytes
-from tests.node.stations import now_ms, until
+from tests.node.stations import WAIT_S, now_ms, until
 from tests.node.tutoring.school import ON_TOPIC, Lesson, TutoredNode, answer_in, ended, lesson, messages, run
 
 HOST, SEAT, OTHER = 4, 6, 2
@@ -23,7 +23,7 @@ HOST, SEAT, OTHER = 4, 6, 2
 async def refusal(node: TutoredNode, raw: bytes) -> str:
     """The code with which the host refuses what that node brings; empty where it takes it."""
     try:
-        await node.station.links.request(HOST, RelayAsk(raw, names=False), 5.0)
+        await node.station.links.request(HOST, RelayAsk(raw, names=False), WAIT_S)
     except PeerError as error:
         return error.code
     return ""
@@ -75,7 +75,7 @@ def test_a_question_handed_in_again_is_the_same_one(tmp_path: Path) -> None:
             ask = given.ask()
             links = seat.station.links
             for _ in range(2):
-                await links.request(HOST, RelayAsk(ask.raw, names=False), 5.0)
+                await links.request(HOST, RelayAsk(ask.raw, names=False), WAIT_S)
             assert given.node(HOST).tutoring.answering.open == 1
             same_number = given.ask("Something else?", ask_id=ask.ask_id)
             assert await refusal(seat, same_number.raw) == "not_allowed"
@@ -89,13 +89,13 @@ def test_a_machine_reads_and_withdraws_its_own_questions_alone(tmp_path: Path) -
         async with lesson(tmp_path, hosts=[HOST]) as given:
             seat, other = given.node(SEAT), given.node(OTHER)
             ask = given.ask()
-            await seat.station.links.request(HOST, RelayAsk(ask.raw, names=False), 5.0)
+            await seat.station.links.request(HOST, RelayAsk(ask.raw, names=False), WAIT_S)
 
             question = GetQuestionNews(((ask.ask_id, 0),), 1_000)
-            (unknown,) = await other.station.links.request(HOST, question, 5.0)
+            (unknown,) = await other.station.links.request(HOST, question, WAIT_S)
             assert unknown.updates is None
-            await other.station.links.request(HOST, WithdrawAsk(ask.ask_id), 5.0)
-            (known,) = await seat.station.links.request(HOST, question, 5.0)
+            await other.station.links.request(HOST, WithdrawAsk(ask.ask_id), WAIT_S)
+            (known,) = await seat.station.links.request(HOST, question, WAIT_S)
             assert known.updates == (Accepted(0, 0),)
 
     run(story())
@@ -115,7 +115,7 @@ def test_news_are_asked_for_as_they_should(tmp_path: Path) -> None:
         async with lesson(tmp_path, HOST, SEAT, hosts=[HOST]) as given:
             for question in MALFORMED:
                 with pytest.raises(PeerError) as refused:
-                    await given.node(SEAT).station.links.request(HOST, question, 5.0)
+                    await given.node(SEAT).station.links.request(HOST, question, WAIT_S)
                 assert refused.value.code == "malformed", question
 
     run(story())

@@ -1,7 +1,7 @@
 """A question's way through its worker's deaths: exactly one end, whatever happens in which order."""
 
 import random
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 import pytest
 
@@ -290,12 +290,6 @@ def test_an_answer_that_no_signature_can_hold_is_one_clear_failure() -> None:
     desk.answering.heard(AskUpdate(ask_id, JUDGED))
     desk.answering.heard(AskUpdate(ask_id, Finished("generative", "x" * 100_000, ())))
     assert desk.failure(ask_id) == "too_long"
-
-
-@pytest.fixture(autouse=True)
-def databases() -> Iterator[None]:
-    yield
-    Replica.close_all()
 
 
 @pytest.mark.parametrize("seed", range(40))

@@ -52,7 +52,6 @@ def test_a_word_on_an_earlier_edition_does_not_count_for_the_present_one(tmp_pat
             assert not reading.under_way
         finally:
             await reading.close()
-            Replica.close_all()
 
     run(story())
 
@@ -88,7 +87,6 @@ def test_files_are_put_together_only_while_the_disk_has_room(
             (1, len(contents["heap.py"])),
             (2, len(contents["notes.pdf"])),
         ]
-        Replica.close_all()
 
     run(story())
 

@@ -22,7 +22,7 @@ from lms_desktop.trust.wire import WireError, decode, encode
 from tests import disk_scan
 from tests.node.classroom import Classroom, Nodes, classroom
 from tests.node.ledger_kit import Author
-from tests.node.stations import until
+from tests.node.stations import WAIT_S, until
 from tests.node.work.handing_in import hand_in, run
 
 HOLDER, GIVER = 2, 4
@@ -69,7 +69,7 @@ def test_nothing_is_taken_while_the_class_can_write(tmp_path: Path) -> None:
             links = nodes.running[GIVER].station.links
             copy = Hold(wrapped(nodes.school, nodes.school.bob).raw, None, "w", ())
             with pytest.raises(PeerError, match="can write"):
-                await links.request(HOLDER, copy, 5.0)
+                await links.request(HOLDER, copy, WAIT_S)
 
     run(story())
 

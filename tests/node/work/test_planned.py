@@ -88,7 +88,7 @@ def test_a_keeper_whose_clock_is_ahead_publishes_nothing_early(tmp_path: Path) -
         async with classroom(tmp_path) as nodes:
             node = await nodes.follower()
             await plan(nodes, now_ms() + HOUR_MS, node.number)
-            node.host.clock = Clock(SYSTEM.monotonic_ms, lambda: SYSTEM.utc_ms() + 2 * HOUR_MS)
+            node.host.clock = Clock(node.host.clock.monotonic_ms, lambda: SYSTEM.utc_ms() + 2 * HOUR_MS)
             node.host.fitness.clock.right = False
             node.work.planned.tick()
             assert node.work.planned._task is None, "it knows, and writes nothing into every log"

@@ -131,10 +131,7 @@ def test_whoever_got_the_number_of_a_lost_person_did_not_write_what_that_one_sig
     other = school.add_person("bo", Role.STUDENT, 3)
     school.commit(school.sign(lost, Void()))
     school.commit(school.sign(other, Void()))
-    try:
-        outcomes = Replica().apply(school.entries)[-2:]
-    finally:
-        Replica.close_all()
+    outcomes = Replica().apply(school.entries)[-2:]
     assert [each.code for each in outcomes] == [Outcome.BAD_SIGNATURE, Outcome.ACCEPTED]
 
 

@@ -21,7 +21,7 @@ from lms_desktop.school.school import Void
 from lms_desktop.trust.receipts import Receipt, Ticket
 from tests.node.classroom import Node, classroom
 from tests.node.ledger_kit import Author
-from tests.node.stations import until
+from tests.node.stations import WAIT_S, until
 from tests.node.work.handing_in import everywhere, hand_in, keys_set, run
 
 
@@ -297,7 +297,7 @@ def test_who_may_not_submit_gets_no_ticket_and_is_told_so_by_the_ledger(tmp_path
             raw = node.store.raw_manifest(name)
             assert raw is not None
             with pytest.raises(PeerError) as refused:
-                await node.station.links.request(keeper.number, Keep(envelope.raw, raw), 5.0)
+                await node.station.links.request(keeper.number, Keep(envelope.raw, raw), WAIT_S)
             assert refused.value.code == "refused"
             await everywhere(nodes, envelope, Code.NOT_ENROLLED)
             await until(lambda: item.state is ItemState.REFUSED)
@@ -441,7 +441,7 @@ def test_a_command_settled_while_its_void_is_written_is_not_dropped(tmp_path: Pa
             gate, write = threading.Event(), node.outbox._write
 
             def slow_write(*batch: Any) -> list[bool]:
-                gate.wait(20)
+                gate.wait(WAIT_S)
                 return write(*batch)
 
             await node.work._delivery.submit(envelope.raw, None, "keys")
