@@ -77,7 +77,8 @@ async def _wait_for_index(student: Session, course: int) -> None:
             break
         if now - reported > PROGRESS_S:
             reported = now
-            report(_("Indexing: {done} of {total} documents").format(done=state.done, total=total), indent=1)
+            progress = _("Indexing: {done} of {total} documents").format(done=state.done, total=total)
+            report(f"{progress} ({now - started:.0f} s)", indent=1)
         await asyncio.sleep(POLL_S)
     if state.words:  # which documents it could not read, and why
         report(textwrap.fill(state.words, LINE_WIDTH), indent=1)
