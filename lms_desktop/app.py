@@ -50,7 +50,7 @@ if TYPE_CHECKING:
     from lms_desktop.client.link import Link
     from lms_desktop.demo.school import DemoSchool
 
-LAST_WORD_MS = 4000  # Windows waits for 5 s
+SHUTDOWN_MS = 4000  # Windows waits for 5 s
 NODE_STOP_MS = 3000
 NODE_ANSWER_MS = 5000
 NODE_STEADY_S = 10.0
@@ -63,8 +63,13 @@ SCALE = "QT_SCALE_FACTOR"
 log = logging.getLogger(__name__)
 
 
-def main(arguments: Sequence[str] | None = None, asked: Sequence[int] = ()) -> int:
-    """Open the app; returns the exit status. `asked` has the signals that asked for its end already."""
+def main(
+    arguments: Sequence[str] | None = None, asked: Sequence[int] = (), *, shutdown_ms: int = SHUTDOWN_MS
+) -> int:
+    """Open the app; returns the exit status. `asked` has the signals that asked for its end already.
+
+    `shutdown_ms` is how long the app may go on saving after the system has announced a log-off.
+    """
     use_environment()
     parser = argparse.ArgumentParser(prog="lms-desktop", description=_("Open LMS Desktop."))
     parser.add_argument("--data", type=Path, help=_("the folder of this machine's node"))
@@ -88,7 +93,19 @@ def main(arguments: Sequence[str] | None = None, asked: Sequence[int] = ()) -> i
     theme.follow_system()
     last_run = LastRun(user_data(), instance.name)
     try:
-        return _run(app, _session(app, data, preferences, instance, last_run, asked, attach=options.attach))
+        return _run(
+            app,
+            _session(
+                app,
+                data,
+                preferences,
+                instance,
+                last_run,
+                asked,
+                attach=options.attach,
+                shutdown_ms=shutdown_ms,
+            ),
+        )
     except BaseException as error:
         last_run.note(details_of(error))
         raise
@@ -159,7 +176,7 @@ def _closed(app: QApplication) -> asyncio.Future[None]:
     return done
 
 
-async def _session(
+async def _session(  # noqa: PLR0913
     app: QApplication,
     data: Path,
     preferences: Preferences,
@@ -168,13 +185,14 @@ async def _session(
     asked: Sequence[int],
     *,
     attach: bool,
+    shutdown_ms: int,
 ) -> None:
     closed = _closed(app)
     left = last_run.begin()
     window = AppWindow(user_data(), preferences, known=(data / "ledger.db").exists())
     instance.asked_for.connect(lambda: _bring_to_front(window))
     window.show()
-    _end_when_asked(app, window.close, asked)
+    _end_when_asked(app, window.close, asked, shutdown_ms)
     await window.painted.wait()  # the sign-in is on the screen before anything else is imported
     instance.listen()
     if left:
@@ -217,7 +235,9 @@ async def _demo(app: QApplication, school: DemoSchool, asked: Sequence[int]) -> 
     await asyncio.to_thread(school.close)
 
 
-def _end_when_asked(app: QApplication, close: Callable[[], object], asked: Sequence[int]) -> None:
+def _end_when_asked(
+    app: QApplication, close: Callable[[], object], asked: Sequence[int], shutdown_ms: int = SHUTDOWN_MS
+) -> None:
     """End the current task well when the system asks for it: by a signal, which may have `asked` while the
     app started, or by Qt's last word. So Windows announces a log-off, a shut-down and an upgrade, and the
     process may be gone once that is answered."""
@@ -228,7 +248,7 @@ def _end_when_asked(app: QApplication, close: Callable[[], object], asked: Seque
         if work is not None and not work.done():
             close()
             rest = QEventLoop()  # ends with the task, which ends the app's own
-            QTimer.singleShot(LAST_WORD_MS, rest.quit)
+            QTimer.singleShot(shutdown_ms, rest.quit)
             rest.exec()
 
     app.aboutToQuit.connect(end_now)
@@ -310,14 +330,15 @@ class EmbeddedNode(QObject):
     """This machine's node as a child of the app, where none runs yet.
 
     The child stops by itself when its standard input ends: also when the app is killed. One that dies after
-    it has run for a while is started again; one that dies at once has a reason, which `failed` tells.
+    it has run for `steady_s` is started again; one that dies at once has a reason, which `failed` tells.
     """
 
     failed = Signal(str)
     started = Signal()
 
-    def __init__(self, data: Path, link: Link) -> None:
+    def __init__(self, data: Path, link: Link, *, steady_s: float = NODE_STEADY_S) -> None:
         super().__init__()
+        self._steady_s = steady_s
         self._data = data
         self._link = link
         self._said: deque[str] = deque(maxlen=MAX_SAID)
@@ -391,7 +412,7 @@ class EmbeddedNode(QObject):
     def _on_finished(self, status: int) -> None:
         if self._stopping:
             return
-        if time.monotonic() - self._started_at > NODE_STEADY_S:
+        if time.monotonic() - self._started_at > self._steady_s:
             log.error("the node ended with status %s and is started again", status)
             self._start()
         else:

@@ -60,8 +60,9 @@ from tests.screens_grading import grading_screens
 from tests.screens_materials import material_screens
 from tests.screens_student import hand_in_screens, returned_screens, withdraw_screen
 from tests.views import talks
+from tests.views.barrier import laid_out, rendered, shown_when
 from tests.views.camera import Camera
-from tests.views.school import SEED_S, SIZE, open_window, page_of, person, quiet, settled, sign_in
+from tests.views.school import SEED_S, SIZE, open_window, page_of, person, sign_in
 
 ROSTER = "name;login;room\nNils Holm;nils;12\n;nobody;12\nAda Berg;ada;14\nMia Again;mia;12\n"
 WORDS = "marble lantern quiet orchard kayak"
@@ -77,7 +78,7 @@ async def before_sign_in(camera: Camera, school: DemoSchool) -> None:
     await camera.view("recovery-kit", KitView(Path("/home/ines/Documents/recovery-kit.pdf")))
     await camera.view("passphrase", PassphraseView("Mia Larsen", "mia", WORDS))
     window = open_window(school, "B", camera.size)
-    await quiet(lambda: not window.tasks.running)
+    await shown_when(lambda: not window.tasks.running)
     camera.shoot("sign-in", window)
     status = await school.seat("B").status()
     window.keep_on.show_status(replace(status, quorum=False, awaits=Awaited(2, ("A", "C", "D"))))
@@ -123,7 +124,8 @@ async def student(camera: Camera, school: DemoSchool) -> None:
     await hand_in_screens(camera, window)
     done = next(item for item in page.assignments if page.standings[item.assignment].submission)
     shell.go(Place("assignment", done.assignment, page.row.content.title))
-    await quiet(lambda: settled(window) and is_safe(page_of(window).hand_in.receipt.card))
+    await rendered(window)
+    await shown_when(lambda: is_safe(page_of(window).hand_in.receipt.card))
     camera.shoot("handed-in", window)
     await withdraw_screen(camera, window)
     await returned_screens(camera, window)
@@ -137,11 +139,11 @@ async def student(camera: Camera, school: DemoSchool) -> None:
     questions.show_questions(mine, (talks.class_answer(), talks.class_answer(42, title=talks.LONG[:200])))
     questions.tasks.cancel()
     questions.show_thread(talks.thread(mine[0], answered=True))
-    await asyncio.sleep(0.2)
+    await laid_out()
     camera.shoot("questions", window)
     questions.tabs.setCurrentIndex(1)
     questions._on_answer(talks.class_answer(new=False))
-    await asyncio.sleep(0.2)
+    await laid_out()
     camera.shoot("questions-class", window)
     await camera.screen("grades", window, Place("grades"))
     await camera.screen("my-work", window, Place("mywork"))
@@ -166,19 +168,18 @@ async def asking(camera: Camera, window: AppWindow, place: Place, material: int)
     page = page_of(window)
     for name, state in talks.states().items():
         page.new_conversation()
-        await quiet(lambda: settled(window))
+        await rendered(window)
         page.show_tutor(TutorState("host", "B", "generative", "gpt2-sample", "ready", 0, 4, 4, ""))
         page.show_force(TutorStateRow(TutorMode.ON, "", None, 60))
         page._talk.states.append(state)
         page._on_change(0)
-        await asyncio.sleep(0.2)
+        await shown_when(lambda: not page._cards[0]._frame.isActive())
         camera.shoot(f"ask-{name}", window)
     page.composer.setPlainText("May the list hold the same number more than once?")
     page._answers = (talks.class_answer(),)
     page._on_edit()
     page.open_source(talks.source(document=material))
-    await quiet(lambda: settled(window))
-    await asyncio.sleep(0.3)
+    await rendered(window)
     camera.shoot("ask-cited", window)
     page.cited.close_panel()
     page.show_force(TutorStateRow(TutorMode.OFF, "Test on Friday", talks.NOW, 60))
@@ -188,9 +189,9 @@ async def asking(camera: Camera, window: AppWindow, place: Place, material: int)
     page._talk.states.append(of_exchange(talks.exchange(talks.LONG, text=talks.ARABIC * 3, unsupported=())))
     page._on_change(2)
     page.composer.setPlainText(talks.LONG + " and more")
-    await asyncio.sleep(0.2)
+    await laid_out()
     page._scroll.verticalScrollBar().setValue(page._scroll.verticalScrollBar().maximum())
-    await asyncio.sleep(0.2)
+    await laid_out()
     camera.shoot("ask-off-long", window)
     page.composer.setPlainText("Who won the match?")
     page.ask_instructor(talks.states()["declined"])
@@ -217,11 +218,11 @@ async def answering(camera: Camera, window: AppWindow, course: int, title: str) 
     page.show_thread(talks.thread(cards[2]))
     page.reply.text.setPlainText("Yes. Say which of the two your search finds.")
     page.reply.add_page(talks.source())
-    await asyncio.sleep(0.2)
+    await laid_out()
     camera.shoot("answering", window)
     page.reply.to_class.setChecked(True)
     page.thread_view._toggle_talk()
-    await asyncio.sleep(0.2)
+    await laid_out()
     camera.shoot("answering-class", window)
     page.reply.text.clear()
     await camera.dialog(
@@ -240,10 +241,10 @@ async def answering(camera: Camera, window: AppWindow, course: int, title: str) 
     page.asked.show_conversation(
         talks.conversation(talks.exchange(), talks.exchange("Who won?", **talks.DECLINED))
     )
-    await asyncio.sleep(0.2)
+    await laid_out()
     camera.shoot("tutor-asked", window)
     page.tabs.setCurrentIndex(1)
-    await asyncio.sleep(0.2)
+    await laid_out()
     camera.shoot("tutor-settings", window)
     settings = page.settings.rows.rows
     trying = TryingDialog(window, window.shell.context, course, title, settings)
@@ -275,7 +276,7 @@ async def instructor(camera: Camera, school: DemoSchool) -> None:
     tabs = window.findChild(QTabWidget, "course.tabs")
     for number, name in ((1, "course-materials"), (2, "course-announcements"), (3, "course-people")):
         tabs.setCurrentIndex(number)
-        await quiet(lambda: settled(window))
+        await rendered(window)
         camera.shoot(name, window)
     context = shell.context
     card = page.assignments[0]
@@ -301,7 +302,7 @@ async def instructor(camera: Camera, school: DemoSchool) -> None:
     await graded_file_screens(camera, window)
     rows = grading.list.rows.rows
     grading.list.select(next(row.student for row in rows if not row.versions))
-    await quiet(lambda: settled(window))
+    await rendered(window)
     camera.shoot("grading-nothing-handed-in", window)
     await camera.screen("gradebook", window, Place("gradebook", first.course, page.row.content.title))
     await course_screens(camera, window, page)
@@ -348,7 +349,7 @@ async def assistant(camera: Camera, school: DemoSchool) -> None:
     page = await courses_api.course_page(window.session, course=first.course)
     await camera.screen("assistant-course", window, Place("course", first.course))
     window.findChild(QTabWidget, "course.tabs").setCurrentIndex(3)
-    await quiet(lambda: settled(window))
+    await rendered(window)
     camera.shoot("assistant-people", window)
     work, title = page.assignments[0], page.row.content.title
     for screen, number in (
@@ -395,7 +396,7 @@ async def chooser(camera: Camera, school: DemoSchool) -> None:
     """The demo's first window."""
     window = ChooserWindow(school)
     window.show()
-    await quiet(lambda: not window.tasks.running)
+    await shown_when(lambda: not window.tasks.running)
     camera.shoot("demo-chooser", window)
     window.finish()
     window.close()

@@ -21,8 +21,9 @@ from lms_desktop.views.machines.machines import SampleDialog
 from lms_desktop.views.people.erasing import EraseEntryDialog, ErasePersonDialog
 from lms_desktop.views.people.people import EditDialog
 from lms_desktop.views.screen.page import Context, Place
+from tests.views.barrier import rendered
 from tests.views.camera import Camera
-from tests.views.school import page_of, quiet, settled
+from tests.views.school import page_of
 
 KEEP_ON = (
     "Keep this computer on: it forgets everything when it restarts, and 1 piece of work is not safe "
@@ -77,12 +78,12 @@ async def administrator_screens(
     waiting = replace(page, machines=(structs.replace(page.machines[0], online=False), holding))
     await camera.dialog("room-not-yet", window, RoomDialog(window, context.messages, waiting))
     window.keep_on.say(KEEP_ON, "danger")
-    await quiet(lambda: settled(window))
+    await rendered(window)
     camera.shoot("keep-on", window)
     window.keep_on.say("")
     late = replace(page, outdated=tuple(f"PC-{number:02}" for number in range(3, 9)))
     machines.show_machines(late)
-    await quiet(lambda: settled(window))
+    await rendered(window)
     machines.show_machines(late)
     camera.shoot("machines-outdated", window)
     machines._ask_raise()
@@ -92,7 +93,7 @@ async def administrator_screens(
     broken = structs.replace(page.status, alarms=(raised(Alarm.DIFFERS, index=96),))
     told = replace(page, machines=false, status=broken)
     machines.show_machines(told)
-    await quiet(lambda: settled(window))
+    await rendered(window)
     machines.show_machines(told)
     camera.shoot("machines-differing", window)
     machines._ask_rebuild()
@@ -111,7 +112,7 @@ async def administrator_screens(
         shell.show_standing(shown.status)
         shell._show_status(0)
         machines.show_machines(shown)
-        await quiet(lambda: settled(window))
+        await rendered(window)
         machines.show_machines(shown)
         camera.shoot(name, window)
     shell.refresh_status()
@@ -125,6 +126,6 @@ async def administrator_screens(
     await camera.screen("backup", window, Place("backup"))
     backups: Any = page_of(window)
     backups.show_state(BACKED_UP)
-    await quiet(lambda: settled(window))
+    await rendered(window)
     backups.show_state(BACKED_UP)
     camera.shoot("backup-running", window)

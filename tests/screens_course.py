@@ -28,8 +28,9 @@ from lms_desktop.views.courses.roll import DueDialog, ExcuseDialog, ExtendDialog
 from lms_desktop.views.courses.versions import VersionsDialog
 from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.screen.page import Place
+from tests.views.barrier import rendered
 from tests.views.camera import Camera
-from tests.views.school import page_of, quiet, settled
+from tests.views.school import page_of
 
 HOUR_MS = 3_600_000
 
@@ -86,13 +87,13 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
     assert tabs is not None
     for number, name in enumerate(("materials", "announcements", "people"), start=1):
         tabs.setCurrentIndex(number)
-        await quiet(lambda: settled(window))
+        await rendered(window)
         camera.shoot(f"course-staff-{name}", window)
     await camera.screen("roll", window, Place("roll", card.assignment, card.content.title))
     shown = page_of(window)
     assert isinstance(shown, ListPage)
     shown.show_only.setCurrentIndex(4)
-    await quiet(lambda: settled(window))
+    await rendered(window)
     camera.shoot("roll-everyone", window)
     await camera.screen("readers", window, Place("readers", material.material, material.content.title))
     (told, *_rest) = await announcements.announcements(session, course)

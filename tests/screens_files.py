@@ -14,8 +14,9 @@ from lms_desktop.client.files.files import WorkFile
 from lms_desktop.resources import resource
 from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.screen.page import Place
+from tests.views.barrier import rendered
 from tests.views.camera import Camera
-from tests.views.school import page_of, quiet, settled
+from tests.views.school import page_of
 
 CODE = '''\
 """How often a list can be halved."""
@@ -113,7 +114,7 @@ async def graded_file_screens(camera: Camera, window: AppWindow) -> None:
     for file in work.files[1:]:
         page.chooser.setCurrentIndex(work.files.index(file))
         await page.file.show_file(file.name, await work.read(file))
-        await quiet(lambda: settled(window))
+        await rendered(window)
         camera.shoot(f"grading-file-{file.name.rpartition('.')[2]}", window)
 
 
@@ -129,5 +130,5 @@ async def file_screens(camera: Camera, window: AppWindow) -> None:
     for number, file in enumerate(work.files[1:], start=1):
         page.chooser.setCurrentIndex(number)
         page.chooser.activated.emit(number)
-        await quiet(lambda: settled(window))
+        await rendered(window)
         camera.shoot(f"file-{file.name.rpartition('.')[2]}", window)

@@ -23,8 +23,9 @@ from lms_desktop.views.grading.release import CorrectionDialog
 from lms_desktop.views.grading.returns import ReturnsDialog
 from lms_desktop.views.widgets.formats import now_ms
 from tests.client import pdfs
+from tests.views.barrier import rendered
 from tests.views.camera import Camera
-from tests.views.school import page_of, quiet, settled
+from tests.views.school import page_of
 
 COMMENTS = (
     ("Good: every step is shown.", None),
@@ -62,7 +63,7 @@ async def grading_screens(camera: Camera, window: AppWindow) -> None:
     page.form.update_row(replace(page._row, colleagues=sam))
     mine, theirs = GradeContent(2000, ""), GradeContent(1850, "")
     page.form.show_clash(Clash(1, "Sam Second", theirs, mine))
-    await quiet(lambda: settled(window))
+    await rendered(window)
     camera.shoot("grading-two-at-once", window)
     page.form.show_clash(None)
     page.form.set_returned(None)

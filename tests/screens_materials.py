@@ -23,8 +23,9 @@ from lms_desktop.views.courses.material_dialogs import (
 )
 from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.screen.page import Place
+from tests.views.barrier import rendered
 from tests.views.camera import Camera
-from tests.views.school import open_window, quiet, settled, sign_in
+from tests.views.school import open_window, sign_in
 
 TITLE = "Scratch: games"  # below the courses that the other pictures are of
 PAGE = """## What you build
@@ -55,7 +56,7 @@ async def material_screens(camera: Camera, school: DemoSchool, window: AppWindow
         tabs = window.findChild(QTabWidget, "course.tabs")
         assert tabs is not None
         tabs.setCurrentIndex(1)
-        await quiet(lambda: settled(window))
+        await rendered(window)
         camera.shoot("materials-staff", window)
         shown = await courses_api.course_page(session, course=course)
         context, rows = shell.context, {each.content.title: each for each in shown.materials}
@@ -82,7 +83,7 @@ async def _read(camera: Camera, school: DemoSchool, course: int, rows: dict[str,
     tabs = window.findChild(QTabWidget, "course.tabs")
     assert tabs is not None
     tabs.setCurrentIndex(1)
-    await quiet(lambda: settled(window))
+    await rendered(window)
     camera.shoot("materials-student", window)
     for name, title in (("page", "Chase the mouse"), ("link", "Ideas for games"), ("set", "Maze project")):
         place = Place("material", rows[title].material, title, course)

@@ -19,8 +19,9 @@ from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.screen.page import Place
 from lms_desktop.views.work.handin import PreviewDialog
 from lms_desktop.views.work.parts import PartsDialog, TextDialog
+from tests.views.barrier import rendered, shown_when
 from tests.views.camera import Camera
-from tests.views.school import page_of, quiet, settled
+from tests.views.school import page_of
 
 FILES = ("Part A.pdf", "مسودة – черновик.txt", "search & sort.py", "IMG_2041.jpeg", "x" * 150 + ".png")
 TEXT = "The list is halved again and again.\n\n" + "Each time one comparison is enough. " * 40
@@ -46,11 +47,11 @@ async def hand_in_screens(camera: Camera, window: AppWindow) -> None:
         )
         before = (WorkFile("game/plan.md", 900, bytes(32)), *(each.file for each in found.files))
         hand_in.show_checked(replace(found, last=before))
-        await quiet(lambda: settled(window))
+        await rendered(window)
         camera.shoot("hand-in-several", window)
         hand_in.start_over()
     hand_in.drop.several.emit(tuple(names * 2_000))
-    await asyncio.sleep(0.2)
+    await shown_when(hand_in.problem.text)
     camera.shoot("hand-in-refused", window)
     hand_in.start_over()
 
@@ -80,7 +81,7 @@ async def returned_screens(camera: Camera, window: AppWindow) -> None:
     grade = page._page.grade
     grade = replace(grade, content=structs.replace(grade.content, returned=file))
     page.show_assignment(replace(page._page, grade=grade))
-    await quiet(lambda: settled(window))
+    await rendered(window)
     camera.shoot("returned", window)
 
     work = await submit.open_version(page.session, version=page._page.standing)

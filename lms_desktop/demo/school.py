@@ -38,6 +38,8 @@ SEATS = ("A", "B", "C")
 SIDE_BY_SIDE = 2
 """People, or courses, made at once: small computers have two cores, and a passphrase's key takes 269 MB."""
 _POLL_S = 0.1
+INDEXING_S = 60.0
+"""How long seeding waits for the tutor's index before it skips the sample conversation."""
 
 ADMINISTRATOR = NewPerson("ines", "Ines Dahl", Role.ADMINISTRATOR)
 INSTRUCTOR = NewPerson("omar", "Omar Haddad", Role.INSTRUCTOR)
@@ -130,7 +132,7 @@ class DemoSchool:
         await asyncio.gather(*joined)
         await wait_for_voters(self.seats)
 
-    async def seed(self, say: Callable[[str], None]) -> None:
+    async def seed(self, say: Callable[[str], None], *, indexing_s: float = INDEXING_S) -> None:
         """Fill the school: people of each role, two courses with their PDFs, work handed in and graded.
 
         Whoever is one of `people` can sign in at once, while the rest comes; `say` is told what is next. The
@@ -152,7 +154,7 @@ class DemoSchool:
             await for_each(enumerate(sample_courses(), start=1), fill, at_once=SIDE_BY_SIDE)
             await joining
             say(_("The tutor reads the pages; questions are asked and answered"))
-            await talk(instructor, students, *talked_of[1])
+            await talk(instructor, students, *talked_of[1], indexing_s)
             for session in (administrator, instructor, *students):
                 session.sign_out()
         except TimeoutError as error:
@@ -298,9 +300,6 @@ def sample_courses() -> list[dict[str, Any]]:
 
 # --- what was asked: the tutor, and the instructor, who has answered all but one ---
 
-READ_S = 60.0
-"""Nobody who looks around waits longer for the tutor to read the course."""
-
 ASKED = "Why does the range never shrink if I write low = middle?"
 UNANSWERED = "I see now why it never ends, but which of the two lines do I change in question 2?"
 TO_ONE = "My list has an even number of elements. Which one is the middle?"
@@ -310,7 +309,9 @@ CLASS_TITLE = "May the trace be written by hand?"
 CLASS_ANSWER = "Yes. Scan or photograph it so that every number can be read, and hand in one PDF."
 
 
-async def talk(instructor: Session, students: list[Session], course: int, assignment: int) -> None:
+async def talk(
+    instructor: Session, students: list[Session], course: int, assignment: int, indexing_s: float
+) -> None:
     """Ask and answer on an assignment of a course: the tutor once, the instructor three times."""
     mia, yusuf, zofia = students[:3]
     to_one = await questions.ask_instructor(yusuf, course=course, assignment=assignment, text=TO_ONE)
@@ -328,7 +329,7 @@ async def talk(instructor: Session, students: list[Session], course: int, assign
         text=CLASS_ANSWER,
     )
     try:
-        conversation, pages = await _ask_tutor(mia, course, assignment)
+        conversation, pages = await _ask_tutor(mia, course, assignment, indexing_s)
     except TimeoutError:  # a slow computer: the tutor goes on reading, and the school opens without that
         conversation, pages = None, ()
     await questions.ask_instructor(
@@ -351,13 +352,13 @@ async def _arrived(instructor: Session, course: int, count: int) -> None:
 
 
 async def _ask_tutor(
-    student: Session, course: int, assignment: int
+    student: Session, course: int, assignment: int, indexing_s: float
 ) -> tuple[bytes | None, tuple[sources.Source, ...]]:
     """Ask once the course has been read; returns conversation and quoted pages.
 
-    There are none where the tutor cannot run. Raises TimeoutError when reading takes longer than READ_S.
+    There are none where the tutor cannot run. Raises TimeoutError if indexing exceeds `indexing_s`.
     """
-    async with asyncio.timeout(READ_S):
+    async with asyncio.timeout(indexing_s):
         while (state := (await tutor.state(student, course=course)).state) != "ready":
             if state == "down":
                 return None, ()

@@ -30,11 +30,13 @@ from lms_desktop.client.grading.grading import StudentRow
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.views.frame.loop import Loop
 from lms_desktop.views.frame.window import AppWindow
+from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Place
 from lms_desktop.views.widgets.theme import make_application, theme
 from tests.bench.bulk import pupils
 from tests.e2e.lab import Classroom, classroom, hand_in
-from tests.views.school import open_window, page_of, person, quiet, settled
+from tests.views.barrier import rendered, shown_when
+from tests.views.school import open_window, page_of, person
 
 STUDENTS, QUICK = 200, 20
 TIMES = 5  # of each kind
@@ -61,7 +63,7 @@ async def _measure(folder: Path, count: int) -> dict[str, float]:
     async with classroom(folder, ("A",)) as room:
         for number, student in enumerate(await pupils(room, count)):
             await hand_in(student, room.assignment, _work(folder, number))
-        window = open_window(room.school, "A")
+        window = open_window(room.school, "A", intervals=Intervals())
         try:
             return await _grade(room, window, count)
         finally:
@@ -71,16 +73,16 @@ async def _measure(folder: Path, count: int) -> dict[str, float]:
 
 async def _grade(room: Classroom, window: AppWindow, count: int) -> dict[str, float]:
     view = window.sign_in_view
-    await quiet(lambda: view.isVisible() and not window.tasks.running)
+    await shown_when(lambda: view.isVisible() and not window.tasks.running)
     view.login.setText(INSTRUCTOR.login)
     view.passphrase.setText(person(room.school, INSTRUCTOR.login).passphrase)
     view.enter.click()
-    await quiet(lambda: settled(window))
+    await rendered(window)
     assert window.shell is not None
     window.shell.go(Place("grading", room.assignment))
-    await quiet(lambda: settled(window))
+    await rendered(window)
     window.activateWindow()
-    await quiet(window.isActiveWindow)
+    await shown_when(window.isActiveWindow)
     page: Any = page_of(window)
     rows = [row for row in page.list.rows.rows if row.counting is not None]
     taken: dict[str, list[float]] = {kind: [] for kind in KINDS}
@@ -109,7 +111,7 @@ async def _grade(room: Classroom, window: AppWindow, count: int) -> dict[str, fl
 
 async def _fetched(page: Any, row: StudentRow) -> None:
     """Wait until a student's work is in memory."""
-    await quiet(lambda: row.counting is not None and page._works.ready(row.counting) is not None)
+    await shown_when(lambda: row.counting is not None and page._works.ready(row.counting) is not None)
 
 
 def _kind(row: StudentRow) -> str:

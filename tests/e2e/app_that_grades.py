@@ -13,20 +13,20 @@ from PySide6.QtTest import QTest
 
 import lms_desktop.app as app
 from lms_desktop.views.frame.window import AppWindow
-from lms_desktop.views.grading import grade_drafts
+from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Place
 from lms_desktop.views.widgets.preferences import Preferences
 from tests.quick_keys import derive_quickly, use
 
 LOOK_MS = 10
-NEVER_MS = 10 * 60 * 1000
+NEVER_MS = 10 * 60 * 1000  # the draft on the disk must be the only copy
 
 
 class Grading(AppWindow):
     """The app's window, which acts as soon as it can."""
 
     def __init__(self, user_data: Path, preferences: Preferences, *, known: bool) -> None:
-        super().__init__(user_data, preferences, known=known)
+        super().__init__(user_data, preferences, known=known, intervals=Intervals(grade_autosave_ms=NEVER_MS))
         self._inputs = [line.strip() for line in sys.stdin]
         self._signed_in = self._typed = False
         self._look = QTimer(self, interval=LOOK_MS)
@@ -57,6 +57,5 @@ class Grading(AppWindow):
 
 if __name__ == "__main__":
     use(derive_quickly)
-    grade_drafts.PAUSE_MS = NEVER_MS  # what is on the disk is to be all that is left
     vars(app)["AppWindow"] = Grading
     sys.exit(app.main(sys.argv[1:]))

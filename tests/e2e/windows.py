@@ -34,7 +34,8 @@ from lms_desktop.views.frame.loop import Loop
 from lms_desktop.views.frame.shell import Shell
 from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.widgets.theme import make_application, theme
-from tests.views.school import SIZE, page_of, person, quiet, settled
+from tests.views.barrier import rendered
+from tests.views.school import SIZE, page_of, person
 
 WAIT_S = 90.0
 TYPE_MS = "4"
@@ -235,8 +236,8 @@ class Hand:
         await self.settle()
 
     async def settle(self) -> None:
-        """Wait until the screen is loaded and quiet."""
-        await quiet(lambda: settled(self.window), timeout_s=WAIT_S)
+        """Wait until the window has rendered everything that its node has committed."""
+        await rendered(self.window, timeout_s=WAIT_S)
 
     def texts(self) -> str:
         """Every visible sentence."""

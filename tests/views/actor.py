@@ -14,18 +14,20 @@ from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.entry.signin import LockView
 from lms_desktop.views.frame.settings import PinDialog
 from lms_desktop.views.frame.window import AppWindow
+from lms_desktop.views.screen.intervals import Intervals
+from tests.views.barrier import rendered
 from tests.views.runner import Runner
-from tests.views.school import open_window, page_of, person, quiet, settled
+from tests.views.school import INTERVALS, open_window, page_of, person
 
 
 class Actor:
     """One person's hands and eyes."""
 
-    def __init__(self, school: DemoSchool, run: Runner, seat: str) -> None:
+    def __init__(self, school: DemoSchool, run: Runner, seat: str, intervals: Intervals = INTERVALS) -> None:
         self.school = school
         self.run = run
         self.left = False
-        self.window: AppWindow = open_window(school, seat)
+        self.window: AppWindow = open_window(school, seat, intervals=intervals)
         run.until(self._is_in_front)
 
     def _is_in_front(self) -> bool:
@@ -62,8 +64,8 @@ class Actor:
         return self
 
     def settle(self) -> None:
-        """Wait until the screen is loaded and quiet."""
-        self.run(quiet(lambda: settled(self.window)))
+        """Wait until the window has rendered everything that its node has committed."""
+        self.run(rendered(self.window), timeout_s=None)
 
     @property
     def page(self) -> Any:

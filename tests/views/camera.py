@@ -13,7 +13,8 @@ from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.screen.page import Place
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.theme import theme
-from tests.views.school import SIZE, quiet, settled
+from tests.views.barrier import rendered, shown_when
+from tests.views.school import SIZE
 
 
 class Camera:
@@ -50,7 +51,7 @@ class Camera:
         theme.dress(view)
         view.resize(*self.size)
         view.show()
-        await quiet(view.isVisible)
+        await shown_when(view.isVisible)
         self.shoot(name, view)
         view.close()
 
@@ -67,7 +68,7 @@ class Camera:
 
     async def opened(self, name: str, window: AppWindow, dialog_name: str) -> None:
         """Write a dialog that is opening over its window, and close it."""
-        await quiet(lambda: loaded_dialog(window, dialog_name) is not None)
+        await shown_when(lambda: loaded_dialog(window, dialog_name) is not None)
         dialog = loaded_dialog(window, dialog_name)
         assert dialog is not None
         self.shoot(name, window, dialog)
@@ -77,7 +78,7 @@ class Camera:
         """Go somewhere and write the window."""
         assert window.shell is not None
         window.shell.go(place)
-        await quiet(lambda: settled(window))
+        await rendered(window)
         self.shoot(name, window)
 
 

@@ -1,28 +1,31 @@
-"""What the tests of the views share: the dressed app, one asyncio loop on Qt's, and small helpers."""
+"""Fixtures of the UI tests. Only the QApplication outlives a test, and its global state is reset."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterator
-from typing import TypeVar
+import gc
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 
 import pytest
+from PySide6.QtCore import QEvent, QLocale, QTranslator
 from PySide6.QtWidgets import QApplication, QWidget
-from pytestqt import plugin
 from pytestqt.qtbot import QtBot
 
-from lms_desktop.demo import school as demo
+from lms_desktop import translation
 from lms_desktop.demo.school import DemoSchool
-from lms_desktop.views.frame.loop import Loop
+from lms_desktop.views.screen.intervals import Intervals
+from lms_desktop.views.widgets.formats import follow_class
 from lms_desktop.views.widgets.theme import make_application, theme
+from tests.templates import Templates
 from tests.views.actor import Actor
-from tests.views.runner import Runner
-from tests.views.school import seeded_school
+from tests.views.runner import Runner, running_loop
+from tests.views.school import INTERVALS, SEED_S, SEEDED, add_nodes, host_tutor
 
-T = TypeVar("T")
 
-# Between a test's phases pytest-qt would let tasks of the app go on outside of their loop, where they fail.
-plugin._process_events = lambda: None
+def pytest_runtest_logfinish() -> None:
+    """Free the test's Qt objects now. Later it could happen on another thread, or in their own event."""
+    gc.collect()
 
 
 @pytest.fixture(scope="session")
@@ -30,63 +33,44 @@ def qapp() -> QApplication:
     return make_application()
 
 
-@pytest.fixture(scope="session")
-def dressed(qapp: QApplication) -> QApplication:
-    """The application in the light theme."""
+@pytest.fixture
+def dressed(qapp: QApplication) -> Iterator[QApplication]:
+    """The application in the light theme and in English, with no clock offset and an empty clipboard."""
+    locale = QLocale()
     theme.apply("light")
-    return qapp
+    yield qapp
+    for translator in qapp.findChildren(QTranslator):
+        qapp.removeTranslator(translator)
+    QLocale.setDefault(locale)
+    translation.use("en")
+    follow_class(0)
+    qapp.clipboard().clear()
+    qapp.setProperty("last_folder", None)
+
+
+@pytest.fixture(autouse=True)
+def loop(dressed: QApplication) -> Iterator[asyncio.AbstractEventLoop]:
+    """The app's event loop, running throughout the test. Windows and tasks that are left end with it."""
+    with running_loop(dressed) as loop:
+        yield loop
+    for window in dressed.topLevelWidgets():
+        if window.parent() is None and window.isVisible():
+            window.deleteLater()
+    dressed.sendPostedEvents(None, QEvent.Type.DeferredDelete)
+
+
+class ThemedBot(QtBot):
+    """Gives a widget that is shown on its own the style sheet that it would inherit in the app."""
+
+    def addWidget(self, widget: QWidget, **options: Callable[[QWidget], None]) -> None:
+        if not widget.styleSheet():
+            theme.dress(widget)
+        super().addWidget(widget, **options)
 
 
 @pytest.fixture
-def qtbot(qtbot: QtBot, monkeypatch: pytest.MonkeyPatch) -> QtBot:
-    """pytest-qt's; a part that a test shows by itself looks as it would in the app's window."""
-    add = qtbot.addWidget
-
-    def add_dressed(widget: QWidget) -> None:
-        if not widget.styleSheet():
-            theme.dress(widget)
-        add(widget)
-
-    monkeypatch.setattr(qtbot, "addWidget", add_dressed)
-    return qtbot
-
-
-class _Loop(Loop):
-    """qasync runs what is left in Qt's queue once more after the loop has stopped: inside of it still."""
-
-    def run_forever(self) -> int:
-        try:
-            return super().run_forever()
-        finally:
-            asyncio._set_running_loop(self)
-
-    def run_until_complete(self, future: Awaitable[T]) -> T:
-        try:
-            return super().run_until_complete(future)
-        finally:
-            asyncio._set_running_loop(None)
-
-
-_loops: list[asyncio.AbstractEventLoop] = []
-
-
-@pytest.hookimpl(tryfirst=True)
-def pytest_runtest_setup() -> None:
-    """Tests elsewhere call `asyncio.run`, which leaves the thread without a current loop."""
-    for loop in _loops:
-        asyncio.set_event_loop(loop)
-
-
-@pytest.fixture(scope="session")
-def loop(dressed: QApplication) -> Iterator[asyncio.AbstractEventLoop]:
-    """The asyncio loop on Qt's, as in the app."""
-    loop = _Loop(dressed)
-    asyncio.set_event_loop(loop)
-    _loops.append(loop)
-    yield loop
-    _loops.remove(loop)
-    asyncio.set_event_loop(None)
-    loop.close()
+def qtbot(request: pytest.FixtureRequest) -> QtBot:
+    return ThemedBot(request)
 
 
 @pytest.fixture
@@ -94,26 +78,33 @@ def run(loop: asyncio.AbstractEventLoop) -> Runner:
     return Runner(loop)
 
 
-@pytest.fixture(scope="package")
-def school(loop: asyncio.AbstractEventLoop, tmp_path_factory: pytest.TempPathFactory) -> Iterator[DemoSchool]:
-    """A real seeded school: three node processes, alive for all tests of the views. Its tutor reads on while
-    they run."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(demo, "READ_S", 0.0)
-        with seeded_school(Runner(loop), tmp_path_factory.mktemp("school")) as school:
-            yield school
+@pytest.fixture
+def school(templates: Templates, run: Runner) -> Iterator[DemoSchool]:
+    """This test's own copy of the demo school, on the single node A."""
+    with templates.copy(SEEDED, run=lambda work: run(work, timeout_s=SEED_S)) as (school, _):
+        yield school
 
 
 @pytest.fixture
-def seat(school: DemoSchool, run: Runner) -> Iterator[Callable[[str], Actor]]:
-    """Sit down at a machine: `seat("B")`; the window is left at the end of the test."""
-    actors: list[Actor] = []
+def cluster(school: DemoSchool, run: Runner) -> None:
+    """Add the voters B and C to the school. Request it with `usefixtures`, so that it precedes any window."""
+    run(add_nodes(school, ("B", "C")), timeout_s=SEED_S)
 
-    def sit(name: str) -> Actor:
-        actors.append(Actor(school, run, name))
-        return actors[-1]
 
-    yield sit
-    for actor in actors:
-        if not actor.left:
-            actor.leave()
+@pytest.fixture
+def tutor_host(school: DemoSchool, run: Runner) -> None:
+    """Make node A run the tutor for the school."""
+    run(host_tutor(school))
+
+
+@pytest.fixture
+def seat(school: DemoSchool, run: Runner) -> Iterator[Callable[..., Actor]]:
+    """`seat("B")` opens a window with B's user data, on node B if there is one and otherwise on node A."""
+    with ExitStack() as windows:
+
+        def sit(name: str, intervals: Intervals = INTERVALS) -> Actor:
+            actor = Actor(school, run, name, intervals)
+            windows.callback(lambda: actor.left or actor.leave())
+            return actor
+
+        yield sit

@@ -4,36 +4,70 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
 from typing import TypeVar
 
+from PySide6.QtCore import QCoreApplication, QEvent, QEventLoop
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.views.frame.loop import LONGEST_S, Loop
+from tests.patience import WAIT_S
+
 T = TypeVar("T")
-DEADLINE_S = 60.0
-LOOK_S = 0.02
+POLL_S = 0.02
+
+
+@contextmanager
+def running_loop(app: QCoreApplication, *, longest_s: float = LONGEST_S) -> Iterator[Loop]:
+    """An event loop that counts as running for the whole block, so that anything may process Qt's events."""
+    loop = Loop(app, longest_s=longest_s, already_running=True)
+    asyncio.set_event_loop(loop)
+    try:
+        yield loop
+    finally:
+        cancelling = loop.create_task(_cancel_tasks())
+        cancelling.add_done_callback(lambda _task: loop.stop())
+        app.exec()  # qasync expects an already running loop to end with the application's
+        loop.call_soon(loop.stop)
+        loop.run_forever()  # only returning from this tells asyncio that no loop is running
+        asyncio.set_event_loop(None)
+        loop.close()
+
+
+async def _cancel_tasks() -> None:
+    if tasks := asyncio.all_tasks() - {asyncio.current_task()}:
+        for task in tasks:
+            task.cancel()
+        await asyncio.wait(tasks, timeout=WAIT_S)
+
+
+async def poll(condition: Callable[[], object], *, timeout_s: float = WAIT_S) -> None:
+    """Wait until `condition()` is true."""
+    deadline = time.monotonic() + timeout_s
+    while not condition():
+        assert time.monotonic() < deadline, "the condition did not come true in time"
+        await asyncio.sleep(POLL_S)
 
 
 class Runner:
-    """Runs a test's awaits on the app's loop, with deadlines."""
+    """Runs a test's awaits on a `running_loop`, with deadlines."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
 
-    def __call__(self, work: Awaitable[T], *, timeout_s: float = DEADLINE_S) -> T:
-        """Await `work`."""
-        return self._loop.run_until_complete(asyncio.wait_for(work, timeout_s))
+    def __call__(self, work: Awaitable[T], *, timeout_s: float | None = WAIT_S) -> T:
+        """Await `work`. Pass `timeout_s=None` if it has a deadline of its own."""
+        events = QEventLoop()
+        task = self._loop.create_task(asyncio.wait_for(work, timeout_s))
+        task.add_done_callback(lambda _task: events.quit())
+        events.exec()
+        QCoreApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
+        return task.result()
 
-    def until(self, condition: Callable[[], object], *, timeout_s: float = DEADLINE_S) -> None:
+    def until(self, condition: Callable[[], object], *, timeout_s: float = WAIT_S) -> None:
         """Let the app run until `condition()` is true."""
-
-        async def poll() -> None:
-            deadline = time.monotonic() + timeout_s
-            while not condition():
-                assert time.monotonic() < deadline, "the condition did not come true in time"
-                await asyncio.sleep(LOOK_S)
-
-        self._loop.run_until_complete(poll())
+        self(poll(condition, timeout_s=timeout_s), timeout_s=None)
 
 
 def find(root: QWidget, object_name: str) -> QWidget:

@@ -1,40 +1,77 @@
-"""A real, seeded school for the views: three node processes, two courses, people of each role."""
+"""The school of the UI tests: the demo's courses and people on real nodes, and windows on it."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from pathlib import Path
 from typing import Any
 
-from PySide6.QtWidgets import QAbstractButton, QFileDialog
-
-from lms_desktop.demo.school import DemoSchool
+from lms_desktop.client import signin
+from lms_desktop.client.courses.course import courses
+from lms_desktop.client.machines import machines, setup
+from lms_desktop.client.questions import tutor
+from lms_desktop.client.session import Session
+from lms_desktop.demo.school import DemoSchool, wait_for_voters
+from lms_desktop.demo.seats import make_seats
 from lms_desktop.views.frame.window import AppWindow
-from lms_desktop.views.reading.pdf_pages import PdfPages
+from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.preferences import Preferences
+from tests.templates import Template
+from tests.views.barrier import rendered
 
 SEED_S = 300.0
 SIZE = (1280, 800)
+INTERVALS = Intervals(frame_debounce_ms=60)
 
 
-@contextmanager
-def seeded_school(run: Callable[..., Any], folder: Path) -> Iterator[DemoSchool]:
-    """The demo's school, alive until the block ends."""
-    school = DemoSchool(folder)
-    try:
-        run(school.seed(lambda _: None), timeout_s=SEED_S)
-        yield school
-    finally:
-        school.close()
+async def _seed(school: DemoSchool) -> None:
+    """Seed the school and let the tutor index it, so that a copy starts no worker to catch up."""
+    await school.seed(lambda _step: None, indexing_s=SEED_S)
+    session = await session_of(school, "omar")
+    for row in await courses(session):
+        while (await tutor.state(session, course=row.course)).state != "ready":  # noqa: ASYNC110
+            await asyncio.sleep(0.1)
 
 
-def open_window(school: DemoSchool, seat_name: str, size: tuple[int, int] = SIZE) -> AppWindow:
-    """The app's window at one seat, as `app.py` opens it."""
-    seat = school.seat(seat_name)
-    window = AppWindow(seat.user_data, Preferences(seat.user_data), known=True)
+SEEDED = Template("seeded", _seed)
+
+
+async def session_of(school: DemoSchool, login: str) -> Session:
+    """Sign somebody in on the first node, without a window."""
+    seat, passphrase = school.seats[0], person(school, login).passphrase
+    return await signin.sign_in(seat.link, login=login, passphrase=passphrase, user_data=seat.user_data)
+
+
+async def add_nodes(school: DemoSchool, names: tuple[str, ...]) -> None:
+    """Let new nodes join the school, and wait until all are voters."""
+    seats = make_seats(school.folder, names)
+    school.seats += seats
+    await asyncio.gather(*(seat.restart() for seat in seats))
+    session = await session_of(school, "ines")
+    file = await machines.make_provisioning(session, destination=school.folder / "join.json")
+    for seat in seats:
+        await setup.join_school(seat.link, provisioning=file, timeout_s=SEED_S)
+    await wait_for_voters(school.seats)
+
+
+async def host_tutor(school: DemoSchool) -> None:
+    """Tag the first node as the GPU host."""
+    session = await session_of(school, "ines")
+    page = await machines.machines_page(session, ask_tutor=False)
+    here = next(row.machine for row in page.machines if row.here)
+    await machines.set_gpu_host(session, machine=here, on=True)
+
+
+def open_window(
+    school: DemoSchool, seat_name: str, size: tuple[int, int] = SIZE, intervals: Intervals = INTERVALS
+) -> AppWindow:
+    """Open the app's window as `app.py` does. A seat without a node of its own shares the first one."""
+    if any(seat.name == seat_name for seat in school.seats):
+        seat = school.seat(seat_name)
+        user_data = seat.user_data
+    else:
+        seat, user_data = school.seats[0], school.folder / seat_name / "user"
+    window = AppWindow(user_data, Preferences(user_data), known=True, intervals=intervals)
     window.resize(*size)
     window.show()
     window.begin(seat.link)
@@ -53,36 +90,11 @@ def page_of(window: AppWindow) -> Page:
     return window.shell.page
 
 
-def settled(window: AppWindow) -> bool:
-    """True once the screen is loaded and nothing more is under way in the window."""
-    if window.tasks.running or window.shell is None or _click_is_due(window):
-        return False
-    page = page_of(window)
-    drawn = all(view.drawn for view in window.findChildren(PdfPages) if view.isVisible())
-    return drawn and page.loaded and not page.tasks.running and not window.shell.tasks.running
-
-
-def _click_is_due(window: AppWindow) -> bool:
-    """Alt and its letter hold a button down for 100 ms, then click it. A file dialog has one always down."""
-    buttons = window.findChildren(QAbstractButton)
-    return any(button.isDown() and not isinstance(button.window(), QFileDialog) for button in buttons)
-
-
-async def quiet(condition: Callable[[], bool], *, timeout_s: float = 60.0) -> None:
-    """Wait until `condition()` holds at three looks in a row, so that late refreshes are in."""
-    seen = 0
-    async with asyncio.timeout(timeout_s):
-        while True:
-            seen = seen + 1 if condition() else 0
-            if seen == 3:
-                return
-            await asyncio.sleep(0.05)
-
-
 async def sign_in(school: DemoSchool, window: AppWindow, login: str) -> None:
-    """Sign in by the form."""
+    """Sign in by the form, and wait until the window shows what any of the nodes had committed."""
+    index = max([(await seat.status()).commit for seat in school.seats])
     view = window.sign_in_view
     view.login.setText(login)
     view.passphrase.setText(person(school, login).passphrase)
     view.enter.click()
-    await quiet(lambda: settled(window))
+    await rendered(window, index=index)

@@ -61,17 +61,9 @@ def test_a_person_by_hand_gets_a_slip_and_comes_in_by_typing_it_into_either_form
     view = lena.window.sign_in_view
     lena.waits(lambda: not lena.window.tasks.running)
     view.login.setText("Lena")
-
-    def offered() -> bool:
-        """Try until the slip has reached this machine."""
-        if lena.window.findChild(PassphraseView) is not None:
-            return True
-        if not lena.window.tasks.running:
-            view.passphrase.setText(words.upper())
-            view.enter.click()
-        return False
-
-    lena.waits(offered)
+    view.passphrase.setText(words.upper())
+    view.enter.click()
+    lena.waits(lambda: lena.window.findChild(PassphraseView))
     shown = lena.window.findChild(PassphraseView)
     passphrase = shown._passphrase
     assert len(passphrase.split()) == 5
@@ -131,7 +123,7 @@ def test_a_csv_is_previewed_with_each_bad_row_and_imported(ines: Actor, tmp_path
     ines.press("slips.cancel", settle=False)
     ines.closed("slips")
     ines.press("people.slips", settle=False)
-    assert {"nils", "ada"} <= {one.login for one in ines.dialog("new_slips")._people}
+    assert {"nils", "ada"} == {one.login for one in ines.dialog("new_slips")._people}
     ines.press("new_slips.cancel", settle=False)
     ines.closed("new_slips")
 
@@ -197,11 +189,12 @@ def test_a_file_that_is_no_roster_is_told(ines: Actor, tmp_path: Path) -> None:
     assert not toast.message.details
 
 
+@pytest.mark.usefixtures("cluster")
 def test_machines_are_live_and_may_join_by_a_file(ines: Actor, tmp_path: Path) -> None:
     ines.press("nav.machines")
     rows = ines.page.table.rows.rows
     assert [row.name for row in rows] == ["A", "B", "C"]
-    assert all(row.online and row.keeper for row in rows)
+    ines.waits(lambda: all(row.online and row.keeper for row in ines.page.table.rows.rows))
     ines.press("machines.provision", settle=False)
     ines.press("provisioning.ok", settle=False)
     ines.choose_file(tmp_path / "provision.json")
@@ -209,6 +202,7 @@ def test_machines_are_live_and_may_join_by_a_file(ines: Actor, tmp_path: Path) -
     assert json.loads((tmp_path / "provision.json").read_text())["seeds"]
 
 
+@pytest.mark.usefixtures("cluster")
 def test_a_machine_that_is_killed_is_shown_as_off_and_returns(ines: Actor, school) -> None:
     ines.press("nav.machines")
     off = school.seat("C")
@@ -217,11 +211,9 @@ def test_a_machine_that_is_killed_is_shown_as_off_and_returns(ines: Actor, schoo
         return next(row.online for row in ines.page.table.rows.rows if row.name == name)
 
     ines.run(school.kill(off))
-    try:
-        ines.waits(lambda: not seen("C"))
-        ines.reads("2 of 3 on")
-    finally:
-        ines.run(school.restart(off))
+    ines.waits(lambda: not seen("C"))
+    ines.reads("2 of 3 on")
+    ines.run(school.restart(off))
     ines.waits(lambda: seen("C"))
 
 
@@ -243,6 +235,6 @@ def test_a_stranger_with_a_forged_token_is_listed_among_the_refused(
         (attempt,) = ines.page.attempts.rows.rows
         assert attempt.address.startswith("127.0.0.1")
         assert attempt.reason
-        assert len(ines.page.table.rows.rows) == 3
+        assert [row.name for row in ines.page.table.rows.rows] == ["A"]
     finally:
         ines.run(asyncio.to_thread(stranger.close))

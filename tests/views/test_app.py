@@ -173,8 +173,7 @@ def test_a_node_that_dies_later_is_started_again(
     script = tmp_path / "node.py"
     script.write_text("import sys; sys.stdin.read()")
     monkeypatch.setattr("lms_desktop.app.child_command", lambda *words: [sys.executable, str(script), *words])
-    monkeypatch.setattr("lms_desktop.app.NODE_STEADY_S", 0.0)
-    node = EmbeddedNode(tmp_path, link)
+    node = EmbeddedNode(tmp_path, link, steady_s=0.0)
     failures: list[str] = []
     node.failed.connect(failures.append)
     node.find_or_start()

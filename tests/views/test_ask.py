@@ -59,10 +59,11 @@ def show(actor: Actor, state: AskState) -> ExchangeCard:
 INDEXED_S = 90.0  # on a busy machine; a quiet one reads the demo's course in ten
 
 
+@pytest.mark.usefixtures("tutor_host")
 def test_the_tutor_answers_from_the_courses_pages_and_declines_the_rest(mia: Actor) -> None:
     page = mia.page
     mia.run.until(lambda: page._state is not None and page._state.state == "ready", timeout_s=INDEXED_S)
-    mia.reads("Tutor on B")
+    mia.reads("Tutor on A")
     page.composer.setFocus()
     QTest.keyClicks(page.composer, "How many comparisons does binary search need for a million elements?")
     QTest.keyClick(page.composer, Qt.Key.Key_Return)
@@ -167,9 +168,6 @@ def test_what_is_typed_is_there_again_after_another_screen_and_after_a_lock(mia:
     mia.settle()
     mia.window.shell.go(place)
     mia.waits(lambda: mia.page.loaded and mia.page.composer.toPlainText() == "Half a question")
-    mia.page.composer.clear()
-    mia.page._kept.keep()
-    mia.settle()
 
 
 def test_what_the_records_answered_is_looked_up_again_and_leads_to_its_place(mia: Actor) -> None:
@@ -239,7 +237,6 @@ def test_the_instructors_reason_is_shown_and_nothing_can_be_asked(mia: Actor) ->
     mia.reads("The tutor is switched off. Your instructor says: Test today.")
     assert not mia.page._ask.isEnabled()
     assert mia.find("ask.instructor").isEnabled()
-    mia.page.composer.clear()
 
 
 def test_a_declined_question_goes_to_the_instructor_with_its_pages(mia: Actor, seat) -> None:
@@ -259,7 +256,6 @@ def test_a_declined_question_goes_to_the_instructor_with_its_pages(mia: Actor, s
     mia.press("ask_instructor.ok", settle=False)
     mia.closed("ask_instructor")
     assert mia.page.composer.typed == "And what is a", "another question, not asked yet"
-    mia.page.composer.clear()
     (found,) = [
         item for item in mia.run(questions_api.my_questions(mia.window.session)) if item.text == asked
     ]
@@ -273,7 +269,6 @@ def test_similar_answers_of_the_class_are_offered_while_typing(mia: Actor) -> No
     mia.find("ask.similar.41")
     mia.page.composer.setPlainText("what is a reef?")
     assert not mia.page._similar_box.isVisible()
-    mia.page.composer.clear()
 
 
 def test_a_borderline_question_is_asked_again_as_confirmed(mia: Actor) -> None:

@@ -59,8 +59,7 @@ def test_the_demo_does_not_wait_for_a_tutor_that_cannot_run(run: Runner, monkeyp
         return SimpleNamespace(state="down")
 
     monkeypatch.setattr(demo.tutor, "state", down)
-    monkeypatch.setattr(demo, "READ_S", 0.5)
-    assert run(demo._ask_tutor(None, 1, 1)) == (None, ())
+    assert run(demo._ask_tutor(None, 1, 1, indexing_s=0.5)) == (None, ())
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="a process is interrupted otherwise there")

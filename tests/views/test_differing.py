@@ -22,6 +22,7 @@ def ines(seat) -> Actor:
     return seat("C").sign_in("ines")
 
 
+@pytest.mark.usefixtures("cluster")
 def test_a_machine_that_differs_is_named_with_what_to_do(ines: Actor) -> None:
     ines.press("nav.machines")
     page = ines.still()
@@ -54,6 +55,7 @@ def test_machines_that_new_functions_wait_for_are_named(ines: Actor) -> None:
     ines.closed("machines.raise_ask")
 
 
+@pytest.mark.usefixtures("cluster")
 def test_the_records_of_this_computer_are_rebuilt_once_that_is_confirmed(ines: Actor) -> None:
     ines.press("nav.machines")
     page = ines.still()

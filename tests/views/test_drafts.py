@@ -50,5 +50,6 @@ def test_a_draft_is_kept_planned_published_and_taken_back(seat) -> None:
     (item,) = omar.page.shown.assignments
     assert (item.content.title, omar.page.shown.drafts) == ("Candles", ())
     choose(omar, f"course.assignment.{item.assignment}.more", "Take it back")
-    omar.waits(lambda: omar.page.shown.drafts)
+    omar.settle()
+    assert omar.page.shown.drafts
     assert omar.page.shown.assignments == ()

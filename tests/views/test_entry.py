@@ -152,12 +152,7 @@ def test_students_have_a_pin_only_while_the_school_allows_it(seat) -> None:
     view = locked(mia)
     session = ines.window.session
     ines.run(edit_school(session, name=session.school, zone=session.zone, student_pins=False, care=""))
-
-    async def told() -> None:
-        while mia.window.session.may_have_pin:
-            await mia.window.session.look_at_school()
-
-    mia.run(told())  # machine B has heard of it
+    mia.run(mia.window.session.look_at_school())
     view.passphrase.setText(PIN)
     view.enter.click()
     mia.waits(view.problem.text)
@@ -182,16 +177,12 @@ def test_a_students_locked_seat_is_free_after_a_while_and_keeps_what_was_typed(s
     mia.sign_in("mia")
     mia.window.shell.go(Place("ask", card.course, card.content.title))
     mia.waits(lambda: mia.page.composer.typed == "why is it halved")
-    mia.page.composer.clear()
 
 
-def test_the_time_that_a_computer_slept_counts_and_its_first_key_is_not_taken(
-    qtbot, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_the_time_that_a_computer_slept_counts_and_its_first_key_is_not_taken(qtbot) -> None:
     now = [0.0, 0.0]
-    monkeypatch.setattr(idle, "_clocks", lambda: tuple(now))
     field = QLineEdit()
-    watch = idle.IdleWatch(field, lambda: 10)
+    watch = idle.IdleWatch(field, lambda: 10, clocks=lambda: tuple(now))
     qtbot.addWidget(field)
     field.show()
     field.windowHandle().installEventFilter(watch)

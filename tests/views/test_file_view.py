@@ -87,14 +87,11 @@ def test_code_is_copied_as_plain_text_by_the_keyboard(view: FileView, run: Runne
 def test_code_keeps_its_colours_in_both_schemes(view: FileView, run: Runner) -> None:
     run(view.show_file("loops.py", CODE))
     text = view.view
-    try:
-        for scheme in ("dark", "light"):
-            theme.apply(scheme)
-            text.grab()
-            pieces = text.document().firstBlock().layout().formats()
-            assert pieces[0].format.foreground().color().name() == theme.palette.accent
-    finally:
-        theme.apply("light")
+    for scheme in ("dark", "light"):
+        theme.apply(scheme)
+        text.grab()
+        pieces = text.document().firstBlock().layout().formats()
+        assert pieces[0].format.foreground().color().name() == theme.palette.accent
 
 
 def test_a_line_wider_than_the_view_is_seen_and_copied_whole(view: FileView, run: Runner) -> None:

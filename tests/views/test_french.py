@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 
 import pytest
 from PySide6.QtWidgets import QAbstractButton, QComboBox, QLabel, QLineEdit, QWidget
@@ -22,10 +21,8 @@ TOLERATED = 2  # pixels: fonts of other sizes round otherwise
 
 
 @pytest.fixture(autouse=True)
-def _french(dressed) -> Iterator[None]:
+def _french(dressed) -> None:
     translation.use("fr")
-    yield
-    translation.use("en")
 
 
 def cut_off(root: QWidget) -> list[str]:

@@ -4,7 +4,7 @@ import asyncio
 import csv
 import zipfile
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -25,16 +25,17 @@ from lms_desktop.client.sealed import GradeContent
 from lms_desktop.client.session import Role, Sent, Session
 from lms_desktop.client.work.assignment import MyGrade, assignment_page
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
-from lms_desktop.views.grading import grade_drafts
 from lms_desktop.views.grading.grading import standing
 from lms_desktop.views.screen.page import Place
 from tests.client import pdfs
-from tests.e2e.lab import Classroom, hand_in, new_assignment, open_classroom
+from tests.e2e.lab import Classroom, hand_in, open_classroom
+from tests.templates import Template, Templates
 from tests.views.actor import Actor
 from tests.views.gate import faults
 from tests.views.runner import Runner
+from tests.views.school import INTERVALS, session_of
 
-PAUSE_MS = 150
+QUICK_AUTOSAVE = replace(INTERVALS, grade_autosave_ms=150)
 
 
 @dataclass
@@ -46,42 +47,41 @@ class Marked:
     work: list[Path]
 
 
-@pytest.fixture(scope="module")
-def marked(loop: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Marked]:
-    folder = tmp_path_factory.mktemp("grading")
-    school = DemoSchool(folder, ("A",))
-    run = Runner(loop)
-    try:
-        room = run(open_classroom(school, students=3), timeout_s=60)
-        slip = run(people.add_person(room.admin, person=NewPerson("nora", "Nora Lind", Role.INSTRUCTOR)))
-        colleague = run(school.first_sign_in(school.seats[0], slip))
-        both = (room.instructor.person.number, colleague.person.number)
-        run(staff.set_staff(room.instructor, course=room.course, people=both))
-        yield Marked(room, colleague, [pdfs.unlike_any_other(folder, f"{n}.pdf", n) for n in range(2)])
-    finally:
-        school.close()
+async def _build(school: DemoSchool) -> tuple[int, int]:
+    room = await open_classroom(school, students=3)
+    slip = await people.add_person(room.admin, person=NewPerson("nora", "Nora Lind", Role.INSTRUCTOR))
+    colleague = await school.first_sign_in(school.seats[0], slip)
+    both = (room.instructor.person.number, colleague.person.number)
+    await staff.set_staff(room.instructor, course=room.course, people=both)
+    for number, student in enumerate(room.students[:2]):
+        await hand_in(student, room.assignment, pdfs.unlike_any_other(school.folder, f"{number}.pdf", number))
+    return room.course, room.assignment
 
 
-@pytest.fixture(scope="module")
-def instructor(marked: Marked, loop: Any) -> Iterator[Actor]:
-    actor = Actor(marked.room.school, Runner(loop), "A").sign_in(INSTRUCTOR.login)
-    yield actor
-    actor.leave()
+GRADING = Template("grading-room", _build)
 
 
 @pytest.fixture
-def at_work(
-    instructor: Actor, marked: Marked, run: Runner, monkeypatch: pytest.MonkeyPatch
-) -> Iterator[Actor]:
-    """The instructor in the grading room of a new assignment that two students have handed in for."""
-    monkeypatch.setattr(grade_drafts, "PAUSE_MS", PAUSE_MS)
-    room = marked.room
-    assignment = run(new_assignment(room))
-    for student, path in zip(room.students[:2], marked.work, strict=True):
-        run(hand_in(student, assignment, path))
-    instructor.window.shell.go(Place("grading", assignment))
+def marked(templates: Templates, run: Runner) -> Iterator[Marked]:
+    with templates.copy(GRADING, run=run) as (school, (course, assignment)):
+        admin, instructor, colleague, *students = (
+            run(session_of(school, login)) for login in ("ines", "omar", "nora", "mia", "yusuf", "zofia")
+        )
+        room = Classroom(school, admin, instructor, students, course, assignment)
+        yield Marked(room, colleague, [school.folder / f"{number}.pdf" for number in range(2)])
+
+
+@pytest.fixture
+def school(marked: Marked) -> DemoSchool:
+    return marked.room.school
+
+
+@pytest.fixture
+def at_work(seat, marked: Marked) -> Iterator[Actor]:
+    """The instructor in the grading room of an assignment with two submissions."""
+    instructor = seat("A", QUICK_AUTOSAVE).sign_in(INSTRUCTOR.login)
+    instructor.window.shell.go(Place("grading", marked.room.assignment))
     instructor.settle()
-    instructor.window.toasts.clear()  # those of the test before stand for some seconds
     yield instructor
     instructor.settle()
     assert not [said.text for said in instructor.window.messages.history if said.tone == "danger"]
@@ -404,7 +404,7 @@ def test_all_work_goes_to_a_folder_and_comes_back_annotated(
 
 
 def test_a_student_reads_here_what_came_back_with_the_grade(
-    at_work: Actor, marked: Marked, run: Runner, tmp_path: Path
+    at_work: Actor, marked: Marked, run: Runner, seat, tmp_path: Path
 ) -> None:
     row, teacher, of = handed_in(at_work)[0], marked.room.instructor, at_work.page._assignment
 
@@ -415,11 +415,10 @@ def test_a_student_reads_here_what_came_back_with_the_grade(
         await grading.release(teacher, preview=await grading.release_preview(teacher, assignment=of))
 
     run(give_back())
-    student = Actor(marked.room.school, run, "A").sign_in(row.login)
+    student = seat("B").sign_in(row.login)
     student.window.shell.go(Place("assignment", of))
     student.press("grade.returned.read")
     student.waits(lambda: student.page.reader.pages == 1)
-    student.leave()
 
 
 def test_enter_in_the_lists_leads_to_that_student(at_work: Actor) -> None:

@@ -1,4 +1,4 @@
-"""A hand-in and what its student does meanwhile, at a real seat, each in an assignment of its own."""
+"""A hand-in and what its student does meanwhile, at a real seat."""
 
 from __future__ import annotations
 
@@ -38,8 +38,8 @@ OTHER = resource("courses", "sample-profile-2.pdf")
 
 
 @pytest.fixture
-def assignment(school: DemoSchool, run: Runner) -> Iterator[int]:
-    """Set by Omar just now, and archived at the end, so that the school is as it was."""
+def assignment(school: DemoSchool, run: Runner) -> int:
+    """Set by Omar just now."""
     a, omar = school.seat("A"), person(school, "omar")
     staff = run(signin.sign_in(a.link, login="omar", passphrase=omar.passphrase, user_data=a.user_data))
     (first, *_) = run(course.courses(staff))
@@ -50,9 +50,8 @@ def assignment(school: DemoSchool, run: Runner) -> Iterator[int]:
             content=Assignment("Tides", "Why two a day?", None, due_in_days(5, "17:00"), staff.zone, 1000),
         )
     ).made
-    yield made
-    run(course.archive_assignment(staff, assignment=made))
     staff.sign_out()
+    return made
 
 
 @pytest.fixture
@@ -136,7 +135,6 @@ def test_typed_work_is_kept_until_it_is_what_was_handed_in(zofia: Actor) -> None
     assert kept_text(zofia) == ""
 
 
-@posix
 def test_whose_work_no_page_shows_is_told_before_handing_in(zofia: Actor, tmp_path: Path) -> None:
     panel = zofia.page.hand_in
     panel.drop.dropped.emit(pdfs.dynamic_form(tmp_path))
@@ -145,6 +143,8 @@ def test_whose_work_no_page_shows_is_told_before_handing_in(zofia: Actor, tmp_pa
     assert zofia.window.focusWidget().objectName() == "handin.other", "Enter hands nothing in"
 
 
+@posix
+@pytest.mark.usefixtures("cluster")
 def test_a_wrong_file_is_taken_back_while_the_class_cannot_write(zofia: Actor, school: DemoSchool) -> None:
     with cut_off(school):
         hand_in(zofia, OTHER)
@@ -171,6 +171,7 @@ def test_a_wrong_file_is_taken_back_while_the_class_cannot_write(zofia: Actor, s
 
 
 @posix
+@pytest.mark.usefixtures("cluster")
 def test_a_withdrawal_that_has_to_wait_says_so(zofia: Actor, school: DemoSchool) -> None:
     hand_in(zofia, SAMPLE)
     zofia.reads("Version 1")
@@ -257,6 +258,7 @@ def test_a_hand_in_that_failed_does_not_come_back_over_a_later_one(
     assignment: int,
     seat: Callable[[str], Actor],
     monkeypatch: pytest.MonkeyPatch,
+    request: pytest.FixtureRequest,
     elsewhere: bool,
 ) -> None:
     async def is_here() -> bool:
@@ -270,6 +272,7 @@ def test_a_hand_in_that_failed_does_not_come_back_over_a_later_one(
     (left,) = zofia.run(submit.unfinished(here))
     assert [each.path for each in left.files] == [SAMPLE]
     if elsewhere:
+        request.getfixturevalue("cluster")
         zofia.run(lab.hand_in(seat("B").sign_in("zofia").window.session, assignment, OTHER))
         zofia.run(lab.eventually(is_here))
     else:
@@ -343,6 +346,7 @@ def test_a_file_that_changed_meanwhile_is_told_once(
     assert zofia.run(submit.unfinished(session)) == ()
 
 
+@pytest.mark.usefixtures("cluster")
 def test_what_the_class_did_not_accept_is_not_called_safe(
     zofia: Actor, assignment: int, seat: Callable[[str], Actor]
 ) -> None:

@@ -40,7 +40,7 @@ def open_grading(actor: Actor, title: str) -> int:
 
 
 def first_course(actor: Actor) -> CourseRow:
-    """The demo's own first course, whatever other tests made."""
+    """The demo's first course."""
     cards = actor.run(courses_api.courses(actor.window.session))
     return next(card for card in cards if card.content.title == "Introduction to Algorithms")
 
@@ -87,12 +87,10 @@ def test_a_narrow_window_shows_the_sidebar_when_it_is_asked_for(omar: Actor) -> 
 
 @pytest.mark.parametrize("size", [(1092, 614), (910, 512)], ids=["125 %", "150 %"])
 def test_a_small_display_with_larger_text_has_room_for_all_of_the_grading_room(omar: Actor, size) -> None:
-    whole = omar.window.size()
     omar.window.resize(*size)
     open_grading(omar, "Search by Halves")
     around = next(area for area in omar.window.findChildren(Room) if area.isAncestorOf(omar.page))
     assert around.horizontalScrollBar().maximum() == 0
-    omar.window.resize(whole)
 
 
 def test_a_course_from_nothing_by_its_dialogs(omar: Actor, tmp_path: Path) -> None:
@@ -167,11 +165,6 @@ def test_an_edit_keeps_the_due_time_to_the_minute(omar: Actor) -> None:
     after = next(item for item in omar.page.shown.assignments if item.assignment == before.assignment)
     assert after.content.due == before.content.due
     assert after.content.points == before.content.points
-    omar.settle()
-    omar.page.assignments.edit(after)  # as the other tests know it
-    omar.type("assignment_dialog.title", before.content.title)
-    omar.press("assignment_dialog.ok", settle=False)
-    omar.closed("assignment_dialog")
 
 
 def test_a_later_due_time_and_an_extension_reach_the_student(omar: Actor, seat) -> None:

@@ -1,7 +1,6 @@
 """IT at a seat, by the keyboard: machines, provisioning files, people, the audit, the doctor, keep it on."""
 
 import zipfile
-from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -38,7 +37,7 @@ def test_the_only_administrator_is_told_what_hangs_on_one_passphrase(ines: Actor
 def test_a_machine_is_renamed_and_the_room_is_asked_about(ines: Actor) -> None:
     ines.press("nav.machines")
     table = ines.page.table
-    number = next(row.machine for row in table.rows.rows if row.name == "B")
+    number = next(row.machine for row in table.rows.rows if row.name == "A")
     table.select(number)
     ines.keys("Alt+N")
     ines.type("rename_machine.name", "PC-02 <b>")
@@ -57,20 +56,15 @@ def test_a_machine_is_renamed_and_the_room_is_asked_about(ines: Actor) -> None:
     assert f"{holding.name} holds 2 pieces of work" in ines.dialog("room").answer.text()
     keys(ines, "room", "Escape")
     ines.closed("room")
-    ines.press("nav.people")
-    ines.press("nav.machines")
-    ines.page.table.select(number)  # the school is shared: leave it as it was
-    ines.keys("Alt+N")
-    ines.type("rename_machine.name", "B")
-    keys(ines, "rename_machine", "Return")
-    ines.closed("rename_machine")
-    ines.waits(lambda: [row.name for row in ines.page.table.rows.rows] == ["A", "B", "C"])
 
 
 def test_a_machine_that_runs_from_an_earlier_disk_is_not_called_off(ines: Actor) -> None:
     ines.press("nav.machines")
     shown = ines.still()._page
-    first, second, third = (structs.replace(row, online=False) for row in shown.machines)
+    first, second, third = (
+        structs.replace(shown.machines[0], machine=number, name=name, online=False)
+        for number, name in enumerate("ABC", 1)
+    )
     rows = (structs.replace(first, online=True), structs.replace(second, set_back=True), third)
     ines.page.show_machines(replace(shown, machines=rows))
     assert [presence(row)[0] for row in ines.page.table.rows.rows] == ["On", "Put back", "Off"]
@@ -100,12 +94,8 @@ def test_a_rooms_file_is_made_listed_and_ended(ines: Actor, tmp_path: Path) -> N
 
 
 @pytest.fixture
-def zofia(ines: Actor) -> Iterator[AccountRow]:
-    """Her row. She gets her name and login back whatever the test does: later tests sign her in."""
-    session = ines.window.session
-    row = next(row for row in ines.run(people.people(session)) if row.login == "zofia")
-    yield row
-    ines.run(people.rename(session, person=row.person, name=row.name, login=row.login))
+def zofia(ines: Actor) -> AccountRow:
+    return next(row for row in ines.run(people.people(ines.window.session)) if row.login == "zofia")
 
 
 def test_a_person_is_edited_and_their_history_read_and_saved(
@@ -231,9 +221,10 @@ def test_work_that_is_nowhere_else_is_said_over_every_screen(ines: Actor) -> Non
     assert not keep_on.isVisible()
 
 
+@pytest.mark.usefixtures("tutor_host")
 def test_a_machines_tutor_is_asked_a_sample_question(ines: Actor) -> None:
     ines.press("nav.machines")
-    assert [tutor.machine for tutor in ines.find("machines.tutors").rows.rows] == ["B"]
+    assert [tutor.machine for tutor in ines.find("machines.tutors").rows.rows] == ["A"]
     ines.keys("Alt+Q")
     dialog = ines.dialog("sample")
     keys(ines, "sample", "Return")

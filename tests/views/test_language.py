@@ -2,28 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from pathlib import Path
 
-import pytest
-from PySide6.QtCore import QCoreApplication, QLocale, QTranslator
+from PySide6.QtCore import QCoreApplication, QLocale
 from PySide6.QtWidgets import QApplication
 
 from lms_desktop import translation
 from lms_desktop.views.frame.language import speak
 from lms_desktop.views.widgets.preferences import Preferences
-
-
-@pytest.fixture
-def spoken(dressed: QApplication) -> Iterator[QApplication]:
-    """The application, as it was before at the end."""
-    locale = QLocale()
-    yield dressed
-    for translator in dressed.findChildren(QTranslator):
-        dressed.removeTranslator(translator)
-        translator.deleteLater()
-    QLocale.setDefault(locale)
-    translation.use("en")
 
 
 def test_a_choice_is_kept_and_one_that_is_not_on_offer_is_the_computers(tmp_path: Path) -> None:
@@ -34,14 +20,16 @@ def test_a_choice_is_kept_and_one_that_is_not_on_offer_is_the_computers(tmp_path
     assert Preferences(tmp_path).language == ""
 
 
-def test_the_chosen_language_is_that_of_texts_numbers_dates_and_qts_own_buttons(spoken: QApplication) -> None:
-    assert speak(spoken, "fr") == "fr"
+def test_the_chosen_language_is_that_of_texts_numbers_dates_and_qts_own_buttons(
+    dressed: QApplication,
+) -> None:
+    assert speak(dressed, "fr") == "fr"
     assert translation.current() == "fr"
     assert QLocale().language() == QLocale.Language.French
     assert QLocale().toString(1.5) == "1,5"
     assert QCoreApplication.translate("QPlatformTheme", "Cancel") == "Annuler"
 
 
-def test_without_a_choice_it_is_the_computers_where_that_is_on_offer(spoken: QApplication) -> None:
-    assert speak(spoken, "") == "en"
+def test_without_a_choice_it_is_the_computers_where_that_is_on_offer(dressed: QApplication) -> None:
+    assert speak(dressed, "") == "en"
     assert translation.current() == "en"

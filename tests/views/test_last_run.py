@@ -21,7 +21,7 @@ from PySide6.QtWidgets import QApplication
 from lms_desktop import app
 from lms_desktop.views.frame.crash import CrashDialog
 
-LAST_WORD_MS = {"time enough": 60_000, "no time": 0}
+SHUTDOWN_MS = {"time enough": 60_000, "no time": 0}
 
 def look():
     for window in QApplication.topLevelWidgets():
@@ -35,9 +35,8 @@ def look():
                 print("painted", flush=True)
                 if sys.argv[1] == "quiet":
                     quit()
-                elif sys.argv[1] in LAST_WORD_MS:
+                elif sys.argv[1] in SHUTDOWN_MS:
                     timer.stop()
-                    app.LAST_WORD_MS = LAST_WORD_MS[sys.argv[1]]
                     QApplication.quit()
 
 def quit():
@@ -54,7 +53,7 @@ def application(*size):
     timer.start(20)
     return made
 app._application = application
-sys.exit(app.main(["--attach", "--data", sys.argv[2]]))
+sys.exit(app.main(["--attach", "--data", sys.argv[2]], shutdown_ms=SHUTDOWN_MS.get(sys.argv[1], 60_000)))
 """
 
 

@@ -156,7 +156,6 @@ def test_ten_thousand_dropped_files_are_told_at_once_and_what_cannot_be_read_is_
     assert "Left out: The file cannot be read (gone.sb3)." in zofia.texts(hand_in)
     assert zofia.window.focusWidget().objectName() == "handin.other", "Enter hands nothing in"
     assert faults(zofia.window) == []
-    hand_in.start_over()
 
 
 def test_typed_work_is_there_again_after_a_lock_from_inside_the_dialog(zofia: Actor) -> None:
@@ -179,7 +178,6 @@ def test_typed_work_is_there_again_after_a_lock_from_inside_the_dialog(zofia: Ac
     hand_in = zofia.page.hand_in
     zofia.waits(lambda: hand_in.submit.isVisible())
     assert "1 page" in zofia.texts(hand_in)
-    hand_in.start_over()
 
 
 def test_a_form_keeps_what_was_typed_until_its_work_is_done(seat) -> None:

@@ -45,7 +45,7 @@ def test_a_screen_says_that_it_loads_and_why_it_cannot_and_is_tried_again(qtbot,
     find(page, "page.retry").click()
     run.until(lambda: page.texts() == ["Loading ..."])
     page.ends.put_nowait(NodeUnreachable("Still nobody."))
-    run.until(lambda: page.texts() == ["Still nobody."] and find(page, "page.retry").hasFocus(), timeout_s=10)
+    run.until(lambda: page.texts() == ["Still nobody."] and find(page, "page.retry").hasFocus())
     page.ends.put_nowait(None)
     find(page, "page.retry").click()
     run.until(lambda: page.texts() == ["The content"])

@@ -290,8 +290,5 @@ def test_every_tool_has_its_names(reader: PdfReader) -> None:
 
 
 def test_a_change_of_theme_dresses_the_ground(reader: PdfReader) -> None:
-    try:
-        theme.apply("dark")
-        assert reader.view.palette().dark().color().name() == theme.palette.sidebar
-    finally:
-        theme.apply("light")
+    theme.apply("dark")
+    assert reader.view.palette().dark().color().name() == theme.palette.sidebar

@@ -106,14 +106,10 @@ def opened_calendar(due: DueEdit) -> QCalendarWidget:
 
 @pytest.mark.parametrize("language", ["en", "fr", "de"])
 def test_the_calendar_shows_its_days_and_weeks_whole(window: QWidget, language: str) -> None:
-    before = QLocale()
     QLocale.setDefault(QLocale(language))
-    try:
-        due = DueEdit("a.due", "Due", "Europe/Oslo")
-        placed(window, due, 0.0)
-        view = opened_calendar(due).findChild(QTableView)
-    finally:
-        QLocale.setDefault(before)
+    due = DueEdit("a.due", "Due", "Europe/Oslo")
+    placed(window, due, 0.0)
+    view = opened_calendar(due).findChild(QTableView)
     model, room = view.model(), view.viewport().rect()
     last = view.visualRect(model.index(model.rowCount() - 1, model.columnCount() - 1))
     assert room.contains(last)
@@ -129,13 +125,9 @@ def test_the_calendar_shows_its_days_and_weeks_whole(window: QWidget, language: 
     [("Europe/Oslo", Qt.DayOfWeek.Monday), ("America/New_York", Qt.DayOfWeek.Sunday)],
 )
 def test_a_week_begins_as_where_the_school_is(dressed: QApplication, zone: str, day: Qt.DayOfWeek) -> None:
-    before = QLocale()
-    try:
-        for language in ("en_US", "nb_NO"):
-            QLocale.setDefault(QLocale(language))
-            assert DueEdit("a.due", "Due", zone).calendarWidget().firstDayOfWeek() == day
-    finally:
-        QLocale.setDefault(before)
+    for language in ("en_US", "nb_NO"):
+        QLocale.setDefault(QLocale(language))
+        assert DueEdit("a.due", "Due", zone).calendarWidget().firstDayOfWeek() == day
 
 
 def test_a_menu_shows_whole_entries(window: QWidget) -> None:

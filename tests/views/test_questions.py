@@ -11,8 +11,7 @@ from PySide6.QtWidgets import QApplication, QLabel, QPushButton, QScrollBar
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.questions import questions as api
-from lms_desktop.demo.cluster import until
-from lms_desktop.school.questions import QuestionRow, QuestionState
+from lms_desktop.school.questions import QuestionState
 from lms_desktop.views.questions.thread import ThreadView
 from lms_desktop.views.screen.page import Place
 from tests.views import talks
@@ -123,8 +122,6 @@ def test_a_question_is_answered_to_its_asker_who_gets_a_badge_and_reads_it(
 
 def test_the_newest_reply_is_in_view_below_a_long_question(mia: Actor, omar: Actor) -> None:
     number = ask(mia, "\n".join(f"{line}. How do I begin?" for line in range(60)))
-    session = omar.window.session
-    omar.run(until(lambda: session.query(QuestionRow, "question", number), "the question has not arrived"))
     sent = omar.run(api.reply(omar.window.session, question=number, text="With the shortest list."))
     assert not sent.waiting
     go(mia, "questions", number)
@@ -230,7 +227,6 @@ def test_a_reply_that_is_being_typed_is_kept_for_each_question(mia: Actor, omar:
     go(omar, "answering", second)
     shows(omar, first)
     omar.waits(lambda: omar.page.reply.text.toPlainText() == "An answer to the first")
-    omar.type("answering.reply", "")
 
 
 def test_the_list_is_filtered_and_walked_by_key(omar: Actor) -> None:
@@ -271,4 +267,3 @@ def test_a_thread_of_extremes_passes_the_gate(omar: Actor) -> None:
     assert not page.reply.send.isEnabled()
     QTest.keyClick(page.reply.text, Qt.Key.Key_Backspace)
     assert page.reply.send.isEnabled() is (len(page.reply.text.toPlainText()) <= 8_000)
-    page.reply.text.clear()

@@ -2,7 +2,6 @@
 
 import asyncio
 import hashlib
-import json
 import time
 from dataclasses import replace
 from pathlib import Path
@@ -28,7 +27,7 @@ from lms_desktop.views.widgets.formats import HOUR_MS, now_ms
 from tests.e2e.lab import eventually
 from tests.views.actor import Actor
 from tests.views.gate import faults
-from tests.views.school import person
+from tests.views.school import INTERVALS, person
 
 SAMPLE = resource("courses", "sample-profile-1.pdf")
 OTHER = resource("courses", "sample-profile-2.pdf")
@@ -88,17 +87,14 @@ def test_reading_a_material_marks_it_read_and_a_copy_can_be_kept(mia: Actor, tmp
     session = mia.window.session
 
     async def unread() -> dict[str, MaterialRow]:
-        """Not by Today's list, which shows the newest: other tests add materials too."""
         found = await session.query(MaterialRow, "new_materials", session.person.number)
         return {row.content.title: row for row in found}
 
     async def is_read() -> bool:
         return title not in await unread()
 
-    demo = json.loads(resource("courses", "courses.json").read_text("utf-8"))["courses"]
-    titles = [each["title"] for course in demo for each in course["materials"]]
     found = mia.run(unread())
-    title = next(title for title in titles if title in found)  # other tests read some
+    title = min(found)
     mia.page.to("material", found[title].material, title, found[title].course)
     mia.settle()
     mia.waits(lambda: mia.page.reader.pages > 1)
@@ -144,6 +140,7 @@ def test_a_bad_file_is_told_before_anything_is_sent(
     assert mia.window.focusWidget() is mia.page.hand_in.drop.choose
 
 
+@pytest.mark.usefixtures("cluster")
 def test_handing_in_to_the_receipt_and_again(seat, tmp_path: Path) -> None:
     actor: Actor = seat("C").sign_in("yusuf")
     open_due(actor)
@@ -197,6 +194,7 @@ def test_handing_in_to_the_receipt_and_again(seat, tmp_path: Path) -> None:
     actor.reads("Part C is short, sorry.")
 
 
+@pytest.mark.usefixtures("cluster")
 def test_a_receipt_turns_safe_on_the_screen_by_itself(seat, monkeypatch: pytest.MonkeyPatch) -> None:
     """The machine that was asked first had not heard yet of the copy elsewhere."""
     ask, asked, heard = receipts.receipt, [], [True]
@@ -209,8 +207,7 @@ def test_a_receipt_turns_safe_on_the_screen_by_itself(seat, monkeypatch: pytest.
     async def under_way(*_words: Any, **_more: Any) -> None:
         await asyncio.Event().wait()
 
-    monkeypatch.setattr("lms_desktop.views.work.receipt.LOOK_AGAIN_MS", 50)
-    actor: Actor = seat("A").sign_in("zofia")
+    actor: Actor = seat("A", replace(INTERVALS, receipt_poll_ms=50)).sign_in("zofia")
     open_due(actor)
     hand_in = actor.page.hand_in
     hand_in.drop.dropped.emit(OTHER)
@@ -254,6 +251,7 @@ def test_leaving_the_screen_does_not_stop_a_hand_in(seat) -> None:
     actor.reads("RECEIPT")
 
 
+@pytest.mark.usefixtures("cluster")
 def test_a_hand_in_that_was_cut_off_is_counted_and_goes_on_at_the_next_sign_in(seat) -> None:
     actor: Actor = seat("A").sign_in("zofia")
     open_due(actor)

@@ -111,30 +111,28 @@ def test_the_style_sheet_is_short_and_its_pictures_exist() -> None:
 def test_a_change_of_scheme_reaches_everything_and_icons_follow(dressed: QApplication) -> None:
     picture = icon("today")
     seen = {}
-    try:
-        for scheme in ("dark", "light"):
-            theme.apply(scheme)
-            image = picture.pixmap(QSize(32, 32)).toImage()
-            inks = {
-                image.pixelColor(x, y).name()
-                for x in range(32)
-                for y in range(32)
-                if image.pixelColor(x, y).alpha() > 250
-            }
-            seen[scheme] = inks
-            assert theme.palette.text in inks
-            assert dressed.palette().window().color().name() == theme.palette.window
-    finally:
-        theme.apply("light")
+    for scheme in ("dark", "light"):
+        theme.apply(scheme)
+        image = picture.pixmap(QSize(32, 32)).toImage()
+        inks = {
+            image.pixelColor(x, y).name()
+            for x in range(32)
+            for y in range(32)
+            if image.pixelColor(x, y).alpha() > 250
+        }
+        seen[scheme] = inks
+        assert theme.palette.text in inks
+        assert dressed.palette().window().color().name() == theme.palette.window
     assert not seen["dark"] & seen["light"]
 
 
 def test_each_window_without_a_parent_has_the_scheme_and_follows_it(dressed, loop, tmp_path: Path) -> None:
     field = QLineEdit()
     completer = suggestions(["Mia"], field)
+    school = DemoSchool(tmp_path, ("A",))
     windows = (
         AppWindow(tmp_path, Preferences(tmp_path), known=True),
-        ChooserWindow(DemoSchool(tmp_path, ("A",))),
+        ChooserWindow(school),
         fault_dialog(None, ValueError()),
         completer.popup(),
     )
@@ -148,7 +146,7 @@ def test_each_window_without_a_parent_has_the_scheme_and_follows_it(dressed, loo
             inks = [hint.palette().windowText().color().name() for hint in hints]
             assert inks == [PALETTES[scheme].muted] * len(windows)
     finally:
-        theme.apply("light")
+        school.close()
         for window in (*windows[:-1], field):
             window.deleteLater()
 
@@ -168,13 +166,10 @@ def test_a_tip_has_the_look_of_its_window(dressed: QApplication, qtbot) -> None:
 def test_high_contrast_is_followed_unless_a_scheme_was_chosen(dressed: QApplication, monkeypatch) -> None:
     high = Qt.ContrastPreference.HighContrast
     monkeypatch.setattr(QAccessibilityHints, "contrastPreference", lambda _hints: high)
-    try:
-        theme.apply("system")
-        assert theme.palette.accent == theme.palette.text
-        theme.apply("dark")
-        assert theme.palette == DARK
-    finally:
-        theme.apply("light")
+    theme.apply("system")
+    assert theme.palette.accent == theme.palette.text
+    theme.apply("dark")
+    assert theme.palette == DARK
 
 
 def test_an_unknown_icon_is_refused() -> None:

@@ -10,7 +10,6 @@ from PySide6.QtCore import QDateTime, QTimeZone
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.machines import machines as machines_api
 from lms_desktop.client.questions import conversations as conversations_api
-from lms_desktop.client.questions import tutor_settings as api
 from lms_desktop.client.questions.exchanges import Verdict
 from lms_desktop.protocol.local import MachineSeen, TutorState
 from lms_desktop.protocol.trials import read_questions
@@ -86,13 +85,9 @@ def test_the_tutor_is_switched_off_for_a_time_and_students_read_why(omar: Actor,
     assert "switched off" in mia.page._notice.text()
     mia.page.composer.setPlainText("May I ask?")
     assert not mia.page._ask.isEnabled()
-    mia.page.composer.clear()
     mia.window.shell.go(Place("ask", number, "Marine Biology"))
     mia.settle()
     assert not mia.page._notice.isVisible()
-
-    omar.run(api.set_tutor(omar.window.session, setting=changed, mode=TutorMode.ON))
-    omar.settle()
 
 
 def test_what_students_ask_is_filtered_and_read_with_its_pages(omar: Actor) -> None:
@@ -128,10 +123,11 @@ def test_those_who_teach_read_what_the_tutor_could_not(omar: Actor) -> None:
     assert faults(omar.window) == []
 
 
+@pytest.mark.usefixtures("tutor_host")
 def test_a_list_of_questions_is_tried_and_what_came_of_it_is_saved(omar: Actor, tmp_path: Path) -> None:
     number = to_tutor(omar)
     before = omar.run(conversations_api.course_exchanges(omar.window.session, course=number))
-    omar.run.until(lambda: omar.page._where.text() == "Tutor on B", timeout_s=READ_S)
+    omar.run.until(lambda: omar.page._where.text() == "Tutor on A", timeout_s=READ_S)
     omar.press("tutor.try_many", settle=False)
     dialog = omar.dialog("trying")
     omar.press("trying.ok", settle=False)
@@ -165,7 +161,7 @@ def test_a_machine_is_tagged_and_untagged_as_gpu_host(seat) -> None:
     ines.window.shell.go(Place("machines"))
     ines.settle()
     table = ines.page.table
-    number = next(row.machine for row in table.rows.rows if row.name == "C")
+    number = next(row.machine for row in table.rows.rows if row.name == "A")
     for tagged in (True, False):
         table.select(number)
         ines.press("machines.gpu", settle=False)
@@ -179,7 +175,7 @@ def test_a_machine_is_tagged_and_untagged_as_gpu_host(seat) -> None:
             )
         )
     page = ines.run(machines_api.machines_page(ines.window.session))
-    assert [machine.name for machine in page.machines if machine.gpu_host] == ["B"]
+    assert not any(machine.gpu_host for machine in page.machines)
     ines.still().show_machines(replace(page, machines=(machine(),), tutors=(tutor("ready", "No model."),)))
     assert "B: No model." in ines.texts(ines.page)
 

@@ -16,8 +16,8 @@ from lms_desktop.views.courses.announcements import AnnouncementDialog
 from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.widgets.preferences import Preferences
 from tests.e2e.lab import open_classroom
+from tests.views.barrier import rendered
 from tests.views.runner import Runner
-from tests.views.school import settled
 
 WORDS = "The excursion leaves at eight from the harbour"
 
@@ -78,7 +78,7 @@ def test_a_text_is_there_again_after_the_app_was_ended_in_the_middle_of_it(
         window.sign_in_view.login.setText(INSTRUCTOR.login)
         window.sign_in_view.passphrase.setText(passphrase)
         window.sign_in_view.enter.click()
-        run.until(lambda: settled(window), timeout_s=60)
+        run(rendered(window))
         assert window.shell is not None
         dialog = AnnouncementDialog(window, window.shell.context, room.course, None, lambda: None)
         dialog.open()

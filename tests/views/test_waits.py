@@ -12,19 +12,18 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.school.deadlines import DAY, MINUTE, over_at
 from lms_desktop.views.frame import loop as app_loop
 from lms_desktop.views.screen.page import Page
-from lms_desktop.views.widgets import tasks
 from lms_desktop.views.widgets.formats import follow_class, now_ms
 from lms_desktop.views.widgets.messages import Messages
 from lms_desktop.views.widgets.tasks import Until
-from tests.views.runner import Runner
+from tests.views.runner import Runner, running_loop
 
 CENTURY_S = 100 * 366 * 86_400.0
 
 
-@pytest.fixture(autouse=True)
-def _own_clock() -> Iterator[None]:
-    yield
-    follow_class(0)
+@pytest.fixture
+def loop(dressed: Any, request: pytest.FixtureRequest) -> Iterator[asyncio.AbstractEventLoop]:
+    with running_loop(dressed, longest_s=getattr(request, "param", app_loop.LONGEST_S)) as loop:
+        yield loop
 
 
 def test_a_wait_of_a_century_is_one(run: Runner) -> None:
@@ -40,9 +39,8 @@ def test_a_wait_of_a_century_is_one(run: Runner) -> None:
     run(main())
 
 
-def test_a_long_wait_ends_in_its_time(run: Runner, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(app_loop, "LONGEST_S", 0.02)
-
+@pytest.mark.parametrize("loop", [0.02], indirect=True, ids=["timers of 20 ms"])
+def test_a_long_wait_ends_in_its_time(run: Runner) -> None:
     async def main() -> None:
         began = time.monotonic()
         asyncio.get_running_loop().call_later(0.05, pytest.fail, "it was cancelled").cancel()
@@ -52,14 +50,11 @@ def test_a_long_wait_ends_in_its_time(run: Runner, monkeypatch: pytest.MonkeyPat
     run(main())
 
 
-def test_a_date_comes_when_the_clock_says_so(
-    dressed: Any, qtbot: Any, run: Runner, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_date_comes_when_the_clock_says_so(dressed: Any, qtbot: Any, run: Runner) -> None:
     """The computer slept, or its clock was set: no timer knows of it."""
-    monkeypatch.setattr(tasks, "MINUTE_MS", 10)
     parent, came = QWidget(), []
     qtbot.addWidget(parent)
-    until = Until(parent, lambda: came.append(now_ms()))
+    until = Until(parent, lambda: came.append(now_ms()), poll_ms=10)
     date = now_ms() + 100 * 366 * DAY
     until.wait(date)
     run(asyncio.sleep(0.05))

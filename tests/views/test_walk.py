@@ -5,7 +5,6 @@ The walk is that of `tests.screens`, which takes the pictures: what has none is 
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -21,13 +20,10 @@ from tests import screens
 from tests.views.camera import Camera
 from tests.views.gate import all_faults, cut_short
 from tests.views.runner import Runner
-from tests.views.school import seeded_school
-
-pytestmark = pytest.mark.slow
 
 SMALL = (960, 540)  # 1920x1080 at 200 %
 LARGE = (1920, 1080)
-WALK_S = 300.0
+WALK_S = 500.0
 
 
 class Inspector(Camera):
@@ -83,13 +79,6 @@ def told(inspector: Inspector) -> str:
     return "\n".join(f"{name}: {fault}" for fault, name in inspector.problems.items())
 
 
-@pytest.fixture(scope="module")
-def own_school(loop: asyncio.AbstractEventLoop, tmp_path_factory) -> Iterator[DemoSchool]:
-    """A school of its own: the walk writes into it."""
-    with seeded_school(Runner(loop), tmp_path_factory.mktemp("walk")) as school:
-        yield school
-
-
 async def walk(inspector: Inspector, school: DemoSchool, folder: Path) -> None:
     """Go to every screen, and open every dialog, that there is a picture of."""
     await screens.before_sign_in(inspector, school)
@@ -101,29 +90,32 @@ async def walk(inspector: Inspector, school: DemoSchool, folder: Path) -> None:
     await screens.chooser(inspector, school)
 
 
+@pytest.mark.usefixtures("cluster", "tutor_host")
 def test_every_screen_and_dialog_passes_the_gate_on_a_small_display(
-    own_school: DemoSchool, run: Runner, tmp_path: Path
+    school: DemoSchool, run: Runner, tmp_path: Path
 ) -> None:
     inspector = Inspector()
-    run(walk(inspector, own_school, tmp_path), timeout_s=WALK_S)
+    run(walk(inspector, school, tmp_path), timeout_s=WALK_S)
     assert not inspector.problems, told(inspector)
     assert set(SCREENS) == inspector.visited, "a screen without a picture"
 
 
-def test_no_title_is_cut_in_a_large_window(own_school: DemoSchool, run: Runner, tmp_path: Path) -> None:
+@pytest.mark.slow
+@pytest.mark.usefixtures("cluster", "tutor_host")
+def test_no_title_is_cut_in_a_large_window(school: DemoSchool, run: Runner, tmp_path: Path) -> None:
     inspector = Reader(LARGE)
-    run(walk(inspector, own_school, tmp_path), timeout_s=WALK_S)
+    run(walk(inspector, school, tmp_path), timeout_s=WALK_S)
     assert not inspector.problems, told(inspector)
 
 
-def test_a_window_smaller_than_its_screen_is_scrolled(own_school: DemoSchool, run: Runner) -> None:
+def test_a_window_smaller_than_its_screen_is_scrolled(school: DemoSchool, run: Runner) -> None:
     """1366x768 at 200 %: nothing is lost, though not all is seen at once."""
     inspector = Inspector()
     inspector.size = (683, 384)
 
     async def look() -> None:
-        window = screens.open_window(own_school, "C", inspector.size)
-        await screens.sign_in(own_school, window, "omar")
+        window = screens.open_window(school, "C", inspector.size)
+        await screens.sign_in(school, window, "omar")
         inspector.shoot("instructor", window)
         await inspector.screen("courses", window, Place("courses"))
         window.shell.show_keys()

@@ -19,13 +19,24 @@ _INPUT = (
 )
 
 
+def _clocks() -> tuple[float, float]:
+    return time.monotonic(), time.time()
+
+
 class Countdown(QObject):
     """Emits `over` once `minutes()` have passed; those in which the computer slept count."""
 
     over = Signal()
 
-    def __init__(self, parent: QObject, minutes: Callable[[], float]) -> None:
+    def __init__(
+        self,
+        parent: QObject,
+        minutes: Callable[[], float],
+        clocks: Callable[[], tuple[float, float]] = _clocks,
+    ) -> None:
+        """`clocks` returns the monotonic and the wall-clock time, in seconds."""
         super().__init__(parent)
+        self._clocks = clocks
         self._minutes = minutes
         self._begun = (0.0, 0.0)
         self._timer = QTimer(self, interval=LOOK_MS)
@@ -38,7 +49,7 @@ class Countdown(QObject):
 
     def restart(self) -> None:
         """Count from now."""
-        self._begun = _clocks()
+        self._begun = self._clocks()
         self._timer.start(min(LOOK_MS, round(self._minutes() * 60_000)))
 
     def stop(self) -> None:
@@ -48,7 +59,7 @@ class Countdown(QObject):
     def look(self) -> bool:
         """Whether it is over by now, which is then told."""
         # The steady clock may stand still while the computer sleeps, the other may be set back.
-        passed = max(now - begun for now, begun in zip(_clocks(), self._begun, strict=True))
+        passed = max(now - begun for now, begun in zip(self._clocks(), self._begun, strict=True))
         if self.runs and passed >= self._minutes() * 60:
             self.stop()
             self.over.emit()
@@ -59,8 +70,13 @@ class Countdown(QObject):
 class IdleWatch(Countdown):
     """A countdown that begins anew whenever a window of the app has a key, the pointer or a touch."""
 
-    def __init__(self, parent: QObject, minutes: Callable[[], float]) -> None:
-        super().__init__(parent, minutes)
+    def __init__(
+        self,
+        parent: QObject,
+        minutes: Callable[[], float],
+        clocks: Callable[[], tuple[float, float]] = _clocks,
+    ) -> None:
+        super().__init__(parent, minutes, clocks)
         # On windows, not on the application: a filter there would see every event of every widget.
         app = QApplication.instance()
         if isinstance(app, QApplication):
@@ -81,7 +97,3 @@ class IdleWatch(Countdown):
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
         return event.type() in _INPUT and self._is_late()
-
-
-def _clocks() -> tuple[float, float]:
-    return time.monotonic(), time.time()

@@ -29,6 +29,7 @@ from lms_desktop.views.frame.palette import Destination, PaletteDialog
 from lms_desktop.views.frame.saving import Saving
 from lms_desktop.views.frame.shortcuts import ShortcutsDialog
 from lms_desktop.views.frame.sidebar import HOMES, SCREENS, SYMBOLS, Sidebar
+from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Context, Page, Place, Presence
 from lms_desktop.views.widgets.dialogs import KEYS
 from lms_desktop.views.widgets.focus import look_after, tab_order
@@ -61,7 +62,6 @@ MAX_TRAIL = 50
 INBOX_WIDTH = 58
 NARROW = 1000  # pixels: a window that has less shows the sidebar only when it is asked for
 BADGE_AT_MOST = 99
-SETTLE_MS = 1_000  # the inbox is gathered from many questions: the node has the class's work to take too
 LOOK_AGAIN_MS = (
     10 * 60 * 1000
 )  # what nobody's change tells of: a backup that is overdue, a machine that is off
@@ -72,7 +72,15 @@ class Shell(QWidget):
 
     leaving = Signal(str)
 
-    def __init__(self, session: Session, messages: Messages, preferences: Preferences, *, seat: str) -> None:
+    def __init__(
+        self,
+        session: Session,
+        messages: Messages,
+        preferences: Preferences,
+        *,
+        seat: str,
+        intervals: Intervals,
+    ) -> None:
         super().__init__()
         self.session = session
         self.messages = messages
@@ -89,6 +97,7 @@ class Shell(QWidget):
             talks={},
             presence=Presence(self),
             rewrapper=Rewrapper(session),
+            intervals=intervals,
         )
         self._lost_work = LostWork(session)
         self.page: Page | None = None
@@ -124,7 +133,7 @@ class Shell(QWidget):
         self._look = QTimer(self, interval=LOOK_AGAIN_MS)
         self._look.timeout.connect(self._look_again)
         self._look.start()
-        self._afresh = Afresh(self, self.tasks, "frame", self._look_again, SETTLE_MS)
+        self._afresh = Afresh(self, self.tasks, "frame", self._look_again, intervals.frame_debounce_ms)
         self.refresh_frame()
         self.go(Place(HOMES[session.person.role][0][0]))
 

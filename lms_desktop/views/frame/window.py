@@ -20,6 +20,7 @@ from lms_desktop.client.errors import ClientError, NodeUnreachable
 from lms_desktop.translation import _
 from lms_desktop.views.entry.signin import LockView, PassphraseView, SignInView
 from lms_desktop.views.frame.idle import Countdown, IdleWatch
+from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.widgets.dialogs import put_away
 from lms_desktop.views.widgets.keep_on import KeepOn
 from lms_desktop.views.widgets.messages import Messages, Toasts
@@ -47,7 +48,9 @@ AHEAD = ("lms_desktop.client.signin", "lms_desktop.views.frame.shell", "lms_desk
 class AppWindow(QWidget):
     """One window: starting, welcome, sign-in, signed in, locked."""
 
-    def __init__(self, user_data: Path, preferences: Preferences, *, known: bool) -> None:
+    def __init__(
+        self, user_data: Path, preferences: Preferences, *, known: bool, intervals: Intervals | None = None
+    ) -> None:
         """Show the sign-in at once where this machine is `known` to have a school; `begin` does the rest."""
         super().__init__()
         self.setObjectName("window")
@@ -65,6 +68,7 @@ class AppWindow(QWidget):
         """What the person whose seat is locked was handing in."""
         self.user_data = user_data
         self._preferences = preferences
+        self._intervals = intervals or Intervals()
         self._machine = ""
         self._version_note_shown = False
         self._school = ""
@@ -241,7 +245,9 @@ class AppWindow(QWidget):
 
         self._discard()
         seat = self._machine or (session.link.node.machine_name if session.link.node else "")
-        self._prepared = Shell(session, self.messages, self._preferences, seat=seat)
+        self._prepared = Shell(
+            session, self.messages, self._preferences, seat=seat, intervals=self._intervals
+        )
         self._stack.addWidget(self._prepared)
 
     def _discard(self) -> None:

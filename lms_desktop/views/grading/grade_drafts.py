@@ -21,7 +21,6 @@ from lms_desktop.translation import _
 from lms_desktop.views.screen.page import Context
 from lms_desktop.views.widgets.messages import Messages
 
-PAUSE_MS = 4_000
 MAX_UNDO = 200
 
 
@@ -57,7 +56,7 @@ class GradeDrafts:
         self._saving = 0
         self.sent = 0  # how many drafts had their answer: a list asked for before the last is out of date
         self._steps: deque[DraftStep] = deque(maxlen=MAX_UNDO)
-        self._pause = QTimer(singleShot=True, interval=PAUSE_MS)
+        self._pause = QTimer(singleShot=True, interval=context.intervals.grade_autosave_ms)
         self._pause.timeout.connect(lambda: self._context.later(self._paused()))
 
     @property

@@ -19,6 +19,7 @@ from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.school.deadlines import over_at, passed
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.translation import _
+from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.talk import Talk
 from lms_desktop.views.widgets.focus import HOME, go_on
 from lms_desktop.views.widgets.formats import now_ms
@@ -60,6 +61,7 @@ class Context:
     ]  # with the tutor, by course and assignment, until the seat locks
     presence: Presence  # what must not be shown over a locked seat, nor be lost by a lock
     rewrapper: Rewrapper  # of past work, where this person teaches
+    intervals: Intervals
 
     @property
     def zone(self) -> str:

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from PySide6.QtCore import QTimer
+from PySide6.QtCore import QObject, QTimer
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
@@ -91,10 +91,11 @@ class Tasks:
             task.cancel()
 
 
-class Latest:
+class Latest(QObject):
     """Runs work of which only the latest counts: it replaces what still runs, and ends with its owner."""
 
     def __init__(self, owner: QWidget) -> None:
+        super().__init__(owner)
         self._task: asyncio.Task[None] | None = None
         owner.destroyed.connect(lambda: self.stop())
 
@@ -137,11 +138,12 @@ class Afresh(QTimer):
 class Until(QTimer):
     """Waits for a date of the school's clock, however far, and then calls `then`: the app's one way to do so.
 
-    It looks at the clock each minute, because a computer sleeps, and its clock is set, while a timer runs.
+    It reads the clock every `poll_ms`, because a computer sleeps, and its clock is set, while a timer runs.
     """
 
-    def __init__(self, parent: QWidget, then: Callable[[], None]) -> None:
+    def __init__(self, parent: QWidget, then: Callable[[], None], *, poll_ms: int = MINUTE_MS) -> None:
         super().__init__(parent, singleShot=True)
+        self._poll_ms = poll_ms
         self._date = 0
         self._then = then
         self.timeout.connect(self._look)
@@ -149,7 +151,7 @@ class Until(QTimer):
     def wait(self, date: int) -> None:
         """Wait for this time (ms UTC), and for no other any more."""
         self._date = date
-        self.start(max(0, min(date - now_ms(), MINUTE_MS)))
+        self.start(max(0, min(date - now_ms(), self._poll_ms)))
 
     def _look(self) -> None:
         if now_ms() < self._date:

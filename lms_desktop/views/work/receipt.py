@@ -33,7 +33,6 @@ from lms_desktop.views.widgets.widgets import (
     row,
 )
 
-LOOK_AGAIN_MS = 5_000
 LISTED = 10  # files in the details
 
 
@@ -49,7 +48,7 @@ class ReceiptBox(QWidget):
         self._missing = Banner("", "warning")
         self._place = column()
         self.setLayout(column(self._missing, self._place))
-        self._again = QTimer(self, singleShot=True, interval=LOOK_AGAIN_MS)
+        self._again = QTimer(self, singleShot=True, interval=context.intervals.receipt_poll_ms)
         self._again.timeout.connect(self._ask)
 
     def show_version(self, version: SubmissionRow | None) -> None:

@@ -1,0 +1,100 @@
+"""The barrier that UI tests wait on: the node has applied index N and the window has rendered it.
+
+A node publishes `Changed` as it applies an entry, and its events and replies reach Qt's thread in order. So
+once a status reply reports index N, the window has received every change up to N. Each has either started a
+debounce timer or a task, or does not concern the window. When none of those is left, N is rendered.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable
+
+from PySide6.QtWidgets import QAbstractButton, QFileDialog
+
+from lms_desktop.client.errors import NodeUnreachable
+from lms_desktop.protocol.local import ItemState, ListOutbox, Status
+from lms_desktop.views.frame.window import AppWindow
+from lms_desktop.views.reading.pdf_pages import PdfPages
+from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.tasks import Afresh, Latest
+from tests.patience import WAIT_S
+from tests.views.runner import POLL_S, poll
+
+LAYOUT_DEPTH = 6
+"""Qt passes a layout request up by one scroll area or container per iteration of its event loop."""
+RETRY_S = 5.0
+
+
+async def rendered(window: AppWindow, *, index: int = 0, timeout_s: float = WAIT_S) -> None:
+    """Wait until a signed-in window shows everything that its node has committed, and the user's own writes.
+
+    Without a quorum, or without its node, the window only has to show what it has received.
+
+    Args:
+        window: Somebody is signed in there, or is signing in.
+        index: A log index that the node must also have applied, for writes made on another node.
+        timeout_s: After this time the test fails, naming what is still pending.
+    """
+    deadline = time.monotonic() + timeout_s
+    while True:
+        pending = _pending_in_window(window) or await _pending_in_node(window, index)
+        if not pending:
+            await laid_out()
+            if not (pending := _pending_in_window(window)):
+                return
+        assert time.monotonic() < deadline, f"still waiting for {pending}"
+        await asyncio.sleep(POLL_S)
+
+
+async def laid_out() -> None:
+    """Let Qt deliver the layout requests and deferred calls that a change to widgets has posted."""
+    for _level in range(LAYOUT_DEPTH):
+        await asyncio.sleep(0)
+
+
+async def shown_when(condition: Callable[[], object]) -> None:
+    """Wait until `condition()` is true and the widgets are laid out."""
+    await poll(condition)
+    await laid_out()
+
+
+async def _pending_in_node(window: AppWindow, index: int) -> str:
+    session = window.session
+    if not session.link.connected:
+        return "the node" if index else ""
+    try:
+        outbox = await session.link.call(ListOutbox(session.person.number), timeout_s=RETRY_S)
+        status = await session.link.call(Status(), timeout_s=RETRY_S)
+    except NodeUnreachable:
+        return "the node"
+    if status.quorum:
+        if any(item.state in (ItemState.SAVED, ItemState.SENDING) for item in outbox):
+            return "a write to commit"
+        index = max(index, status.commit)
+    return f"index {index} to be applied" if status.applied < index else ""
+
+
+def _pending_in_window(window: AppWindow) -> str:
+    shell = window.shell
+    if shell is None or shell.page is None or not shell.page.loaded:
+        return "a page to load"
+    for owner in (window, shell, shell.page):
+        if owner.tasks.running:
+            return f"a task of {type(owner).__name__}"
+    for kind, is_pending in (
+        (Afresh, Afresh.isActive),
+        (Latest, lambda work: work.running),
+        (Dialog, lambda dialog: dialog.isVisible() and dialog.tasks.running),
+        (PdfPages, lambda pages: pages.isVisible() and not pages.drawn),
+        (QAbstractButton, _is_animating_click),
+    ):
+        for child in filter(is_pending, window.findChildren(kind)):
+            return f"{type(child).__name__} in {type(child.parent()).__name__}"
+    return ""
+
+
+def _is_animating_click(button: QAbstractButton) -> bool:
+    """A mnemonic holds its button down for 100 ms before the click. A file dialog always has one down."""
+    return button.isDown() and not isinstance(button.window(), QFileDialog)
