@@ -2,6 +2,7 @@
 
 import errno
 import os
+import random
 import re
 import shutil
 import subprocess
@@ -101,10 +102,10 @@ def test_the_next_night_writes_what_is_new_alone(tmp_path: Path) -> None:
 
 def test_old_backups_go_and_so_do_the_parts_that_none_names(tmp_path: Path) -> None:
     school = filled()
-    for _ in range(5):
+    for day in range(5):
         back_up(tmp_path, school, keep=2)
         school.next_day()
-        school.rows[-1] = replace(school.rows[-1], payload=os.urandom(200))
+        school.rows[-1] = replace(school.rows[-1], payload=random.Random(day).randbytes(200))
     kept = folders.find(tmp_path / "share")
     assert len(kept) == 2
     named = {part.hash.hex() for each in kept for part in folders.read_list(each.path).parts}

@@ -2,6 +2,7 @@
 
 import inspect
 import os
+import random
 import struct
 import subprocess
 import sys
@@ -213,6 +214,6 @@ def test_a_file_that_grew_since_it_was_listed_is_refused(tmp_path: Path) -> None
     folder = Folder(path.parent)
     entry = only(folder)
     with path.open("ab") as file:
-        file.write(os.urandom(100))
+        file.write(random.Random(1).randbytes(100))
     with pytest.raises(BadFile):
         folder.extract(entry, tmp_path / "out")

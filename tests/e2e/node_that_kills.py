@@ -23,7 +23,7 @@ def main(arguments: list[str]) -> int:
     def trace(point: str) -> None:
         try:
             wanted, times, victims, which = order.read_text().split()
-        except FileNotFoundError:
+        except (FileNotFoundError, ValueError):  # no order, or one that is still being written
             return
         if point != wanted:
             return

@@ -29,8 +29,6 @@ from tests.e2e.kit import recovery_key
 from tests.e2e.test_restore import back_up
 from tests.templates import Template, Templates
 
-pytestmark = pytest.mark.slow
-
 STRANGER = SigningKey(bytes([8]) * 32)
 
 

@@ -1,7 +1,7 @@
 """Drafts on real machines: only staff read them, and what is planned appears at its time, whoever is on."""
 
 import asyncio
-import time
+import sys
 from pathlib import Path
 
 import pytest
@@ -19,7 +19,7 @@ from lms_desktop.school.assignments import Assignment, AssignmentPublish, Assign
 from lms_desktop.school.courses import Course
 from lms_desktop.school.ledger import AuditRow, Filter
 from tests.client import pdfs
-from tests.e2e.lab import DAY_MS, POINTS, Classroom, eventually, hand_in, only_file
+from tests.e2e.lab import DAY_MS, HOUR_MS, POINTS, Classroom, eventually, hand_in, only_file
 
 
 async def essay(session: Session, title: str) -> Assignment:
@@ -79,7 +79,7 @@ def test_what_is_planned_appears_though_all_were_off_and_its_author_has_left(
         where = (await course.create_course(staff, Course("Planned", "P-1", ""))).made
         await course.enrol(staff, course=where, students=(student.person.number,))
         path = pdfs.unlike_any_other(tmp_path, "test.pdf", 3)
-        content, at = await essay(staff, "Monday's test"), await staff.now_ms() + 8_000
+        content, at = await essay(staff, "Monday's test"), await staff.now_ms() + HOUR_MS
         await drafts.keep(staff, course=where, content=content, files=await drafts.checked([path]), at=at)
         await set_staff(staff, course=where, people=(lab.admin.person.number,))
         (draft,) = await drafts.drafts(lab.admin, course=where)
@@ -88,12 +88,8 @@ def test_what_is_planned_appears_though_all_were_off_and_its_author_has_left(
         assert await shown(staff, "Monday's test") is None
         for seat in seats:
             await lab.school.kill(seat)
-
-        async def came() -> bool:
-            return time.time() * 1000 > at
-
-        await eventually(came)
-        for seat in seats:
+        for seat in seats:  # two hours later
+            seat.command = (sys.executable, "-m", "tests.node.launch", str(2 * HOUR_MS))
             await lab.school.restart(seat)
         row = await eventually(lambda: shown(student, "Monday's test"))
         assert row.published >= at

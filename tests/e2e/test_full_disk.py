@@ -3,6 +3,7 @@
 import asyncio
 import hashlib
 import os
+import random
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -56,7 +57,7 @@ def test_a_disk_that_fills_up_while_uploading_loses_nothing(
 ) -> None:
     async def run() -> None:
         (student,) = room.students
-        path = grow_pdf(pdfs.sample(tmp_path), tmp_path / "large.pdf", os.urandom(FILE))
+        path = grow_pdf(pdfs.sample(tmp_path), tmp_path / "large.pdf", random.Random(1).randbytes(FILE))
         checked = await submit.check(student, assignment=room.assignment, paths=[path])
         steps: list[submit.HandInStep] = []
         with pytest.raises(NodeRefused, match="disk") as caught:

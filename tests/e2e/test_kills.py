@@ -24,8 +24,6 @@ from tests.e2e.app_that_hands_in import COMMAND, QUICKLY
 from tests.e2e.lab import Classroom, eventually, exactly_one, new_assignment
 from tests.e2e.node_that_kills import ORDER
 
-pytestmark = pytest.mark.slow
-
 SEED = 20_260_102
 CHUNKS = 6
 
@@ -42,6 +40,7 @@ POINTS_ON_THE_WAY = (
     "before-receipt",
 )
 VICTIMS = ("leader", "follower", "student", "app")
+DEFAULT_TIER = (("after-proposal", "leader"), ("outbox-after-fsync", "student"), ("chunk-stored", "app"))
 
 
 def _work(folder: Path, seed: int) -> Path:
@@ -84,8 +83,15 @@ class Order:
         return not self._file.exists()
 
 
-@pytest.mark.parametrize("victim", VICTIMS)
-@pytest.mark.parametrize("point", POINTS_ON_THE_WAY)
+@pytest.mark.skipif(os.name != "posix", reason="processes are killed with SIGKILL")
+@pytest.mark.parametrize(
+    ("point", "victim"),
+    [
+        pytest.param(point, victim, marks=() if (point, victim) in DEFAULT_TIER else pytest.mark.slow)
+        for point in POINTS_ON_THE_WAY
+        for victim in VICTIMS
+    ],
+)
 def test_a_kill_at_a_point_loses_and_doubles_nothing(
     faulty_lab: Classroom, tmp_path: Path, victim: str, point: str
 ) -> None:

@@ -24,8 +24,6 @@ from tests.client.pdfs import grow_pdf
 from tests.e2e.lab import DAY_MS, WAIT_S, Classroom, edit_from, eventually, hand_in, new_assignment, sha256_of
 from tests.e2e.node_that_kills import ORDER
 
-pytestmark = pytest.mark.slow
-
 
 def test_without_a_quorum_writes_wait_and_then_take_effect_once(lab: Classroom, tmp_path: Path) -> None:
     async def run() -> None:
@@ -71,6 +69,7 @@ def test_without_a_quorum_writes_wait_and_then_take_effect_once(lab: Classroom, 
     asyncio.run(run())
 
 
+@pytest.mark.slow
 def test_of_what_one_person_decides_while_it_waits_the_last_word_counts(lab: Classroom) -> None:
     async def run() -> None:
         here, *others = lab.school.seats
@@ -132,6 +131,7 @@ def test_of_what_one_person_decides_while_it_waits_the_last_word_counts(lab: Cla
     asyncio.run(run())
 
 
+@pytest.mark.slow
 def test_a_network_that_is_cut_as_the_upload_begins_delays_the_work_and_no_more(
     faulty_lab: Classroom, tmp_path: Path
 ) -> None:
