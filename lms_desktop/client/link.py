@@ -23,7 +23,7 @@ import zmq
 
 from lms_desktop import __version__, files
 from lms_desktop.client.errors import IncompatibleNode, NodeRefused, NodeUnreachable
-from lms_desktop.client.timeouts import INTERACTIVE, Timeouts
+from lms_desktop.client.timeouts import INTERACTIVE, ClientTimeouts
 from lms_desktop.loop import SocketReader, selector_loop
 from lms_desktop.protocol import local
 from lms_desktop.protocol.calls import MAX_ENCRYPTED, MAX_MESSAGE, A, Reply, Request, call, read_answer
@@ -184,7 +184,7 @@ def is_listening(data: Path) -> bool:
 class Link:
     """One connection to the node whose data folder is `data`; reconnects for as long as it is open."""
 
-    def __init__(self, data: Path, timeouts: Timeouts = INTERACTIVE) -> None:
+    def __init__(self, data: Path, timeouts: ClientTimeouts = INTERACTIVE) -> None:
         self.data = data
         self.timeouts = timeouts
         self.node: NodeInfo | None = None

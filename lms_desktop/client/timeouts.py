@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True)
-class Timeouts:
+class ClientTimeouts:
     """The timeouts of a `Link` and of the sessions on it, in seconds.
 
     Attributes:
@@ -30,10 +30,10 @@ class Timeouts:
     tutor_commit_s: float = 1.5
 
 
-INTERACTIVE = Timeouts()
+INTERACTIVE = ClientTimeouts()
 """For a user at the screen, who should learn within seconds that a write is pending."""
 
-UNATTENDED = Timeouts(
+UNATTENDED = ClientTimeouts(
     call_s=90.0,
     outbox_s=90.0,
     quorum_s=5.0,

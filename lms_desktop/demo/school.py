@@ -20,7 +20,7 @@ from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
 from lms_desktop.client.questions import questions, tutor
 from lms_desktop.client.session import Role, Session
-from lms_desktop.client.timeouts import UNATTENDED, Timeouts
+from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.client.work import submit
 from lms_desktop.demo.seats import PATIENCE_S, DemoError, Seat, close_seats, make_seats
 from lms_desktop.protocol.local import ItemState
@@ -69,7 +69,7 @@ class DemoSchool:
         names: tuple[str, ...] = SEATS,
         *,
         command: tuple[str, ...] | None = None,
-        timeouts: Timeouts = UNATTENDED,
+        timeouts: ClientTimeouts = UNATTENDED,
     ) -> None:
         self.folder = folder
         self.seats: tuple[Seat, ...] = make_seats(folder, names, command=command, timeouts=timeouts)

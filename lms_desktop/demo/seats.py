@@ -12,7 +12,7 @@ from subprocess import PIPE, Popen, TimeoutExpired
 
 from lms_desktop.client.errors import ClientError, NodeUnreachable
 from lms_desktop.client.link import Link
-from lms_desktop.client.timeouts import UNATTENDED, Timeouts
+from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.processes import NO_WINDOW, child_command, child_environment
 from lms_desktop.protocol.local import NodeStatus, Status
 from lms_desktop.translation import _
@@ -39,7 +39,7 @@ class Seat:
     command: tuple[str, ...]  # what runs a node, before its arguments
     process: Popen[bytes] | None = None
     host: str = HOST
-    timeouts: Timeouts = UNATTENDED
+    timeouts: ClientTimeouts = UNATTENDED
     link: Link = field(init=False)
 
     def __post_init__(self) -> None:
@@ -182,7 +182,7 @@ def make_seats(
     names: tuple[str, ...],
     *,
     command: tuple[str, ...] | None = None,
-    timeouts: Timeouts = UNATTENDED,
+    timeouts: ClientTimeouts = UNATTENDED,
 ) -> tuple[Seat, ...]:
     """Seats in their own folders, on ports that are free now; `command` runs a node (default: this one's)."""
     ports = free_ports(2 * len(names))

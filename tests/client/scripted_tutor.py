@@ -8,7 +8,7 @@ from typing import cast
 
 from lms_desktop.client.errors import NodeRefused, NodeUnreachable
 from lms_desktop.client.link import Link
-from lms_desktop.client.timeouts import Timeouts
+from lms_desktop.client.timeouts import ClientTimeouts
 from lms_desktop.node.machine import identity
 from lms_desktop.protocol.calls import A, Request
 from lms_desktop.protocol.local import AskTutor, CancelAsk, GetTutorState, ReadAnswer, TutorState
@@ -27,7 +27,7 @@ class ScriptedTutor(Link):
     numbers read on from) are what the app did.
     """
 
-    def __init__(self, data: Path, timeouts: Timeouts) -> None:
+    def __init__(self, data: Path, timeouts: ClientTimeouts) -> None:
         super().__init__(data, timeouts)
         self.key = SigningKey(bytes.fromhex(json.loads((data / identity.FILE).read_bytes())["ed25519"]))
         self.script: Callable[[Ask], Sequence[Update]] = lambda ask: ()

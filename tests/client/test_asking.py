@@ -19,7 +19,7 @@ from lms_desktop.client.questions.exchanges import Exchange
 from lms_desktop.client.questions.tutor import Asking, Token, TutorAnswered, TutorFailed, Update
 from lms_desktop.client.sealed import EXCHANGE, AskedAndAnswered, seal_item
 from lms_desktop.client.session import LanePlace, Session
-from lms_desktop.client.timeouts import UNATTENDED, Timeouts
+from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.protocol import tutor as tutor_protocol
 from lms_desktop.protocol.trials import TrialQuestion
 from lms_desktop.school import deadlines
@@ -40,7 +40,7 @@ QUOTED = tutor_protocol.Quoted((SOURCE,))
 
 @asynccontextmanager
 async def seated(
-    room: Classroom, timeouts: Timeouts = UNATTENDED
+    room: Classroom, timeouts: ClientTimeouts = UNATTENDED
 ) -> AsyncIterator[tuple[Session, ScriptedTutor]]:
     """The first student, signed in at the scripted tutor, which answers well unless told otherwise."""
     seat, login = room.school.seats[0], room.students[0].person.login

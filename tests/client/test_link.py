@@ -16,7 +16,7 @@ import zmq
 from lms_desktop.client import link as link_module
 from lms_desktop.client.errors import IncompatibleNode, NodeRefused, NodeUnreachable
 from lms_desktop.client.link import Event, Link, LinkChanged
-from lms_desktop.client.timeouts import UNATTENDED, Timeouts
+from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.protocol.calls import MAX_MESSAGE, reply
 from lms_desktop.protocol.calls import call as call_of
 from lms_desktop.protocol.local import REPLY_BYTES, VERSION, Changed, Status
@@ -33,7 +33,9 @@ def start(folder: Path) -> subprocess.Popen[bytes]:
 
 
 @asynccontextmanager
-async def linked(folder: Path, timeouts: Timeouts = UNATTENDED) -> AsyncIterator[tuple[Link, list[Event]]]:
+async def linked(
+    folder: Path, timeouts: ClientTimeouts = UNATTENDED
+) -> AsyncIterator[tuple[Link, list[Event]]]:
     """A link with the events that it gave."""
     link, events = Link(folder, timeouts), list[Event]()
     link.subscribe(events.append)
@@ -240,7 +242,7 @@ def test_a_node_that_hangs_is_tried_again_until_it_answers(
     async def run() -> None:
         await until((tmp_path / "link.json").exists)
         hanging.suspend()
-        async with linked(tmp_path, Timeouts(handshake_s=0.1)) as (link, _):
+        async with linked(tmp_path, ClientTimeouts(handshake_s=0.1)) as (link, _):
             with pytest.raises(NodeUnreachable):
                 await link.call(Echo(), timeout_s=0.5)
             link.timeouts = UNATTENDED
