@@ -227,7 +227,7 @@ class SchoolNode:
 
     def _machine_seen(self, record: MachineRecord, seen: Sighting | None) -> MachineSeen:
         number = record.number
-        news = self._gossip.news.get(number)
+        news = self._gossip.news[number] if self._gossip.has_fresh(number) else None
         now, here = self._options.clock.utc_ms(), number == self.host.machine
         if not record.active:
             seen = None

@@ -62,6 +62,7 @@ class Membership:
         self._gossip = gossip
         self._proposals = proposals
         self._moved: dict[int, Place] = {}
+        self._recorded: dict[int, Place] = {}  # the ledger's addresses at the last refresh
         self._steady: dict[int, int] = {}  # since which tick each has been alive
         self._version = -1
         self._ticks = 0
@@ -139,7 +140,12 @@ class Membership:
         peers = {number: peer for number, peer in self._school.peers.items() if number > counted}
         for record in records:
             if record.takes_part(self._ledger.stamp) and record.number != me:
-                place = self._moved.get(record.number, (record.host, record.port, record.files_port))
+                recorded = record.host, record.port, record.files_port
+                if self._recorded.get(record.number, recorded) != recorded:
+                    # Learners do not gossip to the leader, so only the ledger tells it of their moves.
+                    self._moved.pop(record.number, None)
+                self._recorded[record.number] = recorded
+                place = self._moved.get(record.number, recorded)
                 peers[record.number] = Peer(record.curve_public, *place)
             else:
                 peers.pop(record.number, None)

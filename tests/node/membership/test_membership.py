@@ -15,6 +15,9 @@ from lms_desktop.node.membership.membership import STEADY_TICKS, Membership
 from lms_desktop.node.storage.storage import Storage
 from lms_desktop.protocol.consensus import HardState, Server
 from lms_desktop.protocol.peers import Peer
+from lms_desktop.school.machines import MachineAddress
+from lms_desktop.school.rulebook import newest_rules
+from lms_desktop.trust.envelope import Envelope, make_payload
 from lms_desktop.trust.primitives import CurveKeys, random_bytes
 from tests.node.ledger_kit import School
 from tests.node.stations import Station, acquaint, now_ms, stops, until
@@ -124,5 +127,23 @@ def test_a_keeper_votes_only_once_it_holds_every_submission_too(tmp_path: Path) 
             async with asyncio.timeout(120):
                 while {*first.host.voters} != {FIRST, *OTHERS}:
                     await a_second()
+
+    asyncio.run(main())
+
+
+def test_a_newly_committed_address_replaces_one_learned_earlier(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with keepers(tmp_path) as (_, (first, other, _third)):
+            await until(lambda: first.host.is_leader and first.ledger.is_enrolled(OTHERS[-1]))
+            number, identity = other.station.number, other.station.identity
+            assert first.station.links.peers[number].port == other.station.port
+            assert first.ledger.cluster_id is not None
+
+            moved = MachineAddress("127.0.0.1", 9, 10, identity.incarnation, newest_rules())
+            envelope = Envelope(number, bytes(16), 0, moved.KIND, moved.body())
+            signed = envelope.sign(first.ledger.cluster_id, identity.signing)
+            first.host.propose(make_payload(signed.raw), lambda _: None)
+
+            await until(lambda: first.station.links.peers[number].port == 9)
 
     asyncio.run(main())
