@@ -200,7 +200,7 @@ def run(story: Coroutine[Any, Any, None]) -> None:
     """Run a story, with a deadline."""
 
     async def bounded() -> None:
-        async with asyncio.timeout(300):
+        async with asyncio.timeout(570):
             await story
 
     asyncio.run(bounded())

@@ -2,6 +2,7 @@
 knows the course by heart."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 import psutil
@@ -13,6 +14,7 @@ from tests.node.stations import until
 from tests.node.tutoring.school import (
     GRAPHS,
     HEAPS,
+    PATIENT,
     TutoredNode,
     answer_in,
     ended,
@@ -23,6 +25,7 @@ from tests.node.tutoring.school import (
 from tests.tutor.model_folders import write_reciter
 
 HOST, SEAT = 4, 6
+LOAD_S = 270.0  # a new worker imports torch, which can take minutes on a busy machine
 
 
 @pytest.fixture(scope="module")
@@ -36,13 +39,15 @@ def texts(found: Sequence[Update]) -> list[str]:
 
 async def loaded(host: TutoredNode) -> None:
     """Wait until the host's worker has its model."""
-    await until(lambda: host.tutoring.state().engine == "generative")
+    await until(lambda: host.tutoring.state().engine == "generative", LOAD_S)
 
 
 @pytest.mark.llm
 def test_an_answer_streams_is_withdrawn_and_survives_its_worker(tmp_path: Path, tiny: Path) -> None:
+    timeouts = replace(PATIENT, answer_deadline_s=LOAD_S)
+
     async def story() -> None:
-        async with lesson(tmp_path, HOST, SEAT, hosts=[HOST]) as given:
+        async with lesson(tmp_path, HOST, SEAT, hosts=[HOST], timeouts=timeouts) as given:
             seat, host = given.node(SEAT), given.node(HOST)
             await until(lambda: host.is_ready)
             first = host.worker
@@ -75,7 +80,7 @@ def test_an_answer_streams_is_withdrawn_and_survives_its_worker(tmp_path: Path, 
             await until(lambda: texts(messages(seat, ask.ask_id)))
             assert host.worker is not None
             psutil.Process(host.worker).kill()
-            found = await ended(seat, ask.ask_id)
+            found = await ended(seat, ask.ask_id, LOAD_S)
             kinds = [type(each) for each in found]
             assert kinds.count(Restarted) == 1
             again = found[kinds.index(Restarted) :]
