@@ -38,8 +38,6 @@ SEATS = ("A", "B", "C")
 SIDE_BY_SIDE = 2
 """People, or courses, made at once: small computers have two cores, and a passphrase's key takes 269 MB."""
 _POLL_S = 0.1
-INDEXING_S = 60.0
-"""How long seeding waits for the tutor's index before it skips the sample conversation."""
 
 ADMINISTRATOR = NewPerson("ines", "Ines Dahl", Role.ADMINISTRATOR)
 INSTRUCTOR = NewPerson("omar", "Omar Haddad", Role.INSTRUCTOR)
@@ -74,6 +72,8 @@ class DemoSchool:
         self.folder = folder
         self.seats: tuple[Seat, ...] = make_seats(folder, names, command=command, timeouts=timeouts)
         self.people: list[DemoPerson] = []
+        self.indexing_s = 60.0
+        """How long `seed` waits for the tutor's index before it skips the sample conversation."""
 
     def seat(self, name: str) -> Seat:
         """The seat of that name."""
@@ -132,7 +132,7 @@ class DemoSchool:
         await asyncio.gather(*joined)
         await wait_for_voters(self.seats)
 
-    async def seed(self, say: Callable[[str], None], *, indexing_s: float = INDEXING_S) -> None:
+    async def seed(self, say: Callable[[str], None]) -> None:
         """Fill the school: people of each role, two courses with their PDFs, work handed in and graded.
 
         Whoever is one of `people` can sign in at once, while the rest comes; `say` is told what is next. The
@@ -154,7 +154,7 @@ class DemoSchool:
             await for_each(enumerate(sample_courses(), start=1), fill, at_once=SIDE_BY_SIDE)
             await joining
             say(_("The tutor reads the pages; questions are asked and answered"))
-            await talk(instructor, students, *talked_of[1], indexing_s)
+            await talk(instructor, students, *talked_of[1], self.indexing_s)
             for session in (administrator, instructor, *students):
                 session.sign_out()
         except TimeoutError as error:

@@ -10,7 +10,9 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable
+from typing import Any
 
+from PySide6.QtCore import QObject
 from PySide6.QtWidgets import QAbstractButton, QFileDialog
 
 from lms_desktop.client.errors import NodeUnreachable
@@ -83,13 +85,14 @@ def _pending_in_window(window: AppWindow) -> str:
     for owner in (window, shell, shell.page):
         if owner.tasks.running:
             return f"a task of {type(owner).__name__}"
-    for kind, is_pending in (
+    checks: tuple[tuple[type[QObject], Callable[[Any], object]], ...] = (
         (Afresh, Afresh.isActive),
         (Latest, lambda work: work.running),
         (Dialog, lambda dialog: dialog.isVisible() and dialog.tasks.running),
         (PdfPages, lambda pages: pages.isVisible() and not pages.drawn),
         (QAbstractButton, _is_animating_click),
-    ):
+    )
+    for kind, is_pending in checks:
         for child in filter(is_pending, window.findChildren(kind)):
             return f"{type(child).__name__} in {type(child.parent()).__name__}"
     return ""

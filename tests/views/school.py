@@ -26,7 +26,8 @@ INTERVALS = Intervals(frame_debounce_ms=60)
 
 async def _seed(school: DemoSchool) -> None:
     """Seed the school and let the tutor index it, so that a copy starts no worker to catch up."""
-    await school.seed(lambda _step: None, indexing_s=SEED_S)
+    school.indexing_s = SEED_S
+    await school.seed(lambda _step: None)
     session = await session_of(school, "omar")
     for row in await courses(session):
         while (await tutor.state(session, course=row.course)).state != "ready":  # noqa: ASYNC110
