@@ -14,13 +14,14 @@ from pytestqt.qtbot import QtBot
 
 from lms_desktop import translation
 from lms_desktop.demo.school import DemoSchool
+from lms_desktop.demo.tutoring import host_tutor
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.widgets.formats import follow_class
 from lms_desktop.views.widgets.theme import make_application, theme
 from tests.templates import Templates
 from tests.views.actor import Actor
 from tests.views.runner import Runner, running_loop
-from tests.views.school import INTERVALS, SEED_S, SEEDED, add_nodes, host_tutor
+from tests.views.school import INTERVALS, SEED_S, SEEDED, add_nodes, session_of
 
 
 def pytest_runtest_logfinish() -> None:
@@ -94,7 +95,7 @@ def cluster(school: DemoSchool, run: Runner) -> None:
 @pytest.fixture
 def tutor_host(school: DemoSchool, run: Runner) -> None:
     """Make node A run the tutor for the school."""
-    run(host_tutor(school))
+    run(host_tutor(run(session_of(school, "ines")), school.seats[0]))
 
 
 @pytest.fixture

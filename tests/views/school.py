@@ -55,14 +55,6 @@ async def add_nodes(school: DemoSchool, names: tuple[str, ...]) -> None:
     await wait_for_voters(school.seats)
 
 
-async def host_tutor(school: DemoSchool) -> None:
-    """Tag the first node as the GPU host."""
-    session = await session_of(school, "ines")
-    page = await machines.machines_page(session, ask_tutor=False)
-    here = next(row.machine for row in page.machines if row.here)
-    await machines.set_gpu_host(session, machine=here, on=True)
-
-
 def open_window(
     school: DemoSchool, seat_name: str, size: tuple[int, int] = SIZE, intervals: Intervals = INTERVALS
 ) -> AppWindow:
