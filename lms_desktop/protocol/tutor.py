@@ -11,7 +11,6 @@ here knows a person's name.
 """
 
 from enum import StrEnum
-from mimetypes import MimeTypes
 from typing import Annotated, Final
 
 from msgspec import Meta
@@ -31,16 +30,18 @@ History = Annotated[tuple[tuple[str, str], ...], Meta(max_length=HISTORY)]
 QuotedSources = Annotated[tuple[QuotedPassage, ...], Meta(max_length=64)]
 
 
-_KINDS: Final = MimeTypes()
-"""The same on every machine, whatever its system says of endings."""
+# Not `mimetypes`: its table differs between Python versions, and it parses file names as URLs.
+_READABLE: Final = (
+    *(".pdf", ".txt", ".text", ".md", ".markdown", ".rst", ".tex", ".csv", ".tsv", ".srt", ".vtt"),
+    *(".html", ".htm", ".xml", ".css", ".js", ".py", ".java", ".c", ".h", ".cpp", ".cs", ".pl", ".bat"),
+    *(".png", ".jpg", ".jpeg", ".jpe", ".gif", ".bmp", ".tif", ".tiff", ".webp", ".avif", ".heic", ".heif"),
+    *(".ico", ".pnm", ".pbm", ".pgm", ".ppm"),
+)
 
 
 def has_text(name: str) -> bool:
     """Whether a file of this name is a PDF, a text or a picture, which the tutor reads."""
-    kind, packing = _KINDS.guess_type(name)
-    if kind is None or packing is not None or kind == "image/svg+xml":
-        return False
-    return kind.startswith(("application/pdf", "text/", "image/"))
+    return name.lower().endswith(_READABLE)
 
 
 class WorkerLink(Record):
