@@ -22,6 +22,7 @@ import random
 import re
 import shlex
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -153,7 +154,7 @@ def install_system_packages(packages: list[str], *, as_root: bool) -> None:
     if not as_root:
         print("Installing them needs administrator rights, so sudo may ask for your password.", flush=True)
         if not shutil.which("sudo") or subprocess.run(["sudo", "true"]).returncode:
-            raise SetupError(f"sudo is not available. Run this as root, then try again:{by_hand}")
+            raise SetupError(f"sudo is missing or refused. Run this as root, then try again:{by_hand}")
         prefix.insert(0, "sudo")
     # One unreachable third-party repository fails the update, but not the installation.
     subprocess.run([*prefix, "apt-get", "update", "-qq"])
@@ -206,9 +207,10 @@ def install(extras: frozenset[str]) -> None:
 
 def get_encoder() -> bool:
     """Download the tutor's encoder unless it is installed, and return whether it is installed now."""
-    from lms_desktop.tutor.published import MINILM
+    from lms_desktop.tutor.published import MINILM, MINILM_FOLDER
 
-    if ENCODER_STAMP.exists() and ENCODER_STAMP.read_text("utf-8") == MINILM.revision:
+    folder = VENV / MINILM_FOLDER.relative_to(sys.prefix)
+    if folder.is_dir() and ENCODER_STAMP.exists() and ENCODER_STAMP.read_text("utf-8") == MINILM.revision:
         return True
     print(f"Downloading the tutor's encoder ({MINILM.size / MEGABYTE:.0f} MB) from Hugging Face.", flush=True)
     if run("python", "-P", "-m", "lms_desktop", "tutor", "get", MINILM.name):
@@ -377,6 +379,9 @@ def run(program: str, *arguments: str, folder: Path | None = None) -> int:
         except KeyboardInterrupt:
             process.wait()  # it got the same Ctrl+C: let it stop its nodes and remove their files
             raise
+        except SystemExit:  # SIGTERM, which may have been sent to this process alone
+            process.terminate()
+            raise
 
 
 def in_venv(program: str, *arguments: str) -> list[str]:
@@ -412,4 +417,5 @@ def main(arguments: list[str]) -> int:
 
 
 if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, lambda number, _frame: sys.exit(128 + number))
     sys.exit(main(sys.argv[1:]))

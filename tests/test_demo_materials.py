@@ -8,10 +8,13 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.demo.console import report
+from lms_desktop.demo.course import folder_course
 from lms_desktop.demo.materials import FolderScan, derive_question, scan_folder
 from lms_desktop.demo.seats import DemoError
+from lms_desktop.demo.tutoring import has_encoder
 from lms_desktop.resources import resource
 from lms_desktop.school import limits
+from lms_desktop.tutor.published import MINILM
 
 
 def write(folder: Path, *names: str) -> None:
@@ -103,3 +106,21 @@ def test_the_question_is_about_a_sentence_or_else_a_title(tmp_path: Path) -> Non
 def test_unprintable_file_names_do_not_reach_the_terminal(capsys: pytest.CaptureFixture[str]) -> None:
     report("caf\udce9\a.txt")
     assert capsys.readouterr().out == "caf  .txt\n"
+
+
+def test_the_tutor_reads_markdown_and_source_code_on_every_python(tmp_path: Path) -> None:
+    write(tmp_path, "notes.md", "README.MD", "guide.rst", "C# basics.txt", "game.js")
+    assert not asyncio.run(scan_folder(tmp_path)).notes
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="needs symbolic links")
+def test_a_folder_that_links_to_itself_is_an_error(tmp_path: Path) -> None:
+    loop = tmp_path / "loop"
+    loop.symlink_to(loop)
+    with pytest.raises(DemoError, match="Give --materials a folder"):
+        folder_course(loop, None, exclude=loop)
+
+
+def test_an_interrupted_download_does_not_count_as_an_encoder(tmp_path: Path) -> None:
+    write(tmp_path, *(file.name for file in MINILM.files))
+    assert not has_encoder(tmp_path)

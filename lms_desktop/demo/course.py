@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from os.path import realpath
 from pathlib import Path
 
 from lms_desktop.client.courses import course as courses
@@ -70,7 +71,8 @@ def folder_course(folder: Path, question: str | None, *, exclude: Path) -> DemoC
         DemoError: The folder cannot be read or has no usable files.
     """
     report(_("Checking the files in {folder}").format(folder=folder))
-    scan = asyncio.run(scan_folder(folder.resolve(), exclude=exclude.resolve()))
+    # Before Python 3.13, Path.resolve raises RuntimeError on a symlink loop.
+    scan = asyncio.run(scan_folder(Path(realpath(folder)), exclude=Path(realpath(exclude))))
     for line in scan.summary():
         report(line, indent=1)
     if not scan.materials:

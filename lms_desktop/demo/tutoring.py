@@ -6,6 +6,7 @@ import shlex
 import subprocess
 import textwrap
 import time
+from pathlib import Path
 
 from lms_desktop.client.courses import sources
 from lms_desktop.client.machines import machines
@@ -25,9 +26,10 @@ POLL_S = 0.25
 LINE_WIDTH = 88
 
 
-def has_encoder() -> bool:
-    """Return whether the encoder, which the tutor needs, has been downloaded."""
-    return all((MINILM_FOLDER / file.name).is_file() for file in MINILM.files)
+def has_encoder(folder: Path = MINILM_FOLDER) -> bool:
+    """Return whether the encoder, which the tutor needs, has been downloaded completely."""
+    sizes = {folder / file.name: file.size for file in MINILM.files}
+    return all(path.is_file() and path.stat().st_size == size for path, size in sizes.items())
 
 
 def encoder_advice() -> str:

@@ -42,9 +42,15 @@ def build_editable(folder, config_settings=None, metadata_directory=None):
     return name
 """
 MAIN = """
-import os, sys
+import os, signal, sys, time
 if sys.argv[1] == "tutor":
+    from lms_desktop.tutor.published import MINILM_FOLDER
+    MINILM_FOLDER.mkdir(parents=True, exist_ok=True)
     sys.exit("HUB_IS_DOWN" in os.environ)
+if "--terminate-parent" in sys.argv:
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("cleaned up"))
+    os.kill(os.getppid(), signal.SIGTERM)
+    time.sleep(60)
 print("ran", sys.argv[1:], "in", os.getcwd())
 sys.exit(7)
 """
@@ -213,6 +219,16 @@ def test_the_demo_starts_without_the_hub_and_later_runs_do_only_the_missing_step
     again = run(project, "demo", "--keep", "here", cwd=tmp_path)
     assert again.stdout == f"ran ['demo', '--keep', 'here'] in {tmp_path.resolve()}\n"
     assert again.returncode == 7
+
+    shutil.rmtree(project / ".venv" / "share")
+    assert run(project, "demo").stdout.startswith("Downloading the tutor's encoder")
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform == "win32", reason="needs SIGTERM")
+def test_terminating_the_script_stops_the_demo(project: Path) -> None:
+    result = run(project, "demo", "--terminate-parent")
+    assert (result.returncode, result.stderr) == (143, "cleaned up\n")
 
 
 @pytest.mark.slow
