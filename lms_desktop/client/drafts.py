@@ -17,6 +17,7 @@ from lms_desktop.client.errors import BadInput, DocumentFailed
 from lms_desktop.translation import _
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.primitives import decrypt, encrypt, keyed_hash, tag
+from lms_desktop.trust.sealing import pad, unpad
 from lms_desktop.trust.wire import Record, WireError, decode, encode
 
 _KEY_TAG = tag("draft-key")
@@ -57,7 +58,7 @@ class Drafts:
 
     def keep(self, name: str, draft: Record) -> None:
         """Write a draft, durably, in place of the last one of that name. Raises DocumentFailed, BadInput."""
-        box = encrypt(self._key, encode((name, draft)), b"")
+        box = encrypt(self._key, pad(encode((name, draft))), b"")
         if len(box) > MAX_DRAFT_BYTES:
             raise BadInput(
                 _("What you wrote is too long to be kept on this computer."),
@@ -115,7 +116,7 @@ class Drafts:
         try:
             if path.stat().st_size > MAX_DRAFT_BYTES:
                 return None
-            return decode(_Draft, decrypt(self._key, files.read(path), b""), limit=MAX_DRAFT_BYTES)
+            return decode(_Draft, unpad(decrypt(self._key, files.read(path), b"")), limit=MAX_DRAFT_BYTES)
         except (FileNotFoundError, TrustError):
             return None
         except OSError as error:

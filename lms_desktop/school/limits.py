@@ -29,8 +29,8 @@ BODY_BYTES = 65_000
 """Of a command, so that it fits an envelope."""
 SLOT_BYTES = 256
 WRAPPED_BYTES = 2_048
-BOX_BYTES = 60_200
-"""A sealed text of 60,000 bytes with what sealing adds."""
+BOX_BYTES = 61_480
+"""A sealed text of 60,000 bytes after padding and encryption."""
 
 STUDENTS_AT_ONCE = 2_000
 GRADES_AT_ONCE = 300
@@ -41,10 +41,10 @@ ASSISTANTS = 10
 SLOTS_AT_ONCE = 128
 OVERRIDES = 5_000
 """Overrides of one assignment, replaced ones among them: a student's app tries to open each once."""
-OVERRIDE_BOX_BYTES = 2_000
+OVERRIDE_BOX_BYTES = 2_088
 COMMENTS = 500
 """Comments in a course's bank; each is sealed, in at most ``COMMENT_BOX_BYTES``."""
-COMMENT_BOX_BYTES = 8_000
+COMMENT_BOX_BYTES = 8_232
 DRAFTS = 200
 """Drafts of one course."""
 KEEPERS_TOLD = 16

@@ -2,12 +2,16 @@
 
 from typing import Annotated, ClassVar
 
+from msgspec.structs import astuple
+
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row
 from lms_desktop.school.rulebook import refuse_unless
 from lms_desktop.school.schema import EMPTIED_BOX, EMPTIED_HASH, Content, ContentHash, Database, Number, size
-from lms_desktop.trust.wire import Record
+from lms_desktop.trust.wire import Record, encode
+
+_WIDEST_NUMBER = 9  # bytes in MessagePack
 
 
 class SealedContent(Record):
@@ -17,8 +21,13 @@ class SealedContent(Record):
 
     @property
     def room(self) -> int:
-        """How many bytes it takes at least, so that its size does not tell what it says."""
-        return 0
+        """The length in bytes that selects the padding bucket.
+
+        MessagePack writes small numbers in fewer bytes. Numeric and absent fields count at full width, so
+        points, dates and student numbers never move a record into another bucket.
+        """
+        numbers = (value for value in astuple(self) if value is None or isinstance(value, int))
+        return len(encode(self)) + sum(_WIDEST_NUMBER - len(encode(value)) for value in numbers)
 
 
 SlotBox = Annotated[bytes, size(1, limits.SLOT_BYTES)]

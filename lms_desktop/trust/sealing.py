@@ -3,7 +3,7 @@
     context      where the item belongs: a `SealingContext`, encoded
     item key     32 random bytes, one per item
     sealed       XChaCha20-Poly1305(item key, padded, associated = "LMS/v1/item\\0" + context)
-      padded     plaintext + 0x80, then zeros up to a size that does not tell what it says
+      padded     plaintext + 0x80, then zeros up to the next size bucket (see `pad`)
     commitment   in the signed body: BLAKE2b("LMS/v1/item-key\\0" + item key + context)
     slot         112 bytes: sealed box of item key (32) + BLAKE2b("LMS/v1/slot\\0" + context) (32)
     file key     BLAKE2b("LMS/v1/file-key\\0" + item key + context)
@@ -58,6 +58,8 @@ from lms_desktop.trust.wire import Record, encode
 CHUNK_BYTES: Final = 1024 * 1024  # of plaintext
 SEALED_CHUNK_BYTES: Final = CHUNK_BYTES + SEAL_OVERHEAD
 
+_SMALLEST_BUCKET = 256
+_LARGEST_STEP = 4_096
 _END = b"\x80"
 _ITEM_TAG = tag("item")
 _COMMIT_TAG = tag("item-key")
@@ -89,18 +91,33 @@ def new_item_key() -> bytes:
     return random_bytes(KEY_BYTES)
 
 
+def pad(plaintext: bytes, minimum: int = 0) -> bytes:
+    """Pad a record so that its ciphertext reveals only a size bucket (ISO/IEC 7816-4 padding).
+
+    The buckets are 256, 512, 1,024 and 2,048 bytes, then multiples of 4,096. A plaintext shorter than
+    `minimum` bytes is padded as if it had that length.
+    """
+    length = max(len(plaintext), minimum) + len(_END)
+    step = min(max(1 << (length - 1).bit_length(), _SMALLEST_BUCKET), _LARGEST_STEP)
+    return (plaintext + _END).ljust(-(-length // step) * step, b"\0")
+
+
+def unpad(padded: bytes) -> bytes:
+    """Undo `pad`. Raises SealError if the padding is malformed."""
+    marked = padded.rstrip(b"\0")
+    if not marked.endswith(_END):
+        raise SealError("This sealed item has no end.")
+    return marked.removesuffix(_END)
+
+
 def seal(key: bytes, plaintext: bytes, context: SealingContext, room: int = 0) -> bytes:
-    """Return the sealed item, 41 bytes longer than the plaintext, or than `room` where that is more."""
-    padded = (plaintext + _END).ljust(room + len(_END), b"\0")
-    return encrypt(key, padded, _ITEM_TAG + encode(context))
+    """Pad a record as if it had at least `room` bytes, and encrypt it. Encryption adds 40 bytes."""
+    return encrypt(key, pad(plaintext, room), _ITEM_TAG + encode(context))
 
 
 def open_(key: bytes, box: bytes, context: SealingContext) -> bytes:
     """Return what `seal` sealed in this context; raises SealError."""
-    padded = decrypt(key, box, _ITEM_TAG + encode(context)).rstrip(b"\0")
-    if not padded.endswith(_END):
-        raise SealError("This sealed item has no end.")
-    return padded.removesuffix(_END)
+    return unpad(decrypt(key, box, _ITEM_TAG + encode(context)))
 
 
 def commit(key: bytes, context: SealingContext) -> bytes:

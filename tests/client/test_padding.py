@@ -1,0 +1,51 @@
+"""The length of a ciphertext reveals a size bucket and nothing about the numbers in the record."""
+
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.client.drafts import Drafts
+from lms_desktop.client.sealed import GradeContent, OverrideContent, Reader, seal_item
+from lms_desktop.school import limits
+from lms_desktop.school.sealed import SealedContent
+from lms_desktop.trust.primitives import SealingKey
+from lms_desktop.trust.sealing import SealingContext, pad, unpad
+
+STAFF = Reader(1, SealingKey(bytes(32)).public)
+POINTS = (None, 0, 100, 200, 300, 70_000, limits.POINTS)
+
+
+def length(content: SealedContent) -> int:
+    context = SealingContext(content.TYPE, 1, 1, 1, bytes(16), 0)
+    return len(seal_item(content, context, staff=STAFF, student=None).box)
+
+
+def test_points_never_change_the_length_of_a_grade_even_at_a_bucket_boundary() -> None:
+    for characters in range(530):
+        assert len({length(GradeContent(points, "x" * characters)) for points in POINTS}) == 1, characters
+
+
+def test_short_feedback_looks_like_none() -> None:
+    assert length(GradeContent(0)) == length(GradeContent(0, "Please see me after the lesson."))
+
+
+def test_an_extension_and_an_exemption_look_alike_for_any_student() -> None:
+    extension = OverrideContent(3, 1, None, bytes(32), until=limits.STAMP)
+    assert length(extension) == length(OverrideContent(70_000, 1, 5, bytes(32), excused=True))
+
+
+def test_the_longest_text_fits_a_record() -> None:
+    assert length(GradeContent(0, "x" * 60_000)) <= limits.BOX_BYTES
+
+
+def test_local_drafts_are_padded(tmp_path: Path) -> None:
+    drafts = Drafts(tmp_path, bytes(32))
+    for points in POINTS:
+        drafts.keep(f"grade {points}", GradeContent(points))
+    assert len({file.stat().st_size for file in tmp_path.iterdir()}) == 1
+
+
+@pytest.mark.parametrize(("size", "bucket"), [(0, 256), (255, 256), (256, 512), (4096, 8192), (9000, 12288)])
+def test_padding_fills_a_bucket_and_is_reversible(size: int, bucket: int) -> None:
+    padded = pad(bytes(size))
+    assert (len(padded), unpad(padded)) == (bucket, bytes(size))
