@@ -40,18 +40,23 @@ async def send_all(session: Session, writes: Sequence[Write]) -> BatchResult:
 
     Raises NodeUnreachable, BadInput; those handed over by then stand.
     """
-    handed = [await session.send(write.what, label=write.label, wait_s=0) for write in writes]
+    handed = [(write.name, await session.send(write.what, label=write.label, wait_s=0)) for write in writes]
+    return await wait_for_all(session, handed)
+
+
+async def wait_for_all(session: Session, writes: Sequence[tuple[str, Sent]]) -> BatchResult:
+    """Wait until named writes are committed, for one commit timeout in total. Raises NodeUnreachable."""
     loop = asyncio.get_running_loop()
     deadline = loop.time() + (session.link.timeouts.commit_s if (await session.status()).quorum else _LOOK_S)
     sent: list[Sent] = []
     refused: list[tuple[str, str]] = []
     waiting = 0
-    for write, one in zip(writes, handed, strict=True):
+    for name, one in writes:
         left = max(deadline - loop.time(), _LOOK_S if waiting == 0 else 0)
         item = await session.follow(one.item, until=ItemState.ACCEPTED, timeout_s=left)
         sent.append(replace(one, item=item))
         if item.state is ItemState.REFUSED:
-            refused.append((write.name, refusal(item, write.label).what))
+            refused.append((name, refusal(item, name).what))
         elif not item.state.settled:
             waiting += 1
     return BatchResult(tuple(sent), tuple(refused), waiting)

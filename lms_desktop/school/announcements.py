@@ -99,7 +99,7 @@ def _announcement_publish(db: Database, command: AnnouncementPublish, ctx: Comma
         require_administrator(db, ctx)
         announcement = publish(db, command.content, ctx)
     else:
-        announcement, planner = publish_to(db, command, command.course, ctx)
+        announcement, planner, *_ = publish_to(db, command, command.course, ctx)
     insert(
         db,
         "school_announcements",

@@ -106,7 +106,8 @@ class AssignmentClose(Command):
 tables("""
 CREATE TABLE IF NOT EXISTS school_assignments (
     assignment INTEGER PRIMARY KEY, course INTEGER NOT NULL, revision INTEGER NOT NULL,
-    archived INTEGER NOT NULL, closed INTEGER NOT NULL, stamp INTEGER NOT NULL, position INTEGER NOT NULL);
+    archived INTEGER NOT NULL, closed INTEGER NOT NULL, stamp INTEGER NOT NULL, position INTEGER NOT NULL,
+    stable_id INTEGER NOT NULL);
 CREATE INDEX IF NOT EXISTS school_assignments_course ON school_assignments (course);
 """)
 
@@ -180,13 +181,14 @@ def require_place(db: Database, course: int, assignment: int | None) -> KnownAss
     erase=empties_revisions(Assignment),
 )
 def _assignment_publish(db: Database, command: AssignmentPublish, ctx: CommandContext) -> Done:
-    assignment, planner = publish_to(db, command, command.course, ctx)
+    assignment, planner, stable_id, _ = publish_to(db, command, command.course, ctx)
     insert(
         db,
         "school_assignments",
         assignment=assignment,
         course=command.course,
         revision=assignment,
+        stable_id=stable_id,
         archived=False,
         closed=False,
         stamp=ctx.stamp,
@@ -258,7 +260,10 @@ def _assignment_close(db: Database, command: AssignmentClose, ctx: CommandContex
 
 
 class AssignmentRow(Row):
-    """An assignment, ``published`` at one time and in its present form since ``stamp``."""
+    """An assignment, ``published`` at one time and in its present form since ``stamp``.
+
+    ``stable_id`` stays the same from its first draft on, even if it is unpublished and published again.
+    """
 
     course: int
     assignment: int
@@ -268,6 +273,7 @@ class AssignmentRow(Row):
     closed: bool
     published: int
     stamp: int
+    stable_id: int
 
 
 _ASSIGNMENTS = """

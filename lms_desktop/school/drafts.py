@@ -6,7 +6,7 @@ time has come, one of them opens it and publishes it in its author's name. The r
 proof and the time: a keeper can read early what is planned, and can neither publish it early nor change it.
 """
 
-from typing import Annotated, ClassVar, Protocol
+from typing import Annotated, ClassVar, NamedTuple, Protocol
 
 from msgspec.structs import replace
 
@@ -106,13 +106,18 @@ class SealedBlob(Record):
 class DraftKeep(Command):
     """Staff keep a draft. It takes the place of the draft that it ``replaces``, or of what is published under
     that number, which is taken back so: nobody may have worked on it. Where neither is there any more, it
-    is kept as conflicting with what came instead, and nothing is planned."""
+    is kept as conflicting with what came instead, and nothing is planned.
+
+    With ``reserves_place``, a material is later published at the present end of the course's list, ahead of
+    anything added in between.
+    """
 
     course: Number
     replaces: Number | None
     content: Sealed
     plan: Plan | None = None
     files: SealedBlob | None = None
+    reserves_place: bool = False
 
 
 class DraftDrop(Command):
@@ -131,7 +136,8 @@ class FromDraft(Record):
 tables(f"""
 CREATE TABLE IF NOT EXISTS school_drafts (
     draft INTEGER PRIMARY KEY, course INTEGER NOT NULL, conflicting INTEGER NOT NULL, planned INTEGER,
-    proof BLOB, keepers BLOB, manifest BLOB, size INTEGER, {COLUMNS}, {ORIGIN});
+    proof BLOB, keepers BLOB, manifest BLOB, size INTEGER, stable_id INTEGER NOT NULL, place INTEGER,
+    {COLUMNS}, {ORIGIN});
 CREATE INDEX IF NOT EXISTS school_drafts_course ON school_drafts (course, position);
 CREATE INDEX IF NOT EXISTS school_drafts_position ON school_drafts (position);
 CREATE INDEX IF NOT EXISTS school_drafts_planned ON school_drafts (planned) WHERE planned IS NOT NULL;
@@ -171,6 +177,7 @@ def _draft_keep(db: Database, command: DraftKeep, ctx: CommandContext) -> Done:
         drafts = number(db, "SELECT count(*) FROM school_drafts WHERE course = ?", (command.course,))
         refuse_unless(drafts < limits.DRAFTS, Outcome.TOO_MANY_DRAFTS)
     draft = require_new(db, "school_drafts", "draft", ctx)
+    stable_id, list_place = _inherit(db, command.course, command.replaces, draft)
     if what:
         _take_back(db, what, command.replaces)
     db.execute("DELETE FROM school_drafts WHERE draft = ? AND course = ?", place)
@@ -181,6 +188,8 @@ def _draft_keep(db: Database, command: DraftKeep, ctx: CommandContext) -> Done:
         "school_drafts",
         draft=draft,
         course=command.course,
+        stable_id=stable_id,
+        place=ctx.index if command.reserves_place else list_place,
         conflicting=conflicting,
         planned=None if plan is None else plan.at,
         proof=None if plan is None else plan.proof,
@@ -218,11 +227,28 @@ def _published(db: Database, thing: int | None, course: int) -> tuple[str, str, 
     return "", "", None
 
 
+def _inherit(db: Database, course: int, old: int | None, new: int) -> tuple[int, int | None]:
+    """Move the tutor settings of an item to its new number, and return its stable id and list position.
+
+    An item is renumbered each time it is saved as a draft, published or unpublished.
+    """
+    names = {"course": course, "old": old, "new": new}
+    for table in ("school_tutor", "school_tutor_settings"):
+        db.execute(
+            f"UPDATE {table} SET assignment = :new WHERE course = :course AND assignment = :old", names
+        )
+    sql = """
+        SELECT stable_id, place FROM school_drafts WHERE draft = :old AND course = :course
+        UNION ALL SELECT stable_id, NULL FROM school_assignments WHERE assignment = :old AND course = :course
+        UNION ALL SELECT material, place FROM school_materials WHERE material = :old AND course = :course"""
+    stable_id, place = db.execute(sql, names).fetchone() or (new, None)
+    return stable_id, place
+
+
 def _take_back(db: Database, what: str, thing: int | None) -> None:
-    """Take something published out of the tables, with its versions and what was set and seen of it."""
+    """Take something published out of the tables, with its versions and what was seen of it."""
     db.execute(f"DELETE FROM school_{what}s WHERE {what} = ?", (thing,))
     db.execute("DELETE FROM school_revisions WHERE thing = ?", (thing,))
-    db.execute("DELETE FROM school_tutor WHERE assignment = ?", (thing,))
     db.execute("DELETE FROM school_announcements_seen WHERE announcement = ?", (thing,))
 
 
@@ -237,6 +263,7 @@ def _draft_drop(db: Database, command: DraftDrop, ctx: CommandContext) -> Done:
     (course,) = find(db, Outcome.UNKNOWN_DRAFT, sql, (command.draft,))
     require_teacher(db, course, ctx)
     db.execute("DELETE FROM school_drafts WHERE draft = ?", (command.draft,))
+    db.execute("DELETE FROM school_tutor WHERE course = ? AND assignment = ?", (course, command.draft))
     return Done((command.draft,), Changes.DRAFTS, course=course)
 
 
@@ -255,9 +282,17 @@ class Publishing(Protocol):
     def draft(self) -> FromDraft | None: ...
 
 
-def publish_to(db: Database, command: Publishing, course: int, ctx: CommandContext) -> tuple[int, int | None]:
+class Publication(NamedTuple):
+    """A newly published item. ``planner`` is the person who scheduled it, if a node published it."""
+
+    number: int
+    planner: int | None
+    stable_id: int
+    place: int
+
+
+def publish_to(db: Database, command: Publishing, course: int, ctx: CommandContext) -> Publication:
     """Adds the first revision of what a command publishes to a course; the draft that it was is gone then.
-    Answers its number and, where a machine does as was planned, who had planned it.
 
     Planned things appear though their author has left the course, or has new keys: its staff could drop them.
     """
@@ -275,9 +310,11 @@ def publish_to(db: Database, command: Publishing, course: int, ctx: CommandConte
             known = "SELECT 1 FROM school_drafts WHERE draft = ? AND course = ?"
             find(db, Outcome.UNKNOWN_DRAFT, known, (draft.draft, course))
     made = publish(db, command.content, ctx)
-    if draft is not None:
-        db.execute("DELETE FROM school_drafts WHERE draft = ?", (draft.draft,))
-    return made, planner
+    if draft is None:
+        return Publication(made, planner, made, ctx.index)
+    stable_id, place = _inherit(db, course, draft.draft, made)
+    db.execute("DELETE FROM school_drafts WHERE draft = ?", (draft.draft,))
+    return Publication(made, planner, stable_id, place or ctx.index)
 
 
 def _require_due(
@@ -299,7 +336,7 @@ def _require_due(
 class DraftRow(SealedRow):
     """A draft by ``author_name``; ``assignment`` is 0. ``planned`` is the time from which on students see it
     (ms UTC), ``conflicting``: it was written in the place of one that was gone by then. The rest as in
-    `Plan` and `SealedBlob`."""
+    `Plan`, `SealedBlob`, `AssignmentRow` and `MaterialRow`."""
 
     draft: int
     author_name: str
@@ -308,6 +345,8 @@ class DraftRow(SealedRow):
     keepers: tuple[Slot, ...]
     manifest: bytes | None
     size: int | None
+    stable_id: int
+    place: int | None
 
 
 _DRAFTS = """

@@ -44,8 +44,11 @@ Files = Annotated[FileSet, Content(None)] | None
 
 
 class Solutions(Record):
-    """Marks the solutions of an ``assignment``. The tutor quotes them once nobody can hand it in any more, or
-    where staff have ``opened`` them to it."""
+    """Marks the solutions of the assignment whose stable id is ``assignment``.
+
+    They are a draft until staff release them. After that, the tutor quotes them once the assignment is closed
+    or staff have ``opened`` them to it.
+    """
 
     assignment: Number
     opened: bool = False
@@ -133,7 +136,7 @@ def require_material(db: Database, material: int) -> _Current:
     erase=empties_revisions(Material),
 )
 def _material_publish(db: Database, command: MaterialPublish, ctx: CommandContext) -> Done:
-    material, planner = publish_to(db, command, command.course, ctx)
+    material, planner, _, place = publish_to(db, command, command.course, ctx)
     insert(
         db,
         "school_materials",
@@ -143,7 +146,7 @@ def _material_publish(db: Database, command: MaterialPublish, ctx: CommandContex
         archived=False,
         stamp=ctx.stamp,
         position=ctx.index,
-        place=ctx.index,
+        place=place,
     )
     return Done(
         (command.course, material),

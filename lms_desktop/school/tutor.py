@@ -55,6 +55,7 @@ class TutorSet(Command):
 
     Outside that span it is as if nothing were set. ``replaces`` is the setting that they saw. ``per_hour``:
     how many questions a student may ask in an hour, nil for the default. ``reason`` is read by students.
+    ``assignment`` may be the number of a draft, which keeps the setting when it is published.
     """
 
     course: Number
@@ -129,7 +130,9 @@ def require_own_conversation(db: Database, conversation: bytes, course: int, aut
     erase=empties("school_tutor_settings", reason=""),
 )
 def _tutor_set(db: Database, command: TutorSet, ctx: CommandContext) -> Done:
-    assignment = require_place(db, command.course, command.assignment)
+    sql = "SELECT 1 FROM school_drafts WHERE draft = ? AND course = ?"
+    is_draft = db.execute(sql, (command.assignment, command.course)).fetchone() is not None
+    assignment = require_place(db, command.course, None if is_draft else command.assignment)
     require_staff(db, command.course, ctx)
     spans = command.starts is None or command.ends is None or command.starts < command.ends
     refuse_unless(spans, Outcome.EMPTY_SPAN)
@@ -171,6 +174,7 @@ def _tutor_set(db: Database, command: TutorSet, ctx: CommandContext) -> Done:
         count=command.mode if assignment is None else len(TutorMode) + command.mode,
         subject="" if assignment is None else assignment.title,
         quoted=None if assignment is None else assignment.position,
+        audited=not is_draft,
     )
 
 
@@ -299,6 +303,15 @@ def tutor_settings(db: Database, course: int) -> list[TutorSettingRow]:
     return rows(TutorSettingRow, db.execute(_SETTINGS, {"course": course}))
 
 
+@query
+def stored_tutor_settings(db: Database, course: int) -> list[TutorSettingRow]:
+    """Return the settings that staff have made in a course, including those of drafts. Titles are empty."""
+    sql = """
+        SELECT t.*, '' AS title FROM school_tutor u JOIN school_tutor_settings t ON t.revision = u.revision
+        WHERE u.course = ? ORDER BY u.assignment"""
+    return rows(TutorSettingRow, db.execute(sql, (course,)))
+
+
 _STRICTEST_FIRST = (TutorMode.OFF, TutorMode.HINTS, TutorMode.ON)
 
 
@@ -350,7 +363,7 @@ def closed_solutions(db: Database, course: int) -> frozenset[int]:
         """
         SELECT m.material FROM school_materials m JOIN school_revisions r ON r.revision = m.revision
         WHERE m.course = ? AND r.solves NOT NULL AND NOT EXISTS (
-            SELECT 1 FROM school_assignments a WHERE a.assignment = r.solves AND a.course = m.course
+            SELECT 1 FROM school_assignments a WHERE a.stable_id = r.solves AND a.course = m.course
             AND (a.archived OR (a.closed
                 AND NOT EXISTS (SELECT 1 FROM school_overrides o WHERE o.assignment = a.assignment))))
         """,

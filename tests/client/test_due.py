@@ -35,7 +35,7 @@ def test_a_due_time_keeps_its_time_by_the_clock(
 
 
 NOBODY = StandingRow(*[None] * len(StandingRow.__struct_fields__))  # type: ignore[arg-type]
-ROW = AssignmentRow(1, 1, 1, Assignment("T", "", None, NOW, "UTC", 100), False, False, NOW, NOW)
+ROW = AssignmentRow(1, 1, 1, Assignment("T", "", None, NOW, "UTC", 100), False, False, NOW, NOW, 1)
 
 
 def line(

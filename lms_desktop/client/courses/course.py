@@ -9,8 +9,17 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from lms_desktop.client.courses.announcements import announcements
-from lms_desktop.client.courses.drafts import Content, Draft, checked, drafts, publish, put_clear
+from lms_desktop.client.courses.drafts import (
+    Content,
+    Draft,
+    checked,
+    drafts,
+    publish,
+    put_clear,
+    solutions_of,
+)
 from lms_desktop.client.courses.overrides import allowances
+from lms_desktop.client.courses.solutions import last_deadlines, withhold
 from lms_desktop.client.courses.versions import send_edit, stored
 from lms_desktop.client.errors import BadInput
 from lms_desktop.client.files.files import Progress, StoredFiles
@@ -58,7 +67,7 @@ class CourseDetails:
 
     `standings` are a student's own, by assignment. Everybody else has the `groups` and the `members`, with
     the `progress` of each student by their number. `teachers` are the names of its staff, who alone have
-    the `drafts`.
+    the `drafts`. For `last_deadlines`, see the function of that name.
     """
 
     row: CourseRow
@@ -72,6 +81,7 @@ class CourseDetails:
     teachers: tuple[str, ...]
     announcements: tuple[AnnouncementRow, ...]
     drafts: tuple[Draft[Content], ...]
+    last_deadlines: dict[int, int]
 
     @property
     def writes(self) -> bool:
@@ -111,6 +121,7 @@ async def course_page(session: Session, *, course: int) -> CourseDetails:
         tuple(one.name for one in people if one.staff),
         tuple(told),
         await drafts(session, course=course) if row.is_staff else (),
+        last_deadlines(assignments, known),
     )
 
 
@@ -200,10 +211,14 @@ async def edit_material(
     session: Session, *, material: int, replaces: int, content: Material, paths: Sequence[Path] = ()
 ) -> Sent:
     """Change a material; `replaces` is the revision that the person saw, `paths` are new files in the place
-    of the old ones.
+    of the old ones. A material that is newly marked as solutions is withheld from students instead.
 
     Raises Overtaken, BadFile, BadInput.
     """
+    if content.solutions is not None:
+        row = await material_row(session, material)
+        if solutions_of(row.content) != solutions_of(content):
+            return await withhold(session, row, content, await checked(paths))
     if paths:
         content = replace(content, files=await put_clear(session, await checked(paths)))
     return await send_edit(session, partial(MaterialEdit, material), material, replaces, content)

@@ -74,6 +74,13 @@ class Draft(Generic[C]):
         return None if row.manifest is None or row.size is None else SealedBlob(row.manifest, row.size)
 
 
+def solutions_of(content: Content) -> int | None:
+    """Return the stable id of the assignment that `content` solves, if it is marked as solutions."""
+    if isinstance(content, Material) and content.solutions is not None:
+        return content.solutions.assignment
+    return None
+
+
 async def drafts(session: Session, *, course: int) -> tuple[Draft[Content], ...]:
     """The drafts of a course, in the order of their keeping: for its staff, whose keys open them."""
     rows = await session.query(DraftRow, "drafts", course)
@@ -115,7 +122,10 @@ async def publish(
     on_progress: Progress | None = None,
 ) -> Sent:
     """Show something to the students of a course, with `files` in the place of those it had;
-    the draft that it was is gone then. Raises BadFile, BadInput, Refused."""
+    the draft that it was is gone then. New solutions are saved as a draft instead: publishing that draft
+    releases them. Raises BadFile, BadInput, Refused."""
+    if draft is None and solutions_of(content) is not None:
+        return await keep(session, course=course, content=content, files=files, on_progress=on_progress)
     if files:
         content = _with_files(content, await put_clear(session, files, on_progress))
     elif draft is not None and draft.files is not None and _has_files(content):
@@ -147,20 +157,53 @@ async def keep(
         clear = await asyncio.to_thread(clear_name, files)
         content = _with_files(content, FileSet(clear, tuple(each.file for each in files)))
         blob = SealedBlob(manifest, _size(files))
-    return await _keep(session, course, content, made, blob, at, None if draft is None else draft.number)
+    return await _keep(session, course, content, (made, blob), at, None if draft is None else draft.number)
 
 
 async def take_back(session: Session, *, course: int, thing: int, content: Content) -> Sent:
     """Make a draft again of what is published under this number. Raises Refused where somebody has worked on
     it."""
+    return await _keep(session, course, content, await _encrypt_again(session, course, content), None, thing)
+
+
+async def keep_copy(
+    session: Session,
+    *,
+    course: int,
+    content: Content,
+    source: Draft[Content] | None = None,
+    at: int | None = None,
+) -> Sent:
+    """Save stored content as a new draft that reserves its position at the end of the course.
+
+    Args:
+        source: The draft that has the content's files, in any course. None if they are published.
+        at: When to publish it, in ms UTC.
+
+    Raises:
+        CannotOpen, NodeRefused: Its files are not available.
+        Refused: The course does not accept the draft.
+    """
+    encrypted = await _encrypt_again(session, course, content, source)
+    return await _keep(session, course, content, encrypted, at, None, reserves_place=True)
+
+
+async def _encrypt_again(
+    session: Session, course: int, content: Content, source: Draft[Content] | None = None
+) -> tuple[Unpublished, SealedBlob | None]:
+    """Make the keys of a new draft, and encrypt the content's stored files under them."""
     made = Unpublished(_KINDS[type(content)].KIND, b"", random_bytes(_KEY_BYTES), random_bytes(_KEY_BYTES))
-    files, clear = None, None if isinstance(content, Announcement) else content.files
-    if clear is not None:
-        seal = made.file_key(course).seal_chunk
-        files = SealedBlob(
-            await copy_blob(session.link, clear.manifest, seal, SEALED_CHUNK_BYTES), clear.size
-        )
-    return await _keep(session, course, content, made, files, None, thing)
+    if isinstance(content, Announcement) or content.files is None:
+        return made, None
+
+    def encrypt(number: int, chunk: bytes, /, *, last: bool) -> bytes:
+        if source is not None:
+            chunk = source.sealed.file_key(source.row.course).open_chunk(number, chunk, last=last)
+        return made.file_key(course).seal_chunk(number, chunk, last=last)
+
+    stored = content.files if source is None or source.files is None else source.files
+    manifest = await copy_blob(session.link, stored.manifest, encrypt, SEALED_CHUNK_BYTES)
+    return made, SealedBlob(manifest, stored.size)
 
 
 async def drop(session: Session, *, draft: Draft[Content]) -> Sent:
@@ -192,12 +235,14 @@ async def _keep(
     session: Session,
     course: int,
     content: Content,
-    made: Unpublished,
-    files: SealedBlob | None,
+    encrypted: tuple[Unpublished, SealedBlob | None],
     at: int | None,
     replaces: int | None,
+    *,
+    reserves_place: bool = False,
 ) -> Sent:
     """Hand over a draft in a lane of its own: other writes do not wait for its files."""
+    made, files = encrypted
     made = replace(made, content=packed(content))
     staff, key, place = await session.opener.staff_reader(course), new_item_key(), session.new_place()
     context = place.context(Unpublished.TYPE, course, 0)
@@ -207,7 +252,7 @@ async def _keep(
         slots = [Slot(each.machine, make_slot(key, each.curve_public, context)) for each in machines]
         plan = Plan(at, proof(made.kind, content, made.nonce), tuple(slots[: limits.KEEPERS_TOLD]))
     sealed = seal_item(made, context, staff=staff, student=None, item_key=key)
-    command = DraftKeep(course, replaces, sealed, plan, files)
+    command = DraftKeep(course, replaces, sealed, plan, files, reserves_place)
     label = _("Draft of “{title}”").format(title=content.title)
     envelope = session.sign(session.keys, place, command)
     item = await session.hand_over(envelope, None if files is None else files.manifest, label)

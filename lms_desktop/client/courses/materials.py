@@ -16,7 +16,7 @@ from lms_desktop.client.files.files import Progress
 from lms_desktop.client.files.preflight import Preflight, inspect_all, refusal
 from lms_desktop.client.session import LanePlace, Sent, Session
 from lms_desktop.school import limits
-from lms_desktop.school.materials import Material, MaterialPublish, MaterialRow, Solutions
+from lms_desktop.school.materials import Material, MaterialPublish, MaterialRow
 from lms_desktop.school.schema import Command
 from lms_desktop.school.sections import (
     MaterialMove,
@@ -39,7 +39,6 @@ class NewMaterial:
 
     title: str
     files: tuple[Preflight, ...]
-    solutions: Solutions | None = None
 
     @property
     def size(self) -> int:
@@ -116,11 +115,7 @@ async def publish(
         files = await put_clear(session, each.files, partial(progress, done))
         done += each.size
         label = _("Material “{title}”").format(title=each.title)
-        writes.append(
-            Write(
-                partial(publishing, Material(each.title, files, solutions=each.solutions)), label, each.title
-            )
-        )
+        writes.append(Write(partial(publishing, Material(each.title, files)), label, each.title))
         if before is not None:
             writes.append(Write(lambda _place: MaterialMove(made[-1].reference, before), label, each.title))
     batch = await send_all(session, writes)

@@ -481,10 +481,11 @@ class CoursePage(Page):
         """Ask and show."""
         shown = await courses_api.course_page(self.session, course=self._course)
         self.show_course(shown)
-        self.refresh_after(
+        due_dates = (
             mine.due if (mine := shown.standings.get(item.assignment)) else item.content.due
             for item in shown.assignments
         )
+        self.refresh_after((*due_dates, *shown.last_deadlines.values()))
 
     def show_course(self, shown: courses_api.CourseDetails) -> None:
         """Show what the client found."""

@@ -391,6 +391,13 @@ class CopyDialog(FormDialog):
         )
         self.comments.setChecked(True)
         self.comments.toggled.connect(lambda _checked: self._say())
+        self.schedule = named(
+            QCheckBox(_("Keep the publication &schedule")),
+            "copy_dialog.schedule",
+            _("Keep the publication schedule"),
+        )
+        self.schedule.setChecked(True)
+        self.schedule.toggled.connect(lambda _checked: self._look())
         self._counts = label("", wrap=True)
         self._note = Banner()
         zone = context.zone
@@ -417,6 +424,12 @@ class CopyDialog(FormDialog):
             self.table,
             self._counts,
             self._note,
+            self.schedule,
+            label(
+                _("Items published during the term appear at the same point of the new one."),
+                "small",
+                wrap=True,
+            ),
             self.comments,
         )
         self.main.setEnabled(False)
@@ -430,11 +443,13 @@ class CopyDialog(FormDialog):
         return spin
 
     def _look(self) -> None:
+        self.main.setEnabled(False)
         self.tasks.start(self._load(), key="plan", on_error=self.show_problem)
 
     async def _load(self) -> None:
         days = self.weeks.value() * WEEK + self.days.value()
-        plan = await copy_api.preview(self.session, course=self._course, days=days)
+        setup_ms = copy_api.SETUP_MS if self.schedule.isChecked() else None
+        plan = await copy_api.preview(self.session, course=self._course, days=days, setup_ms=setup_ms)
         if self._plan is None:
             self.title.setText(plan.content.title)
             self.code.setText(plan.content.code)
@@ -465,6 +480,13 @@ class CopyDialog(FormDialog):
             )
         )
         notes = []
+        if plan.draft_count:
+            text = ngettext(
+                "{n} item starts hidden from students (draft, solutions or scheduled).",
+                "{n} items start hidden from students (drafts, solutions or scheduled).",
+                plan.draft_count,
+            )
+            notes.append(text.format(n=plan.draft_count))
         moved = sum(one.moved for one in plan.assignments)
         if moved:
             notes.append(
@@ -484,6 +506,9 @@ class CopyDialog(FormDialog):
             )
         self._note.say(" ".join(notes), "warning")
 
+    def _progress(self, done: int, total: int) -> None:
+        self._counts.setText(_("Copying item {number} of {total} ...").format(number=done + 1, total=total))
+
     async def send(self) -> None:
         """Make the copy."""
         assert self._plan is not None
@@ -493,7 +518,11 @@ class CopyDialog(FormDialog):
             code=self.need(self.code, _("a code")),
         )
         self.made, batch = await copy_api.copy_course(
-            self.session, plan=self._plan, content=content, comments=self.comments.isChecked()
+            self.session,
+            plan=self._plan,
+            content=content,
+            comments=self.comments.isChecked(),
+            on_progress=self._progress,
         )
         if batch.refused:
             name, why = batch.refused[0]

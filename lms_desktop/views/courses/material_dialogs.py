@@ -16,16 +16,16 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts as drafts_api
 from lms_desktop.client.courses import materials as api
 from lms_desktop.client.courses.drafts import Draft
+from lms_desktop.client.courses.solutions import assignment_titles
 from lms_desktop.client.errors import BadFile, BadInput
 from lms_desktop.client.files.file_names import in_short
 from lms_desktop.client.files.preflight import renamed
-from lms_desktop.client.questions.conversations import assignment_titles
 from lms_desktop.school import limits
 from lms_desktop.school.materials import Material, MaterialRow, Solutions
 from lms_desktop.school.sections import SectionRow
 from lms_desktop.translation import N_, _, ngettext
 from lms_desktop.views.courses.parts import FilesField, FormDialog, taken_back
-from lms_desktop.views.courses.publishing import PublishDialog
+from lms_desktop.views.courses.publishing import PublishDialog, release_warning
 from lms_desktop.views.reading.decoded import RichText
 from lms_desktop.views.reading.document import open_file
 from lms_desktop.views.reading.rich_view import RichView
@@ -160,8 +160,7 @@ class MaterialFilesDialog(PublishDialog):
         """Hand the files over and publish them."""
         for title in self._titles:
             self.need(title, _("a title"))
-        session, solutions = self.session, self.solutions.value
-        chosen = [with_values(each, solutions=solutions) for each in self._chosen()]
+        session, chosen = self.session, self._chosen()
         if self.keeps:
             for each in chosen:
                 content = Material(each.title, solutions=self.solutions.value)
@@ -233,7 +232,8 @@ class LinkDialog(PublishDialog):
         self.link.setPlaceholderText("https://scratch.mit.edu")
         self.title = line_edit("link_dialog.title", _("Title"), was.title, limits.TITLE)
         hint = _("It opens in the browser of the computer, after the student has seen where it leads.")
-        self.add(field(_("&Address"), self.link, hint), field(_("&Title"), self.title))
+        self.solutions = SolutionsField(self, course, was.solutions)
+        self.add(field(_("&Address"), self.link, hint), field(_("&Title"), self.title), self.solutions)
         KeptForm(self, context, self.typed_as)
 
     async def send(self) -> None:
@@ -241,7 +241,7 @@ class LinkDialog(PublishDialog):
         link = self.need(self.link, _("an address"))
         if "://" not in link:
             link = f"https://{link}"
-        content = Material(self.need(self.title, _("a title")), link=link)
+        content = Material(self.need(self.title, _("a title")), link=link, solutions=self.solutions.value)
         await publish_or_change(self, self._old, content)
 
 
@@ -288,6 +288,11 @@ async def publish_or_change(
         await courses_api.edit_material(
             dialog.session, material=old.material, replaces=old.revision, content=content, paths=paths
         )
+        if dialog.release_warning:
+            dialog.messages.warning(
+                _("“{title}” is a draft: students do not see it").format(title=content.title),
+                hint=_("The published version is archived. Students may already have read it."),
+            )
     else:
         await dialog.hand_over(content, await drafts_api.checked(paths))
 
@@ -393,13 +398,14 @@ class SolutionsField(QWidget):
     """Says of which assignment of the course a material has the solutions, and whether the tutor may quote
     them already."""
 
-    def __init__(self, dialog: FormDialog, course: int, was: Solutions | None) -> None:
+    def __init__(self, dialog: PublishDialog, course: int, was: Solutions | None) -> None:
         super().__init__()
         name = dialog.objectName()
         self._dialog = dialog
         self._course = course
         self._was = was
         self._loaded = False
+        self._deadlines: dict[int, int] = {}
         self.of = DropDown(f"{name}.solutions", _("Solutions of an assignment"))
         self.of.addItem(_("None"), None)
         self.opened = named(
@@ -409,12 +415,7 @@ class SolutionsField(QWidget):
         )
         self.opened.setChecked(was is not None and was.opened)
         self._why = label(
-            _(
-                "Else the tutor waits until you close the assignment, because late work is taken until then. "
-                "It cannot see how long an extension lasts: if you gave one, tick this when all are done."
-            ),
-            "small",
-            wrap=True,
+            _("Students and the tutor cannot read solutions until you release them."), "small", wrap=True
         )
         self.setLayout(column(field(_("Sol&utions of"), self.of), self.opened, self._why, gap=6))
         self.of.currentIndexChanged.connect(lambda _: self._show())
@@ -430,7 +431,11 @@ class SolutionsField(QWidget):
         return None if assignment is None else Solutions(assignment, self.opened.isChecked())
 
     async def _load(self) -> None:
-        titles = await assignment_titles(self._dialog.session, self._course)
+        course = await courses_api.course_page(self._dialog.session, course=self._course)
+        titles = assignment_titles(course.assignments, course.drafts)
+        if self._was is not None:
+            titles.setdefault(self._was.assignment, _("A removed assignment"))
+        self._deadlines = course.last_deadlines
         self.of.renew((title, number) for number, title in titles.items())
         if self._was is not None:
             self.of.setCurrentIndex(max(self.of.findData(self._was.assignment), 0))
@@ -438,7 +443,12 @@ class SolutionsField(QWidget):
         self._show()
 
     def _show(self) -> None:
-        is_marked = self.of.currentData() is not None
-        self.opened.setVisible(is_marked)
-        self._why.setVisible(is_marked)
+        dialog, value, was = self._dialog, self.value, self._was
+        is_released = bool(value and was and dialog.draft is None and value.assignment == was.assignment)
+        warning = ""
+        if value is not None and not is_released:
+            warning = release_warning(self._deadlines.get(value.assignment), dialog.context.zone)
+        dialog.withhold(warning)
+        self.opened.setVisible(is_released)
+        self._why.setVisible(bool(warning))
         self._dialog.fit_shown()

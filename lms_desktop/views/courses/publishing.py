@@ -10,7 +10,8 @@ from typing import Any
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import drafts as api
-from lms_desktop.client.courses.course import CourseDetails
+from lms_desktop.client.courses import solutions
+from lms_desktop.client.courses.course import CourseDetails, course_page
 from lms_desktop.client.errors import BadInput
 from lms_desktop.client.files.files import Progress
 from lms_desktop.client.files.preflight import Preflight
@@ -35,7 +36,17 @@ from lms_desktop.views.widgets.due_edit import DueEdit, zone_hint
 from lms_desktop.views.widgets.formats import now_ms, when
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.lists import Rows
-from lms_desktop.views.widgets.widgets import Banner, Card, button, clear, label, list_row, pill, row
+from lms_desktop.views.widgets.widgets import (
+    Banner,
+    Card,
+    boxed,
+    button,
+    clear,
+    label,
+    list_row,
+    pill,
+    row,
+)
 
 Published = AssignmentRow | MaterialRow | AnnouncementRow
 
@@ -64,10 +75,21 @@ class PublishDialog(FormDialog):
         """By which what is typed here is kept on this computer."""
         self.keeps = False
         self._at: int | None = None
+        self.release_warning = ""
+        """Shown before scheduling. It is set exactly while the form holds unreleased solutions."""
+        self._main_text = save_text if changes else publish_text
         if self.course:  # the whole school has no key to seal a draft to
-            self.say_whom(self.course, save_text if changes else publish_text)
+            self.say_whom(self.course, self._label)
             if not changes:
                 self._offer(context)
+
+    def _label(self, students: int) -> str:
+        return _("Save &privately") if self.release_warning else self._main_text(students)
+
+    def withhold(self, release_warning: str) -> None:
+        """Make the main button save solutions as a draft. An empty warning makes it publish again."""
+        self.release_warning = release_warning
+        self.say_whom(self.course, self._label)
 
     def _offer(self, context: Context) -> None:
         """Let it be kept or planned too."""
@@ -84,8 +106,8 @@ class PublishDialog(FormDialog):
             )
 
     def accept_work(self) -> None:
-        """Publish it at once."""
-        self.keeps = False
+        """Publish it at once, unless it holds unreleased solutions."""
+        self.keeps, self._at = bool(self.release_warning), None
         super().accept_work()
 
     def _keep(self, at: int | None) -> None:
@@ -151,6 +173,8 @@ class LaterDialog(Dialog):
                 _("It appears by itself. Until then it is a draft that you can change."), "small", wrap=True
             ),
         )
+        if form.release_warning:
+            self.add(Banner(form.release_warning, "warning"))
         self.work = self._send
 
     async def _send(self) -> None:
@@ -180,16 +204,21 @@ class DraftsCard(Card):
         drafts = [each for each in shown.drafts if isinstance(each.content, self._kind)]
         clear(self._rows.box)
         for each in drafts:
-            self._rows.box.addWidget(self._row(each))
+            self._rows.box.addWidget(self._row(each, shown))
         self.setVisible(bool(drafts))
 
-    def _row(self, draft: api.Draft[Any]) -> QWidget:
+    def _row(self, draft: api.Draft[Any], shown: CourseDetails) -> QWidget:
         zone, now, planned = self._part.context.zone, now_ms(), draft.row.planned
         title, name = draft.content.title, f"course.draft.{draft.number}"
         facts = [_("by {name}").format(name=draft.row.author_name), when(draft.row.stamp, zone, now)]
         if draft.row.conflicting:
             facts.append(_("somebody else changed it too"))
         state = _("Draft") if planned is None else _appears(planned, zone)
+        is_ready = False
+        if solved := api.solutions_of(draft.content):
+            deadline = shown.last_deadlines.get(solved)
+            is_ready = deadline is not None and deadlines.passed(deadline, now)
+            facts = [_("Solutions"), _deadline_text(deadline, zone), *facts[2:]]
         main = list_row(
             name,
             title,
@@ -199,6 +228,9 @@ class DraftsCard(Card):
             spoken=f"{title}, {state}, {', '.join(facts)}",
             on_click=lambda: self._edit(draft),
         )
+        if is_ready:
+            release = button(_("Release solutions"), f"{name}.release", on_click=lambda: self._release(draft))
+            main = boxed(row(main, release, stretch=0))
         about = _("More about {title}").format(title=title)
         return with_menu(main, more_menu(f"{name}.more", about, self._actions(draft)))
 
@@ -206,15 +238,39 @@ class DraftsCard(Card):
         part, title = self._part, draft.content.title
         again = partial(api.keep, part.session, course=part.course, content=draft.content, draft=draft)
         publish = partial(api.publish, part.session, course=part.course, content=draft.content, draft=draft)
-        actions: Actions = {
-            _("&Edit ..."): lambda: self._edit(draft),
-            _("&Publish now"): lambda: part.do(publish(), _("“{title}” is published").format(title=title)),
-        }
+        actions: Actions = {_("&Edit ..."): lambda: self._edit(draft)}
+        if api.solutions_of(draft.content):
+            actions[_("&Release solutions ...")] = lambda: self._release(draft)
+        else:
+            published = _("“{title}” is published").format(title=title)
+            actions[_("&Publish now")] = lambda: part.do(publish(), published)
         if draft.row.planned is not None:
             kept = _("“{title}” does not appear by itself any more").format(title=title)
             actions[_("Do &not publish it by itself")] = lambda: part.do(again(), kept)
         actions[_("&Delete ...")] = lambda: self._delete(draft)
         return actions
+
+    def _release(self, draft: api.Draft[Any]) -> None:
+        self._part.page.tasks.start(self._confirm_release(draft), key="release")
+
+    async def _confirm_release(self, draft: api.Draft[Any]) -> None:
+        part, title = self._part, draft.content.title
+        current = await course_page(part.session, course=part.course)
+        deadline = current.last_deadlines.get(draft.content.solutions.assignment)
+        is_early = deadline is None or not deadlines.passed(deadline, now_ms())
+
+        async def release() -> None:
+            await solutions.release(part.session, draft, to_tutor=not is_early)
+            part.messages.success(_("“{title}” is published").format(title=title))
+            part.page.refresh()
+
+        question = YesOrNo(
+            _("Release “{title}” to students?").format(title=title),
+            release_warning(deadline, part.context.zone),
+            _("&Release early") if is_early else _("&Release solutions"),
+            danger=is_early,
+        )
+        confirm(part, "course.release_ask", question, part.messages, release)
 
     def _delete(self, draft: api.Draft[Any]) -> None:
         part, title = self._part, draft.content.title
@@ -235,6 +291,23 @@ class DraftsCard(Card):
             part.messages,
             work,
         )
+
+
+def release_warning(deadline: int | None, zone: str) -> str:
+    """Explain what releasing solutions means, given the last deadline (ms UTC; None if unpublished)."""
+    consequence = _(
+        "Once released, every student can read the solutions, including those who submit late or get an "
+        "extension afterwards."
+    )
+    return f"{_deadline_text(deadline, zone)} {consequence}"
+
+
+def _deadline_text(deadline: int | None, zone: str) -> str:
+    if deadline is None:
+        return _("The assignment is not published.")
+    if deadlines.passed(deadline, now_ms()):
+        return _("The due date and all extensions have passed.")
+    return _("Students have until {time}, including extensions.").format(time=when(deadline, zone, now_ms()))
 
 
 def _appears(at: int, zone: str) -> str:
