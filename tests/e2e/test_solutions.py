@@ -151,3 +151,43 @@ def test_a_copy_schedules_what_was_published_during_the_term(room: Classroom) ->
         assert (await copy.preview(staff, course=room.course, days=364, setup_ms=None)).draft_count == 0
 
     asyncio.run(scenario())
+
+
+def test_a_copy_hides_items_whose_new_publication_time_has_passed(room: Classroom) -> None:
+    async def scenario() -> None:
+        staff, test = room.instructor, Material("Final test", text=".")
+        await course.add_material(staff, course=room.course, content=test)
+        await drafts.keep(staff, course=room.course, content=test, at=await staff.now_ms() + DAY_MS)
+        copied = await copy_course(room, await copy.preview(staff, course=room.course, days=-7, setup_ms=0))
+        assert copied.materials == ()
+        assert [draft.row.planned for draft in copied.drafts] == [None, None]
+
+    asyncio.run(scenario())
+
+
+def test_unpublished_solutions_are_closed_to_the_tutor_again(room: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        staff = room.instructor
+        await add_solutions(room, tmp_path)
+        (draft,) = await drafts.drafts(staff, course=room.course)
+        opened = replace(draft.content, solutions=Solutions(room.assignment, opened=True))
+        sent = await drafts.publish(staff, course=room.course, content=opened, draft=draft)
+        await drafts.take_back(staff, course=room.course, thing=sent.made, content=opened)
+        (material,) = (await publish_drafts(room, room.course)).materials
+        assert material.content.solutions == Solutions(room.assignment, opened=False)
+
+    asyncio.run(scenario())
+
+
+def test_undoing_a_publication_keeps_the_uploaded_files(room: Classroom, tmp_path: Path) -> None:
+    async def scenario() -> None:
+        staff, paths = room.instructor, [tmp_path / "answers.txt"]
+        sent = await course.add_material(staff, course=room.course, content=Material("Oops"), paths=paths)
+        await drafts.undo_publish(staff, course=room.course, sent=sent, kind=Material)
+        (material,) = (await publish_drafts(room, room.course)).materials
+        assert (
+            await only_file(await course.open_material(staff, material=material.material)) == SECRET.encode()
+        )
+
+    (tmp_path / "answers.txt").write_text(SECRET, "utf-8")
+    asyncio.run(scenario())

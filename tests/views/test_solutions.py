@@ -2,9 +2,10 @@
 
 import pytest
 
-from lms_desktop.client.courses import course
+from lms_desktop.client.courses import course, drafts
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.courses import Course
+from lms_desktop.school.materials import Material
 from lms_desktop.views.courses.material_dialogs import PageDialog
 from lms_desktop.views.screen.page import Place
 from lms_desktop.views.widgets.formats import now_ms
@@ -48,3 +49,26 @@ def test_solutions_are_private_until_they_are_released(seat, is_early: bool) -> 
     omar.closed("course.release_ask")
     (material,) = omar.page.shown.materials
     assert material.content.solutions.opened is not is_early
+
+
+def test_marking_a_scheduled_page_as_solutions_warns_about_its_release(seat) -> None:
+    omar = seat("A").sign_in("omar")
+    session = omar.window.session
+    number = omar.run(course.create_course(session, Course("Sums", "S-1", ""))).made
+    sheet = Assignment("Sheet 3", "", None, now_ms() + 2 * DAY_MS, session.zone, 100)
+    omar.run(course.add_assignment(session, course=number, content=sheet))
+    omar.run(drafts.keep(session, course=number, content=Material("Key", text="42"), at=now_ms() + DAY_MS))
+    omar.window.shell.go(Place("course", number, "Sums"))
+    omar.settle()
+
+    dialog = PageDialog(omar.page, omar.page.context, number, omar.page.shown.drafts[0], omar.page.refresh)
+    dialog.open()
+    omar.waits(lambda: dialog.solutions.of.count() == 2)
+    dialog.solutions.of.setCurrentIndex(1)
+    omar.press("page_dialog.keep")
+    assert "Students have until" in omar.texts(omar.dialog("later_dialog"))
+    omar.press("later_dialog.ok")
+    omar.closed("page_dialog")
+    (draft,) = omar.page.shown.drafts
+    assert draft.row.planned
+    assert draft.content.solutions

@@ -104,8 +104,8 @@ async def preview(
 ) -> CopyPreview:
     """Plan a copy whose dates are `days` later.
 
-    Items published more than `setup_ms` after the first one are scheduled. With None, every published item
-    except solutions is visible at once. Raises BadInput.
+    Items published more than `setup_ms` after the first one are scheduled, or stay drafts if their new time
+    has passed. With None, every published item except solutions is visible at once. Raises BadInput.
     """
     original = await course_row(session, course)
     materials = await session.query(MaterialRow, "materials", course, session.person.number)
@@ -124,8 +124,9 @@ async def preview(
         if solutions_of(row.content) is not None:
             return Visibility(is_draft=True)
         at = shift(row.published, days, session.zone)[0]
-        is_scheduled = setup_ms is not None and row.published > start + setup_ms and at > now
-        return Visibility(True, at) if is_scheduled else Visibility()
+        if setup_ms is None or row.published <= start + setup_ms:
+            return Visibility()
+        return Visibility(True, at if at > now else None)
 
     def shifted(content: Assignment, number: int, stable_id: int, shown: Visibility) -> CopiedAssignment:
         due, moved = shift(content.due, days, content.zone)
@@ -144,7 +145,8 @@ async def preview(
         ),
     ]
     for draft in await drafts(session, course=course):
-        hidden = Visibility(True, None if solutions_of(draft.content) else later(draft.row.planned), draft)
+        at = None if solutions_of(draft.content) else later(draft.row.planned)
+        hidden = Visibility(True, at if at is not None and at > now else None, draft)
         if isinstance(draft.content, Assignment):
             copied.append(shifted(draft.content, draft.number, draft.row.stable_id, hidden))
         else:
@@ -194,7 +196,9 @@ async def copy_course(
         on_progress(done, total)
         if number := await copier.add(assignment.content, assignment.visibility):
             stable_ids[assignment.stable_id] = number
-            await copier.copy_tutor_setting(assignment.number, number)
+            await copier.copy_tutor_setting(
+                assignment.number, number, is_draft=assignment.visibility.is_draft
+            )
     for done, (item, visibility) in enumerate(plan.contents, len(plan.assignments)):
         on_progress(done, total)
         if isinstance(item, Material) and item.solutions is not None:
@@ -268,10 +272,22 @@ class _Copier:
         self._sent.append((content.title, sent))
         return sent.made
 
-    async def copy_tutor_setting(self, original: int, assignment: int | None) -> None:
-        if row := self._plan.tutor.get(original):
-            setting = (row.mode, row.starts, row.ends, row.per_hour, row.reason, row.steps)
-            await self.send(TutorSet(self.course, assignment, None, *setting), _("Tutor"))
+    async def copy_tutor_setting(
+        self, original: int, assignment: int | None, *, is_draft: bool = False
+    ) -> None:
+        """Give the item that was added last the tutor setting of its original."""
+        if (row := self._plan.tutor.get(original)) is None:
+            return
+        setting = (row.mode, row.starts, row.ends, row.per_hour, row.reason, row.steps)
+        command = TutorSet(self.course, assignment, None, *setting)
+        if not is_draft:
+            await self.send(command, _("Tutor"))
+            return
+        # In the draft's client session, it cannot overtake a draft whose files are still being replicated.
+        session, draft = self._session, self._sent[-1][1].item
+        place = LanePlace(draft.author, draft.lane, draft.seq + 1)
+        item = await session.hand_over(session.sign(session.keys, place, command), None, self._label)
+        self._sent.append((_("Tutor"), Sent(item, place.reference)))
 
     async def finish(self) -> BatchResult:
         batch = await wait_for_all(self._session, self._sent)

@@ -12,7 +12,8 @@ from typing import Any, Generic, TypeVar
 
 from msgspec.structs import replace
 
-from lms_desktop.client.errors import CannotOpen, NodeRefused, Refused
+from lms_desktop.client.courses.versions import versions
+from lms_desktop.client.errors import BadInput, CannotOpen, NodeRefused, Refused
 from lms_desktop.client.files.files import Progress, clear_name, copy_blob, put_files
 from lms_desktop.client.files.preflight import Preflight, check_size, inspect_all, usable
 from lms_desktop.client.sealed import seal_item
@@ -166,6 +167,19 @@ async def take_back(session: Session, *, course: int, thing: int, content: Conte
     return await _keep(session, course, content, await _encrypt_again(session, course, content), None, thing)
 
 
+async def undo_publish(session: Session, *, course: int, sent: Sent, kind: type[Any]) -> Sent:
+    """Turn what `publish` sent into a draft, with its uploaded files. `kind` is the type of its content.
+
+    Raises:
+        BadInput: It is not published yet, or not any more.
+        Refused: Somebody has worked on it.
+    """
+    revisions = await versions(session, kind, sent.made)
+    if not revisions:
+        raise BadInput(_("It is not published at the moment."), next_step=_("Wait a moment and try again."))
+    return await take_back(session, course=course, thing=sent.made, content=revisions[0].content)
+
+
 async def keep_copy(
     session: Session,
     *,
@@ -243,6 +257,8 @@ async def _keep(
 ) -> Sent:
     """Hand over a draft in a lane of its own: other writes do not wait for its files."""
     made, files = encrypted
+    if isinstance(content, Material) and content.solutions is not None:  # each release decides this again
+        content = replace(content, solutions=replace(content.solutions, opened=False))
     made = replace(made, content=packed(content))
     staff, key, place = await session.opener.staff_reader(course), new_item_key(), session.new_place()
     context = place.context(Unpublished.TYPE, course, 0)

@@ -98,7 +98,7 @@ class PublishDialog(FormDialog):
         if self.draft and planned is not None:
             self.add(Banner(_appears(planned, context.zone)))
         for text, act, press in (
-            (keep, "keep", lambda: self._keep(planned)),
+            (keep, "keep", lambda: self._save_draft(planned)),
             (_("Publish lat&er ..."), "later", lambda: LaterDialog(self, planned).open()),
         ):
             self.foot.insertWidget(
@@ -109,6 +109,13 @@ class PublishDialog(FormDialog):
         """Publish it at once, unless it holds unreleased solutions."""
         self.keeps, self._at = bool(self.release_warning), None
         super().accept_work()
+
+    def _save_draft(self, planned: int | None) -> None:
+        """Save it with its schedule. For solutions, the release time is confirmed after a warning."""
+        if planned is not None and self.release_warning:
+            LaterDialog(self, planned).open()
+        else:
+            self._keep(planned)
 
     def _keep(self, at: int | None) -> None:
         """Keep it as a draft, which appears `at` a time."""
@@ -130,7 +137,7 @@ class PublishDialog(FormDialog):
             session, course=course, content=content, files=files, draft=self.draft, on_progress=on_progress
         )
         if not self.keeps:
-            back = partial(api.take_back, session, course=course, thing=sent.made, content=content)
+            back = partial(api.undo_publish, session, course=course, sent=sent, kind=type(content))
             self.published(title, back, taken_back(title))
             return
         if await api.is_conflicting(session, course=course, draft=sent.made):
@@ -219,7 +226,7 @@ class DraftsCard(Card):
             deadline = shown.last_deadlines.get(solved)
             is_ready = deadline is not None and deadlines.passed(deadline, now)
             facts = [_("Solutions"), _deadline_text(deadline, zone), *facts[2:]]
-        main = list_row(
+        main: QWidget = list_row(
             name,
             title,
             "  ·  ".join(facts),
