@@ -43,6 +43,8 @@ def test_solutions_are_private_until_they_are_released(seat, is_early: bool) -> 
     if is_early:
         choose(omar, f"course.draft.{draft.number}.more", "Release solutions ...")
     else:
+        row = omar.find(f"course.draft.{draft.number}")
+        omar.waits(lambda: row.height() >= row.minimumSizeHint().height())
         omar.press(f"course.draft.{draft.number}.release")
     assert warning in omar.texts(omar.dialog("course.release_ask"))
     omar.press("course.release_ask.ok")

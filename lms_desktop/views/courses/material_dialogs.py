@@ -53,7 +53,7 @@ LARGE_BYTES = 20_000_000
 """From here on the form says that every computer keeps what is published."""
 ANY_FILE = N_("All files (*)")
 PREVIEW_MS = 300  # after the last key
-HEIGHT = 440  # of the page and its source, in pixels
+HEIGHT = 340  # of the page and its source, in pixels
 
 
 class MaterialFilesDialog(PublishDialog):

@@ -39,7 +39,6 @@ from lms_desktop.views.widgets.lists import Rows
 from lms_desktop.views.widgets.widgets import (
     Banner,
     Card,
-    boxed,
     button,
     clear,
     label,
@@ -237,7 +236,7 @@ class DraftsCard(Card):
         )
         if is_ready:
             release = button(_("Release solutions"), f"{name}.release", on_click=lambda: self._release(draft))
-            main = boxed(row(main, release, stretch=0))
+            main = with_menu(main, release)
         about = _("More about {title}").format(title=title)
         return with_menu(main, more_menu(f"{name}.more", about, self._actions(draft)))
 
