@@ -129,7 +129,8 @@ def _pack(root: Path, name: str, version: str, needs: Sequence[str], description
 
 def depends(bundle: Path) -> list[str]:
     """What the program's package needs."""
-    return [*outside(bundle), "adduser", "init-system-helpers (>= 1.54)"]
+    # libxss1 is loaded with ctypes, for the desktop's idle time.
+    return [*outside(bundle), "libxss1", "adduser", "init-system-helpers (>= 1.54)"]
 
 
 def outside(folder: Path) -> list[str]:

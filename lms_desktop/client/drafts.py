@@ -3,9 +3,11 @@
 Their key comes from the person's sealing key, the files' names from that key: a copied folder tells nothing.
 """
 
+import asyncio
 import contextlib
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Annotated, TypeVar
 
@@ -28,6 +30,14 @@ MAX_DRAFTS = 10_000
 
 
 D = TypeVar("D", bound=Record)
+T = TypeVar("T")
+
+_worker = ThreadPoolExecutor(1, "drafts")
+
+
+async def in_order(work: Callable[..., T], *arguments: object) -> T:
+    """Run draft I/O in a thread, in call order, so that a slow write never overtakes a later one."""
+    return await asyncio.get_running_loop().run_in_executor(_worker, work, *arguments)
 
 
 class TypedText(Record):

@@ -40,3 +40,12 @@ def number() -> int:
     found = ctypes.c_ulong()
     _dll.kernel32.ProcessIdToSessionId(os.getpid(), ctypes.byref(found))
     return found.value
+
+
+def idle_seconds() -> float | None:
+    """Return the time since the last input in any program of this session, or None if it is unknown."""
+    info = (ctypes.c_uint32 * 2)(8, 0)  # LASTINPUTINFO: cbSize, dwTime
+    if not _dll.user32.GetLastInputInfo(info):
+        return None
+    elapsed_ms = ctypes.c_int32(_dll.kernel32.GetTickCount() - info[1]).value  # the tick count wraps around
+    return max(elapsed_ms, 0) / 1000

@@ -195,7 +195,7 @@ def test_a_form_keeps_what_was_typed_until_its_work_is_done(seat) -> None:
     omar.press("courses.new", settle=False)
     title = omar.find("course_dialog.title")
     omar.waits(lambda: title.text() == "Harbour history")
-    omar.reads("What you typed here before is here again.")
+    omar.reads("Your unsaved changes were restored.")
     omar.press("course_dialog.cancel", settle=False)
     omar.closed("course_dialog")
     omar.press("courses.new", settle=False)

@@ -1,8 +1,7 @@
 """What must lie in the clear on this computer for a while: a folder of this account alone.
 
-Two kinds of files: what was made, or brought back from an earlier version, and is not handed in yet, and the
-copy that another program was given to show. Both go when the person signs out; what a crash left goes at the
-next sign-in, but for what is still being handed in.
+Temporary files are removed at sign-out, or after a crash at the next sign-in, unless they are chosen for a
+submission. Files that another program can edit are managed by `working_copies` and never removed here.
 """
 
 import asyncio
@@ -15,7 +14,7 @@ from lms_desktop.client.errors import DocumentFailed
 from lms_desktop.client.files.documents import write_file
 from lms_desktop.client.files.file_names import portable_paths
 from lms_desktop.client.session import Session
-from lms_desktop.client.work import submit
+from lms_desktop.client.work import submit, unsubmitted, working_copies
 from lms_desktop.files import remove_folder
 from lms_desktop.translation import _
 
@@ -25,7 +24,7 @@ MADE = "made-"
 
 
 async def copy_out(session: Session, data: bytes, name: str) -> Path:
-    """Write a copy for another program to show, under a safe form of its name. Raises DocumentFailed."""
+    """Write a temporary copy for printing, under a safe form of its name. Raises DocumentFailed."""
     return await asyncio.to_thread(_copy_out, session.private, data, name)
 
 
@@ -35,8 +34,10 @@ async def new_folder(session: Session, kind: str = _OPENED) -> Path:
 
 
 async def in_use(session: Session) -> frozenset[Path]:
-    """The files that are being handed in. Raises SignedOut."""
-    return frozenset(each.path for found in await submit.unfinished(session) for each in found.files)
+    """Return the files that are chosen for a submission or being submitted. Raises SignedOut."""
+    groups = [selection.files for selection in (await unsubmitted.selections(session)).values()]
+    groups += [submission.files for submission in await submit.unfinished(session)]
+    return frozenset(file.path for group in groups for file in group)
 
 
 def clean(folder: Path, kept: Set[Path] = frozenset()) -> None:
@@ -45,7 +46,9 @@ def clean(folder: Path, kept: Set[Path] = frozenset()) -> None:
         remove_folder(path, ignore_errors=True)
     with contextlib.suppress(OSError):
         for path in folder.iterdir():
-            if not any(path in keep.parents for keep in kept):
+            if not path.name.startswith(working_copies.PREFIX) and not any(
+                path in keep.parents for keep in kept
+            ):
                 remove_folder(path, ignore_errors=True)
 
 

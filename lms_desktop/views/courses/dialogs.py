@@ -164,6 +164,7 @@ class EnrolDialog(FormDialog):
         self.add(self.choices)
         self.main.setEnabled(False)
         self.tasks.start(self._load())
+        KeptForm(self, context, str(course))
 
     async def _load(self) -> None:
         free = await courses_api.candidates(self.session, course=self._course)
@@ -216,6 +217,7 @@ class StaffDialog(FormDialog):
         )
         self.main.setEnabled(False)
         self.tasks.start(self._load(), on_error=self.show_problem)
+        KeptForm(self, context, str(course))
 
     async def _load(self) -> None:
         member = (await course_row(self.session, self._course)).is_staff
@@ -316,6 +318,7 @@ class GroupDialog(FormDialog):
         )
         self.main.setEnabled(False)
         self.tasks.start(self._load(), on_error=self.show_problem)
+        KeptForm(self, context, f"{self._course}/{mine}")
 
     async def _load(self) -> None:
         found = await staff_api.assistants(self.session, course=self._course, group=self._group)
@@ -454,6 +457,7 @@ class CopyDialog(FormDialog):
             self.title.setText(plan.content.title)
             self.code.setText(plan.content.code)
             self.comments.setVisible(bool(plan.comments))
+            KeptForm(self, self.context, str(self._course))
         self._plan = plan
         self.table.show_rows(plan.assignments)
         self.table.fit(6)

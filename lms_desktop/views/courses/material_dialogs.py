@@ -7,8 +7,9 @@ from dataclasses import replace as with_values
 from functools import partial
 from pathlib import Path
 
+import msgspec
 from msgspec.structs import replace
-from PySide6.QtCore import QTimer
+from PySide6.QtCore import QTimer, Signal
 from PySide6.QtGui import QTextCursor
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QProgressBar, QWidget
 
@@ -19,7 +20,7 @@ from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.solutions import assignment_titles
 from lms_desktop.client.errors import BadFile, BadInput
 from lms_desktop.client.files.file_names import in_short
-from lms_desktop.client.files.preflight import renamed
+from lms_desktop.client.files.preflight import inspect_all, renamed, usable
 from lms_desktop.school import limits
 from lms_desktop.school.materials import Material, MaterialRow, Solutions
 from lms_desktop.school.sections import SectionRow
@@ -60,6 +61,7 @@ class MaterialFilesDialog(PublishDialog):
     """Publish files and folders, each as a material of its own."""
 
     WIDTH = 620
+    draft_changed = Signal()
 
     def __init__(
         self, parent: QWidget, context: Context, course: int, before: int | None, then: Callable[[], None]
@@ -87,6 +89,27 @@ class MaterialFilesDialog(PublishDialog):
         self.solutions = SolutionsField(self, course, None)
         self.add(drop, row(folder, how, None), self._list, self._note, self._bar, self.solutions)
         self.main.setEnabled(False)
+        KeptForm(self, context, self.typed_as)
+
+    def draft_text(self) -> str:
+        """Return the chosen files and their titles as JSON."""
+        return msgspec.json.encode(self._chosen()).decode()
+
+    def restore_draft(self, text: str) -> None:
+        """List the files from `draft_text`, and check them again: they may have changed since."""
+        self._found = msgspec.json.decode(text, type=list[api.NewMaterial])
+        self._show()
+        self.tasks.start(self._recheck(), busy=self.main, on_error=self.show_problem)
+
+    async def _recheck(self) -> None:
+        current = {}
+        for material in tuple(self._found):
+            current[material.files] = tuple(map(usable, await inspect_all((), beside=material.files)))
+        self._found = [
+            with_values(material, files=current.get(material.files, material.files))
+            for material in self._chosen()
+        ]
+        self._show()
 
     def _ask_folder(self) -> None:
         open_folder(self, _("Choose a folder"), lambda path: self.take((path,)))
@@ -121,6 +144,7 @@ class MaterialFilesDialog(PublishDialog):
             name = each.files[0].file.name if count == 1 else each.title
             title = _("Title of {name}").format(name=name)
             self._titles.append(line_edit(f"material_dialog.title.{number}", title, each.title, limits.TITLE))
+            self._titles[-1].textChanged.connect(self.draft_changed)
             if count > 1:
                 size = ngettext("{n} file, {size}", "{n} files, {size}", count).format(n=count, size=size)
             away = icon_button(
@@ -144,6 +168,7 @@ class MaterialFilesDialog(PublishDialog):
             notes.append(copies.format(size=size_text(together)))
         self._note.setText("\n".join(filter(None, notes)))
         self._note.setVisible(bool(self._note.text()))
+        self.draft_changed.emit()
         self.fit()
 
     def _leave_out(self, at: int) -> None:

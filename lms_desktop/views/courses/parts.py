@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Coroutine, Sequence
 from pathlib import Path
 from typing import Any
 
-from PySide6.QtCore import Qt
+from PySide6.QtCore import Qt, Signal
 from PySide6.QtGui import QDragEnterEvent, QDropEvent
 from PySide6.QtWidgets import QLineEdit, QMenu, QPushButton, QWidget
 
@@ -189,6 +190,8 @@ class FormDialog(Dialog):
 class FilesField(QWidget):
     """`kept` are the files that were there and stay, `paths` those that take their place."""
 
+    draft_changed = Signal()
+
     def __init__(self, object_name: str, accessible: str, kept: FileSet | None) -> None:
         super().__init__()
         named(self, object_name, accessible)
@@ -211,6 +214,15 @@ class FilesField(QWidget):
         """Take files, and folders, in the place of all that there were."""
         self.kept, self.paths = None, paths
         self._show()
+        self.draft_changed.emit()
+
+    def draft_text(self) -> str:
+        """Return the chosen paths as JSON, or nothing while the existing files stay."""
+        return "" if self.kept is not None else json.dumps([str(path) for path in self.paths])
+
+    def restore_draft(self, text: str) -> None:
+        """Choose the paths from `draft_text`."""
+        self.take(tuple(map(Path, json.loads(text))))
 
     def _show(self) -> None:
         chosen = in_short([path.name for path in self.paths])

@@ -30,6 +30,7 @@ from lms_desktop.views.courses.parts import (
     taken_back,
     with_menu,
 )
+from lms_desktop.views.screen.kept import KeptForm
 from lms_desktop.views.screen.page import Context
 from lms_desktop.views.widgets.dialogs import Dialog, YesOrNo, confirm, field
 from lms_desktop.views.widgets.due_edit import DueEdit, zone_hint
@@ -182,6 +183,7 @@ class LaterDialog(Dialog):
         if form.release_warning:
             self.add(Banner(form.release_warning, "warning"))
         self.work = self._send
+        KeptForm(self, form.context, f"{form.objectName()}/{form.typed_as}")
 
     async def _send(self) -> None:
         at = self.at.ms()

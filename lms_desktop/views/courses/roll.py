@@ -126,7 +126,7 @@ class _StudentsDialog(FormDialog):
             ]
         )
         self.on_roll(found)
-        KeptForm(self, self.context, str(self.assignment))
+        KeptForm(self, self.context, f"{self.assignment}/{self.windowTitle()}/{sorted(self._preset)}")
         self.fit()
 
     def offers(self, one: StandingRow) -> bool:

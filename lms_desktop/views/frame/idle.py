@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable
 
@@ -10,6 +11,7 @@ from PySide6.QtGui import QWindow
 from PySide6.QtWidgets import QApplication
 
 LOOK_MS = 5_000
+SUSPENDED_S = 30.0  # a longer gap between two checks means that the computer was asleep
 _INPUT = (
     QEvent.Type.KeyPress,
     QEvent.Type.MouseButtonPress,
@@ -24,7 +26,11 @@ def _clocks() -> tuple[float, float]:
 
 
 class Countdown(QObject):
-    """Emits `over` once `minutes()` have passed; those in which the computer slept count."""
+    """Emits `over` once `minutes()` have passed; those in which the computer slept count.
+
+    `idle_seconds()` is the time since the last activity outside the app, which postpones the end. Activity
+    that wakes the computer does not: it may be someone else's.
+    """
 
     over = Signal()
 
@@ -33,12 +39,14 @@ class Countdown(QObject):
         parent: QObject,
         minutes: Callable[[], float],
         clocks: Callable[[], tuple[float, float]] = _clocks,
+        idle_seconds: Callable[[], float] = lambda: math.inf,
     ) -> None:
         """`clocks` returns the monotonic and the wall-clock time, in seconds."""
         super().__init__(parent)
         self._clocks = clocks
         self._minutes = minutes
-        self._begun = (0.0, 0.0)
+        self._idle_seconds = idle_seconds
+        self._begun = self._checked = (0.0, 0.0)
         self._timer = QTimer(self, interval=LOOK_MS)
         self._timer.timeout.connect(self.look)
 
@@ -49,7 +57,7 @@ class Countdown(QObject):
 
     def restart(self) -> None:
         """Count from now."""
-        self._begun = self._clocks()
+        self._begun = self._checked = self._clocks()
         self._timer.start(min(LOOK_MS, round(self._minutes() * 60_000)))
 
     def stop(self) -> None:
@@ -58,13 +66,16 @@ class Countdown(QObject):
 
     def look(self) -> bool:
         """Whether it is over by now, which is then told."""
-        # The steady clock may stand still while the computer sleeps, the other may be set back.
-        passed = max(now - begun for now, begun in zip(self._clocks(), self._begun, strict=True))
-        if self.runs and passed >= self._minutes() * 60:
-            self.stop()
-            self.over.emit()
-            return True
-        return False
+        now, limit = self._clocks(), self._minutes() * 60
+        slept, self._checked = _elapsed(self._checked, now) > SUSPENDED_S, now
+        if not self.runs or _elapsed(self._begun, now) < limit:
+            return False
+        if not slept and 0 <= (idle := self._idle_seconds()) < limit:
+            self._begun = (now[0] - idle, now[1] - idle)
+            return False
+        self.stop()
+        self.over.emit()
+        return True
 
 
 class IdleWatch(Countdown):
@@ -75,8 +86,9 @@ class IdleWatch(Countdown):
         parent: QObject,
         minutes: Callable[[], float],
         clocks: Callable[[], tuple[float, float]] = _clocks,
+        idle_seconds: Callable[[], float] = lambda: math.inf,
     ) -> None:
-        super().__init__(parent, minutes, clocks)
+        super().__init__(parent, minutes, clocks, idle_seconds)
         # On windows, not on the application: a filter there would see every event of every widget.
         app = QApplication.instance()
         if isinstance(app, QApplication):
@@ -97,3 +109,8 @@ class IdleWatch(Countdown):
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
         return event.type() in _INPUT and self._is_late()
+
+
+def _elapsed(start: tuple[float, float], end: tuple[float, float]) -> float:
+    # The monotonic clock may stop during sleep; the wall clock may be set back.
+    return max(end[0] - start[0], end[1] - start[1])

@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Coroutine
 from typing import TYPE_CHECKING, Any
 
-from lms_desktop.client.work import submit
+from lms_desktop.client.work import submit, unsubmitted
 from lms_desktop.client.work.submit import Unfinished
 from lms_desktop.translation import _
 from lms_desktop.views.widgets.messages import Action
@@ -78,6 +78,7 @@ async def go_on(shell: Shell) -> None:
 async def _resume(shell: Shell, cut: Unfinished) -> bool:
     shell.messages.info(_("Going on with your hand-in of “{title}”").format(title=cut.title))
     await submit.resume(shell.session, unfinished=cut)
+    await unsubmitted.forget(shell.session, cut.assignment)
     shell.refresh_status()
     shell.messages.success(_("Your hand-in of “{title}” is saved and goes on").format(title=cut.title))
     return True
@@ -85,4 +86,5 @@ async def _resume(shell: Shell, cut: Unfinished) -> bool:
 
 async def _forget(shell: Shell, cut: Unfinished) -> None:
     await submit.give_up(shell.session, unfinished=cut)
+    await unsubmitted.forget(shell.session, cut.assignment)
     shell.refresh_status()

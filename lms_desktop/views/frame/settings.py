@@ -19,6 +19,7 @@ from lms_desktop.views.entry.signin import secret_field
 from lms_desktop.views.frame.doctor import DoctorDialog
 from lms_desktop.views.frame.shortcuts import ShortcutsDialog
 from lms_desktop.views.questions.care import CareCard
+from lms_desktop.views.screen.kept import KeptForm
 from lms_desktop.views.screen.page import Context, Page, Place
 from lms_desktop.views.widgets.dialogs import Dialog, field, text_edit
 from lms_desktop.views.widgets.fields import DropDown, zone_box
@@ -274,6 +275,7 @@ class SchoolDialog(Dialog):
         )
         self.add(row(settings, care, gap=32, stretch=1))
         self.work = self._edit
+        KeptForm(self, context, "settings")
 
     def _preview(self) -> None:
         self.shown.say(self.care.toPlainText().strip() or _(CARE))

@@ -19,7 +19,7 @@ from lms_desktop.client.home import inbox as inbox_api
 from lms_desktop.client.link import Event, LinkChanged
 from lms_desktop.client.questions import questions as questions_api
 from lms_desktop.client.session import Role, Session
-from lms_desktop.client.work import submit
+from lms_desktop.client.work import submit, unsubmitted, working_copies
 from lms_desktop.client.work.lost_work import LostWork
 from lms_desktop.protocol.local import Changed, ItemChanged, NodeStatus, StatusChanged
 from lms_desktop.school.outcomes import Changes
@@ -30,13 +30,14 @@ from lms_desktop.views.frame.saving import Saving
 from lms_desktop.views.frame.shortcuts import ShortcutsDialog
 from lms_desktop.views.frame.sidebar import HOMES, SCREENS, SYMBOLS, Sidebar
 from lms_desktop.views.screen.intervals import Intervals
+from lms_desktop.views.screen.kept import flush_drafts
 from lms_desktop.views.screen.page import Context, Page, Place, Presence
 from lms_desktop.views.widgets.dialogs import KEYS
 from lms_desktop.views.widgets.focus import look_after, tab_order
 from lms_desktop.views.widgets.formats import follow_class
 from lms_desktop.views.widgets.icons import IconLabel, icon
 from lms_desktop.views.widgets.keep_on import Bridge
-from lms_desktop.views.widgets.messages import Messages
+from lms_desktop.views.widgets.messages import CONNECTION, Messages
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.tasks import Afresh, Tasks
 from lms_desktop.views.widgets.widgets import (
@@ -106,6 +107,8 @@ class Shell(QWidget):
         self._notifier.opened.connect(self._on_notified)
         self._place = Place("")
         self._trail: list[Place] = []
+        self._unsubmitted: dict[int, str] = {}
+        self._edited = 0  # files whose changes exist only on this computer
         self._connected = True
         self._quorum, self._removed, self._forgot = True, False, False
         self._pages = QStackedWidget()
@@ -165,6 +168,10 @@ class Shell(QWidget):
             action.setObjectName(f"header.{what}")
             action.triggered.connect(lambda _=False, what=what: self.leaving.emit(what))
             menu.addAction(action)
+        menu.addSeparator()
+        edited = menu.addAction(icon("file"), _("&Edited files ..."))
+        edited.setObjectName("header.edited")
+        edited.triggered.connect(lambda: self.offer_edited(always=True))
         self.person.setMenu(menu)
         self._seat = label(seat, "muted")
         self._seat.setToolTip(_("This computer"))
@@ -214,6 +221,7 @@ class Shell(QWidget):
     def _show(self, place: Place) -> None:
         module, kind = SCREENS[place.name]
         make: Callable[[Context, Place], Page] = getattr(import_module(f"lms_desktop.views.{module}"), kind)
+        flush_drafts(self)
         old, self.page = self.page, make(self.context, place)
         self.page.setObjectName(f"page.{place.name}")
         self._place = place
@@ -300,6 +308,32 @@ class Shell(QWidget):
         """Load the pill again."""
         self.tasks.start(self._load_status(), key="status")
 
+    def refresh_edited(self) -> None:
+        """Update the status after another program has saved a working copy."""
+        self.tasks.start(self._load_edited(), key="edited")
+        if self.page is not None:
+            self.page.on_files_edited()
+
+    def offer_edited(self, *, always: bool = False) -> None:
+        """List the edited working copies, by default only if one exists nowhere else."""
+        self.tasks.start(self._offer_edited(always), key="offer")
+
+    async def _load_edited(self) -> list[working_copies.EditedFile]:
+        files = await asyncio.to_thread(working_copies.edited, self.session)
+        before, self._edited = self._edited, sum(not file.exported for file in files)
+        if before != self._edited:
+            self.refresh_status()
+        return files
+
+    async def _offer_edited(self, always: bool) -> None:
+        files = await self._load_edited()
+        if always or self._edited:
+            from lms_desktop.views.frame.local_work import EditedFilesDialog  # loads Qt's print support
+
+            self.context.presence.show(
+                lambda shell: EditedFilesDialog(shell, self.context, files, self.refresh_edited).open()
+            )
+
     async def _load_frame(self) -> None:
         self.sidebar.show_courses(await courses_api.courses(self.session, archived=True))
         self._name_page()
@@ -336,6 +370,10 @@ class Shell(QWidget):
         await self.session.checkpoints.look()
         await self.session.sign_checkpoint()
         self.show_standing(await self.session.status())
+        if self.session.person.role is Role.STUDENT:
+            self._unsubmitted = await unsubmitted.titles(self.session)
+        if self._edited:  # they may have been submitted
+            self.tasks.start(self._load_edited(), key="edited")
         items = await all_waiting(self.session)
         accepted = sum(item.accepted for item in items)
         self._show_status(len(items) - accepted, len(await submit.refused(self.session)), accepted)
@@ -362,6 +400,7 @@ class Shell(QWidget):
                 self.refresh_status()
             case LinkChanged(connected=connected):
                 if connected:
+                    self.messages.worked.emit(CONNECTION)
                     self.refresh()
                 else:
                     self._show_status(0)
@@ -397,9 +436,14 @@ class Shell(QWidget):
                 n=refused
             )
             tone = "danger"
+        elif self._unsubmitted:
+            text, tone = _("Not submitted yet"), "warning"
         elif accepted:
             text = ngettext("{n} item not copied yet", "{n} items not copied yet", accepted)
             text, tone = text.format(n=accepted), "warning"
+        elif self._edited:
+            text = ngettext("{n} edited file", "{n} edited files", self._edited)
+            text, tone = text.format(n=self._edited), "warning"
         else:
             text, tone = _("All work safe"), "success"
         self.status.setIcon(icon("check-circle" if tone == "success" else "clock", tone))
@@ -444,6 +488,7 @@ class Shell(QWidget):
 
     async def put_away(self, timeout_s: float = 2.0) -> None:
         """Leave the screen and let what it still saves finish; call before the keys are wiped."""
+        flush_drafts(self)
         if self.page is not None:
             self.page.close_page()
             self._pages.removeWidget(self.page)

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
+import time
 from collections.abc import Callable, Coroutine, Set
 from importlib import import_module
 from pathlib import Path
@@ -16,12 +18,13 @@ from PySide6.QtCore import QEvent, QSize
 from PySide6.QtGui import QCloseEvent, QPaintEvent
 from PySide6.QtWidgets import QStackedWidget, QWidget
 
-from lms_desktop.client.errors import ClientError, NodeUnreachable
+from lms_desktop.client.errors import ClientError, DocumentFailed, NodeUnreachable
 from lms_desktop.translation import _
 from lms_desktop.views.entry.signin import LockView, PassphraseView, SignInView
+from lms_desktop.views.frame.copy_watcher import CopyWatcher
 from lms_desktop.views.frame.idle import Countdown, IdleWatch
 from lms_desktop.views.screen.intervals import Intervals
-from lms_desktop.views.widgets.dialogs import put_away
+from lms_desktop.views.widgets.dialogs import put_away, was_put_away
 from lms_desktop.views.widgets.keep_on import KeepOn
 from lms_desktop.views.widgets.messages import Messages, Toasts
 from lms_desktop.views.widgets.preferences import Preferences
@@ -41,6 +44,8 @@ FRAME = QSize(8, 40)  # of what a window manager draws around a window, at most
 SMALLEST = (640, 360)  # a small display at 200 %; the screens scroll where they need more
 STAGE_AGAIN_S = 1.0
 TIDY_S = 2.0
+QUIT_SETTLE_S = 60.0
+"""On quitting, a file saved this recently counts as still open: no later check can tell."""
 SEAT_LEFT_MINUTES = 15  # that a student's locked seat is kept for them
 AHEAD = ("lms_desktop.client.signin", "lms_desktop.views.frame.shell", "lms_desktop.views.home.today")
 
@@ -85,9 +90,10 @@ class AppWindow(QWidget):
         self.sign_in_view.back_to_locked.connect(lambda: self._show_lock())
         self.keep_on.status_changed.connect(self.sign_in_view.show_standing)
         self._stack.addWidget(self.sign_in_view)
-        self._idle = IdleWatch(self, lambda: preferences.idle_minutes)
+        self.copies = CopyWatcher(self, user_data, self.messages)
+        self._idle = IdleWatch(self, lambda: preferences.idle_minutes, idle_seconds=self._idle_outside)
         self._idle.over.connect(self.lock)
-        self._left = Countdown(self, lambda: SEAT_LEFT_MINUTES)
+        self._left = Countdown(self, lambda: SEAT_LEFT_MINUTES, idle_seconds=self._idle_outside)
         self._left.over.connect(self._give_seat_back)
         self._offered_pin = False
         if not known:
@@ -123,6 +129,7 @@ class AppWindow(QWidget):
         """Import what comes after the sign-in, in a thread: the person types meanwhile."""
         for name in AHEAD:
             await asyncio.to_thread(import_module, name)
+        self.copies.start()
 
     def show_view(self, view: QWidget) -> None:
         """Let a view take the window."""
@@ -291,6 +298,9 @@ class AppWindow(QWidget):
         self.session, self.shell, self._prepared = session, self._prepared, None
         self.sign_in_view.reset()
         self.sign_in_view.offer_locked(None)
+        self.copies.session = session
+        self.copies.saved.connect(self.shell.refresh_edited)
+        self.copies.poll()
         self.shell.leaving.connect(self.leave)
         self.shell.windowTitleChanged.connect(self._name_window)
         self.show_view(self.shell)
@@ -302,10 +312,17 @@ class AppWindow(QWidget):
         self.tasks.start(self._begin_session(session, self.shell), key="unfinished")
 
     async def _begin_session(self, session: Session, shell: Shell) -> None:
+        from lms_desktop.client.work import working_copies
         from lms_desktop.views.frame.saving import go_on
 
+        try:
+            await asyncio.to_thread(working_copies.restore, session)
+        except DocumentFailed as error:
+            self.messages.error(error)
         await self._tidy(session)
         await go_on(shell)
+        if self.shell is shell:
+            shell.offer_edited()
 
     async def _tidy(self, session: Session | None) -> None:
         """Remove what the person had in the clear on this computer, but what is still being handed in."""
@@ -326,6 +343,16 @@ class AppWindow(QWidget):
         return None
 
     # Leaving
+
+    def _idle_outside(self) -> float:
+        """Return the seconds since a student last worked in another program. This never counts for staff."""
+        from lms_desktop.client.session import Role
+        from lms_desktop.views.frame import desktop_activity
+
+        if self.session is None or self.session.person.role is not Role.STUDENT:
+            return math.inf
+        idle = desktop_activity.idle_seconds()
+        return time.time() - self.copies.last_save if idle is None else idle
 
     def leave(self, what: str) -> None:
         """Leave as the person asked: "lock", "switch" or "sign_out"."""
@@ -434,6 +461,7 @@ class AppWindow(QWidget):
 
     async def _end_left_session(self, person: Person) -> None:
         await self._tidy(self.session)
+        await self.copies.release()
         self._drop_session()
         self.sign_in_view.offer_locked(None)
         if self._stack.currentWidget() is not self.sign_in_view:
@@ -443,7 +471,28 @@ class AppWindow(QWidget):
 
     def sign_out(self) -> None:
         """Wipe the keys and show the sign-in; what waits in the outbox goes on."""
-        self.tasks.start(self._sign_out(), key="leave")
+        self.tasks.start(self._remind(_("Sign &out anyway"), self._sign_out), key="leave")
+
+    async def _remind(self, action: str, leave: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        """Leave, after a confirmation if there is unsubmitted work or a file is still open."""
+        from lms_desktop.views.frame.local_work import ReminderDialog, reminders
+
+        if not await self._is_saved():
+            return
+        shell = self.shell
+        if shell is not None and not shell.session.locked:
+            self._close_dialogs()
+            if pending := await reminders(shell.session):
+                self.show_view(shell)
+                self._idle.restart()
+                dialog = ReminderDialog(self, shell.context, pending, action)
+                dialog.accepted.connect(lambda: self.tasks.start(leave(), key="leave"))
+                dialog.rejected.connect(
+                    lambda: None if was_put_away(dialog) else shell.context.presence.come_back()
+                )
+                dialog.open()
+                return
+        await leave()
 
     async def _sign_out(self) -> None:
         if not await self._is_saved():
@@ -452,12 +501,14 @@ class AppWindow(QWidget):
         if self.shell is not None:
             await self.shell.put_away()
         await self._tidy(self.session)
+        await self.copies.release()
         self._drop_session()
         self._show_switch()
 
     def _drop_session(self) -> None:
         self._idle.stop()
         self._left.stop()
+        self.copies.session = None
         self._offered_pin = False
         self.messages.history.clear()  # the next person must not read them
         shell, self.shell = self.shell, None
@@ -472,6 +523,8 @@ class AppWindow(QWidget):
         self._close_dialogs()
         if self.shell is not None:
             await self.shell.put_away()
+        self.copies.stop()
+        await self.copies.release(QUIT_SETTLE_S)
         await self._tidy(self.session)
         self._discard()
         self._drop_session()
@@ -483,6 +536,10 @@ class AppWindow(QWidget):
             self.close()
 
     def closeEvent(self, event: QCloseEvent) -> None:
+        if self.shell is not None and event.spontaneous():  # the user's click; a shutdown cannot wait
+            event.ignore()
+            self.tasks.start(self._remind(_("&Quit anyway"), self._close_saved), key="leave")
+            return
         if self.shell is not None and self.shell.saving:
             event.ignore()
             self.tasks.start(self._close_saved(), key="leave")

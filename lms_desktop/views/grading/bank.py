@@ -140,7 +140,7 @@ class KeepDialog(Dialog):
         hint = _("Added when the comment is put in: “2” adds, “-0.5” takes away.")
         self.add(field(_("&Comment"), self.text), field(_("&Points (optional)"), self.points, hint))
         self.work = self._keep
-        KeptForm(self, context, str(course))
+        KeptForm(self, context, f"{course}/{replaces.comment if replaces else text}")
 
     async def _keep(self) -> None:
         points = parse_signed(self.points.text())

@@ -138,7 +138,7 @@ class GradingPage(Page):
         self.list.picked.connect(self._on_pick)
         self._sealed: StoredFiles | None = None  # what is shown one file of
         self._unopened: SubmissionRow | None = None  # what could not be opened as it was then
-        files = FileActions(self, context, self.tasks)
+        files = FileActions(self, context, self.tasks, lambda: self.file.siblings())
         more = files.menu(
             "grading.file", lambda: self.file.copy, lambda: self.file.data(), _("More with this file")
         )
@@ -342,6 +342,11 @@ class GradingPage(Page):
     def _on_edit(self) -> None:
         if self._row is not None:
             self.drafts.typed(self._row, self.form.value())
+            if not self.form.problem.text():
+                self.messages.worked.emit(self._points_error(self._row))
+
+    def _points_error(self, student: StudentRow) -> str:
+        return f"points/{self._assignment}/{student.student}"
 
     def _put_down(self) -> None:
         """Send the draft that is in the form; a released grade changes by correction only."""
@@ -349,7 +354,9 @@ class GradingPage(Page):
         if student is None or not self.form.changed or student.released is not None:
             return
         if self.form.problem.text():
-            self.messages.error(BadInput(f"{student.name}: {self.form.problem.text()}"))
+            self.messages.error(
+                BadInput(f"{student.name}: {self.form.problem.text()}"), self._points_error(student)
+            )
             return
         self.form.put_down()
         self.drafts.put_down(student, self.form.value(), undoing=self._undoing)
@@ -475,7 +482,7 @@ class GradingPage(Page):
             return
         if data is None:
             data = await self._sealed.read(file)
-        await self.file.show_file(file.name, data, self._copy_of(file))
+        await self.file.show_file(file.name, data, self._copy_of(file), among=self._sealed)
 
     def _copy_of(self, file: WorkFile) -> WorkFile:
         """A hand-in's file with its student in its name, by which a copy that was written on finds back."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QObject, QSize, Qt, Signal
 from PySide6.QtGui import QKeyEvent, QKeySequence, QResizeEvent
 from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QWidget
@@ -315,10 +316,14 @@ class GradingForm(QWidget):
     def _say_kept(self) -> None:
         released = self._row is not None and self._row.released is not None
         self.correct_button.setVisible(released and (self.changed or self._row.changed))
+        written = self._row.written if self._row is not None else None
+        stored = replace(written, feedback=written.feedback.strip()) if written else GradeContent()
         if released:
             text = _("Released. Changes are seen when you release the correction.")
-        elif self.changed:
-            text = _("Kept on the school's computers; students see it when you release.")
+        elif self.changed or self.value() != stored:
+            text = _("Draft only on this computer so far. The student sees nothing until you release.")
+        elif written is not None:
+            text = _("Draft saved on the school's computers. The student sees nothing until you release.")
         else:
             text = _("The student sees nothing until you release.")
         self._kept.setText(text)

@@ -11,6 +11,7 @@ from lms_desktop.client.errors import NodeRefused
 from lms_desktop.client.machines import backup as api
 from lms_desktop.protocol.local import BackupFound, BackupProgress, BackupState, Covers
 from lms_desktop.translation import _, ngettext, whole
+from lms_desktop.views.screen.kept import KeptForm
 from lms_desktop.views.screen.page import Context, Page, Place
 from lms_desktop.views.widgets.dialogs import field, open_folder
 from lms_desktop.views.widgets.fields import DropDown
@@ -44,6 +45,7 @@ class BackupPage(Page):
         super().__init__(context)
         self._shown: BackupState | None = None
         self._warning = Banner("", "warning")
+        self._unsaved = Banner("", "accent")
         self._failure = Banner("", "danger")
         self._incomplete = Banner("", "warning")
         self._last = label("", wrap=True)
@@ -150,6 +152,7 @@ class BackupPage(Page):
                 self._progress,
                 Card(
                     label(_("Where and when"), "section"),
+                    self._unsaved,
                     row(
                         field(
                             _("&Folder or share"),
@@ -203,6 +206,14 @@ class BackupPage(Page):
             state.elsewhere,
         ):
             self._fill(state)
+            if before is None:
+                self._draft = KeptForm(self, self.context, "settings")
+                self._draft.restored.connect(
+                    lambda: self._unsaved.say(_("Your unsaved changes were restored."))
+                )
+            else:
+                self._draft.clear()
+                self._unsaved.say("")
         self._warning.say(api.warning(state), "warning")
         self._failure.say(
             _("The backup of {when} failed. {words}").format(

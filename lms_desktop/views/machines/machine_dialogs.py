@@ -13,6 +13,7 @@ from lms_desktop.protocol.local import MachineSeen
 from lms_desktop.school import limits
 from lms_desktop.school.machines import TokenRow
 from lms_desktop.translation import _, ngettext
+from lms_desktop.views.screen.kept import KeptForm
 from lms_desktop.views.screen.page import Context
 from lms_desktop.views.widgets.dialogs import Dialog, field, save_as
 from lms_desktop.views.widgets.fields import DropDown
@@ -62,6 +63,7 @@ class ProvisioningDialog(Dialog):
         self._on_kind()
         self.main.clicked.disconnect()
         self.main.clicked.connect(self._ask_where)
+        KeptForm(self, context, "new")
 
     def _on_kind(self) -> None:
         guests = self.kind.currentData()
@@ -184,6 +186,7 @@ class RenameDialog(Dialog):
         self.name.selectAll()
         self.add(field(_("&Name"), self.name, _("As it stands on the case, so that people find it.")))
         self.work = self._rename
+        KeptForm(self, context, str(machine.machine))
 
     async def _rename(self) -> None:
         await api.rename_machine(self._session, machine=self._machine.machine, name=self.name.text())

@@ -10,6 +10,7 @@ from lms_desktop.client.people import erasing as api
 from lms_desktop.school import limits
 from lms_desktop.school.people import AccountRow
 from lms_desktop.translation import N_, _, ngettext
+from lms_desktop.views.screen.kept import KeptForm
 from lms_desktop.views.screen.page import Context
 from lms_desktop.views.widgets.dialogs import Dialog, field
 from lms_desktop.views.widgets.formats import size_text
@@ -127,6 +128,7 @@ class ErasePersonDialog(_EraseDialog):
             box.toggled.connect(lambda _on: self.judge())
         self.work = self._erase
         self.judge()
+        KeptForm(self, context, str(person.person), only=[self.reason])
 
     def _what_goes(self) -> QWidget:
         lines = list(self._content.lines)
@@ -196,6 +198,7 @@ class EraseEntryDialog(_EraseDialog):
         )
         self.work = self._erase
         self.judge()
+        KeptForm(self, context, str(position), only=[self.reason])
 
     @property
     def entries(self) -> Sequence[int]:

@@ -309,6 +309,7 @@ class EditDialog(Dialog):
             ),
         )
         self.work = self._save
+        KeptForm(self, context, str(person.person))
 
     async def _save(self) -> None:
         person, role = self._person, Role(self.role.currentData())

@@ -14,6 +14,7 @@ from lms_desktop.client.people import people as api
 from lms_desktop.school.people import AccountRow
 from lms_desktop.translation import _, ngettext
 from lms_desktop.views.reading.file_actions import FileActions
+from lms_desktop.views.screen.kept import KeptForm
 from lms_desktop.views.screen.page import Context
 from lms_desktop.views.widgets.checklist import CheckList, Choice
 from lms_desktop.views.widgets.dialogs import Dialog, field, save_as, was_put_away
@@ -161,6 +162,7 @@ class NewSlipsDialog(Dialog):
         self.add(self.choices)
         self.work = self._make
         self._show()
+        KeptForm(self, context, str([person.person for person in people]))
 
     def _show(self) -> None:
         course = self.course.currentData()

@@ -246,6 +246,7 @@ class AskPage(Page):
             # One that is being asked is kept too, but not shown to be asked twice.
             name = f"ask/{self._course}/{self._assignment or 0}"
             self._kept.open(name, show=not self._talk.running)
+            self.own_work.draft.open(f"{name}/attachment")
             self.composer.setFocus()
 
     def on_changes(self, flags: Changes) -> None:
@@ -490,10 +491,6 @@ class AskPage(Page):
             self.session, conversation=self._talk.conversation, destination=path
         )
         self.messages.success(_("Saved: {name}").format(name=written.name), hint=str(written.parent))
-
-    def leave(self) -> None:
-        """Keep what is typed; the answer under way goes on."""
-        self._kept.flush()
 
     def close_page(self) -> None:
         """End the screen's work."""

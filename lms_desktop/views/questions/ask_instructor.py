@@ -102,7 +102,7 @@ class AskInstructorDialog(Dialog):
             self._places,
             who,
         )
-        KeptForm(self, context, f"{course}/{assignment or 0}")
+        KeptForm(self, context, f"{course}/{assignment or 0}/{question}")
         self.work = self._send
         self._count()
 

@@ -14,6 +14,7 @@ from lms_desktop.client.errors import BadFile, unreadable
 from lms_desktop.client.questions.tutor import SHOWN_LENGTH
 from lms_desktop.translation import _, whole
 from lms_desktop.views.reading.document import text_of
+from lms_desktop.views.screen.kept import KeptText
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.dialogs import open_file, text_edit
 from lms_desktop.views.widgets.widgets import button, column, icon_button, label, row
@@ -37,6 +38,7 @@ class OwnWork(QWidget):
         )
         self.text.installEventFilter(self)
         self.text.textChanged.connect(self._on_change)
+        self.draft = KeptText(self.text, page.context)
         self._long = label("", "small", tone="danger", wrap=True)
         self._long.hide()
         choose = button(_("Choose a &file ..."), "ask.shown.choose", symbol="file", on_click=self._choose)
@@ -107,6 +109,8 @@ class OwnWork(QWidget):
         words = _("Longer than {n} characters: leave out what the question is not about.")
         self._long.setText(words.format(n=whole(SHOWN_LENGTH)))
         self._long.setVisible(not self.fits)
+        if self.typed:
+            self.show()
         self.edited.emit()
 
 

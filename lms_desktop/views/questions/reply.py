@@ -7,7 +7,8 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
 
-from PySide6.QtCore import QSize, Qt
+import msgspec
+from PySide6.QtCore import QSize, Qt, Signal
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QRadioButton, QSpinBox, QWidget
 from shiboken6 import isValid
@@ -23,7 +24,7 @@ from lms_desktop.school.questions import QuestionState
 from lms_desktop.school.tutor import DocumentRow
 from lms_desktop.translation import _, ngettext, whole
 from lms_desktop.views.reading.document import PdfDocument
-from lms_desktop.views.screen.kept import KeptText
+from lms_desktop.views.screen.kept import KeptForm
 from lms_desktop.views.screen.page import Context
 from lms_desktop.views.widgets.dialogs import Dialog, Problem, field
 from lms_desktop.views.widgets.fields import DropDown
@@ -54,6 +55,8 @@ class ReplyForm(Card):
     `changed` is called once something was handed in.
     """
 
+    draft_changed = Signal()
+
     def __init__(
         self, area: str, context: Context, tasks: Tasks, changed: Callable[[], None], *, staff: bool
     ) -> None:
@@ -73,7 +76,7 @@ class ReplyForm(Card):
         self.text.setTabChangesFocus(True)
         self.text.setFixedHeight(80)
         self.text.textChanged.connect(self._on_edit)
-        self._kept = KeptText(self.text, context)
+        self._draft: KeptForm | None = None
         self.to_one = named(QRadioButton(), f"{area}.to_one", _("To the student alone"))
         self.to_class = named(
             QRadioButton(_("To the whole class")), f"{area}.to_class", _("To the whole class")
@@ -127,6 +130,9 @@ class ReplyForm(Card):
         self._whom.setVisible(self._staff and thread.is_staff)
         self.show()
         if other:
+            if self._draft is not None:
+                self._draft.stop()
+            self.text.clear()
             name = self.fontMetrics().elidedText(thread.card.name, Qt.TextElideMode.ElideRight, NAME_WIDTH)
             self.to_one.setText(_("To {name} alone").format(name=as_given(name)))
             self.to_one.setAccessibleName(_("To {name} alone").format(name=thread.card.name))
@@ -137,18 +143,22 @@ class ReplyForm(Card):
             self._pages.clear()
             self._show_pages()
             self._on_audience()
-            self._kept.open(_kept_name(thread.card))
+            self._draft = KeptForm(self, self._context, f"reply/{thread.card.question}")
         self._on_edit()
 
     def put_away(self) -> None:
         """Nothing is chosen."""
-        self._kept.flush()
         self._card = None
         self.hide()
 
-    def flush(self) -> None:
-        """Keep what is typed."""
-        self._kept.flush()
+    def draft_text(self) -> str:
+        """Return the cited pages as JSON."""
+        return msgspec.json.encode(self._pages).decode()
+
+    def restore_draft(self, text: str) -> None:
+        """Cite the pages from `draft_text`."""
+        self._pages = msgspec.json.decode(text, type=list[Source])
+        self._show_pages()
 
     def _on_edit(self) -> None:
         length = len(self.text.toPlainText().strip())
@@ -206,6 +216,7 @@ class ReplyForm(Card):
             )
             self._references.addLayout(row(Elided(f"{page.place}{quote}"), remove, stretch=0))
         self._add.setEnabled(len(self._pages) < limits.CITATIONS)
+        self.draft_changed.emit()
 
     def _remove(self, page: Source) -> None:
         self._pages.remove(page)
@@ -240,19 +251,22 @@ class ReplyForm(Card):
             send = partial(api.reply, self._session, question=card.question, text=text, pages=pages)
             done = _("Sent to {name}").format(name=card.name) if self._staff else _("Sent to your instructor")
         # Not the screen's own task: it is sent though the person goes elsewhere at once.
-        self._context.later(self._send(card, send, done), busy=self.send, on_error=self._on_error)
+        self._context.later(
+            self._send(card, self._draft, send, done), busy=self.send, on_error=self._on_error
+        )
 
-    async def _send(self, card: QuestionCard, send: Callable[[], Awaitable[Sent]], done: str) -> None:
+    async def _send(
+        self, card: QuestionCard, draft: KeptForm, send: Callable[[], Awaitable[Sent]], done: str
+    ) -> None:
         sent = await send()
         self._context.messages.success(_("Kept here; it is sent by itself") if sent.waiting else done)
-        await asyncio.to_thread(self._session.drafts.forget, _kept_name(card))
         if isValid(self) and self._card is not None and self._card.question == card.question:
             self.to_one.setChecked(True)
             self._pages.clear()
             self._show_pages()
             self.text.clear()
-            self._kept.forget()
             self._changed()
+        draft.clear()
 
     def _on_settle(self) -> None:
         card = self._card
@@ -272,10 +286,6 @@ class ReplyForm(Card):
         message = explain(error)
         self.problem.say(f"{message.text} {message.hint}".strip(), "danger")
         return not message.details
-
-
-def _kept_name(card: QuestionCard) -> str:
-    return f"reply/{card.question}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -307,6 +317,7 @@ class PagePickerDialog(Dialog):
             parent, "page_picker", _("Refer to a page"), _("&Add the page"), context.messages, width=600
         )
         self._session = context.session
+        self._context = context
         self._course = course
         self._then = then
         self._choices: list[_Choice] = []
@@ -340,6 +351,7 @@ class PagePickerDialog(Dialog):
         for choice in self._choices:
             self.document.addItem(choice.text)
         self.main.setEnabled(bool(self._choices))
+        KeptForm(self, self._context, str(self._course))
 
     def _on_document(self) -> None:
         has_pages = self._choices[self.document.currentIndex()].file is not None

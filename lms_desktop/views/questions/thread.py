@@ -315,10 +315,6 @@ class ThreadPage(Page):
             raise BadInput(_("No question is chosen."))
         return await api.thread_pdf(self.session, question=shown.card.question)
 
-    def leave(self) -> None:
-        """Keep what is typed."""
-        self.reply.flush()
-
     def close_page(self) -> None:
         """End the screen's work."""
         super().close_page()

@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial
 from pathlib import Path, PurePosixPath
+from typing import NamedTuple
 
 from PySide6.QtCore import QUrl
 from PySide6.QtGui import QDesktopServices
 from PySide6.QtWidgets import QPushButton, QWidget
 
-from lms_desktop.client.errors import DocumentFailed
+from lms_desktop.client.errors import DocumentFailed, unreadable
 from lms_desktop.client.files.copies import save_all
 from lms_desktop.client.files.documents import write_file
 from lms_desktop.client.files.file_names import portable, portable_paths
 from lms_desktop.client.files.files import StoredFiles, WorkFile
 from lms_desktop.client.files.making import make_pdf
+from lms_desktop.client.work import working_copies
 from lms_desktop.client.work.private import copy_out
 from lms_desktop.translation import _
 from lms_desktop.views.reading.printing import print_pdf
@@ -44,10 +46,31 @@ MACROS_INSIDE = (b"vbaProject.bin", b"Basic/script-lc.xml")
 """Files in the zip that a document is, which have names in the clear."""
 
 
+class Siblings(NamedTuple):
+    """Files that another program needs together, such as a web page and its style sheet.
+
+    Attributes:
+        source: Identifies the set, so that opening it again finds the same working copy.
+        current: The portable relative path of the file to open.
+        contents: The portable relative path and content of every file.
+    """
+
+    source: bytes
+    current: str
+    contents: AsyncIterator[tuple[str, bytes]]
+
+
 class FileActions:
     """The three things to do with a file; `tasks` are those of `owner`, a screen or a dialog."""
 
-    def __init__(self, owner: QWidget, context: Context, tasks: Tasks) -> None:
+    def __init__(
+        self,
+        owner: QWidget,
+        context: Context,
+        tasks: Tasks,
+        siblings: Callable[[], Siblings | None] = lambda: None,
+    ) -> None:
+        self._siblings = siblings
         self._owner = owner
         self._context = context
         self._tasks = tasks
@@ -95,26 +118,50 @@ class FileActions:
 
     async def _open(self, name: str | WorkFile, fetch: Fetch) -> None:
         called, data = file_name(name), await fetch()
-        warning = _warning(called, data)
-        if warning is None:
-            await self._show(called, data)
-            return
-        messages = self._context.messages
-        confirm(self._owner, "open_outside", warning, messages, lambda: self._show(called, data))
+        await self._confirm(called, data, partial(self._check_out, called, data, self._siblings()))
 
-    async def _show(self, called: str, data: bytes) -> None:
-        path = await copy_out(self._context.session, data, called)
+    def reopen(self, path: Path) -> None:
+        """Open an existing working copy in another program."""
+        self._tasks.start(self._reopen(path))
+
+    async def _reopen(self, path: Path) -> None:
+        try:
+            data = await asyncio.to_thread(path.read_bytes)
+        except OSError as error:
+            raise unreadable(path.name, error) from error
+        await self._confirm(path.name, data, partial(self._launch, path, edited=True))
+
+    async def _confirm(self, name: str, data: bytes, work: Callable[[], Awaitable[None]]) -> None:
+        if warning := _warning(name, data):
+            confirm(self._owner, "open_outside", warning, self._context.messages, work)
+        else:
+            await work()
+
+    async def _check_out(self, name: str, data: bytes, siblings: Siblings | None) -> None:
+        source = data if siblings is None else siblings.source
+        folder = await asyncio.to_thread(working_copies.create, self._context.session, source)
+        if siblings is not None:
+            name = str(PurePosixPath(siblings.current).with_name(name))  # a grader's copy names the student
+        edited = await asyncio.to_thread(working_copies.add, folder, name, data)
+        if siblings is not None:
+            self._context.messages.info(_("Opening {name} ...").format(name=name))
+            async for path, content in siblings.contents:
+                await asyncio.to_thread(working_copies.add, folder, path, content)
+        await self._launch(folder / name, edited=edited)
+
+    async def _launch(self, path: Path, *, edited: bool) -> None:
         if not QDesktopServices.openUrl(QUrl.fromLocalFile(str(path))):
             raise DocumentFailed(
                 _("This computer has no program that opens such a file."),
                 where=path.name,
                 next_step=_("Read it here, or save a copy."),
             )
-        self._context.messages.info(
-            _("{name} opens in another program. The copy is removed when you sign out.").format(
-                name=path.name
-            )
+        text = (
+            _("{name} opens with the changes that you saved earlier.")
+            if edited
+            else _("{name} opens in another program. Changes that you save are kept on this computer.")
         )
+        self._context.messages.info(text.format(name=path.name))
 
     def print(self, name: Name, fetch: Fetch) -> None:
         """Ask for the printer, then print."""

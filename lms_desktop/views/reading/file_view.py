@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
-from collections.abc import Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -13,11 +13,14 @@ from PySide6.QtWidgets import QStackedWidget, QWidget
 
 from lms_desktop.client.errors import BadInput
 from lms_desktop.client.files.bounded import OutOfBounds
-from lms_desktop.client.files.files import WorkFile
+from lms_desktop.client.files.file_names import portable_paths
+from lms_desktop.client.files.files import StoredFiles, WorkFile
+from lms_desktop.school import limits
 from lms_desktop.translation import _, ngettext, whole
 from lms_desktop.views.reading.cells_view import CellsView
 from lms_desktop.views.reading.decoded import Cells, Content, Packed, PackedFile, PlainText
 from lms_desktop.views.reading.document import PdfDocument, open_file
+from lms_desktop.views.reading.file_actions import Siblings
 from lms_desktop.views.reading.find_bar import FindWords
 from lms_desktop.views.reading.packed_view import PackedView
 from lms_desktop.views.reading.pdf_reader import PROBLEMS, PdfReader
@@ -37,6 +40,7 @@ from lms_desktop.views.widgets.widgets import (
     shortcut,
 )
 
+MAX_UNPACKED = 2_000  # files of a zip archive that another program gets
 SMALLEST = 5.0  # letters, in points
 
 
@@ -47,6 +51,7 @@ class _Open:
     name: str
     copy: str | WorkFile
     data: bytes
+    among: StoredFiles | Packed | None = None
 
 
 class FileView(QWidget):
@@ -102,9 +107,23 @@ class FileView(QWidget):
         """Whether a file is open."""
         return bool(self._open)
 
-    async def show_file(self, name: str, data: bytes, copy: str | WorkFile = "") -> None:
-        """Show a file, by its name and bytes."""
-        await self._show([_Open(name, copy or name, data)])
+    async def show_file(
+        self, name: str, data: bytes, copy: str | WorkFile = "", *, among: StoredFiles | None = None
+    ) -> None:
+        """Show a file, by its name and bytes; `among` is the set of files that it belongs to."""
+        await self._show([_Open(name, copy or name, data, among)])
+
+    def siblings(self) -> Siblings | None:
+        """Return the files of the folder or zip archive that the current file belongs to."""
+        if not self._open or (among := self._open[-1].among) is None or len(among.files) == 1:
+            return None
+        names = [file.name for file in among.files]
+        paths = portable_paths(names)
+        current = paths[names.index(self._open[-1].name)]
+        if isinstance(among, Packed):
+            return Siblings(self._open[-2].data, current, _unpack_all(self._open[-2], among, paths))
+        source = b"".join(file.sha256 + file.name.encode() for file in among.files)
+        return Siblings(source, current, _read_all(among, paths))
 
     def expect(self, name: str, data: bytes) -> None:
         """Open the file that will be asked for next, so that it is there at once."""
@@ -144,7 +163,7 @@ class FileView(QWidget):
         if len(self._open) > 1:
             self._tasks.start(self._show(self._open[:-1]), key="open")
 
-    async def _enter(self, document: PdfDocument, file: PackedFile) -> None:
+    async def _enter(self, document: PdfDocument, archive: Packed, file: PackedFile) -> None:
         """Show a file of the zip that is shown."""
         try:
             found = await asyncio.to_thread(document.ask, Unpack(file.number), Unpacked)
@@ -153,7 +172,7 @@ class FileView(QWidget):
         if found.problem:
             raise BadInput(_(PROBLEMS[found.problem]), where=file.name)
         copy = WorkFile(file.name, len(found.data), hashlib.sha256(found.data).digest())
-        await self._show([*self._open, _Open(file.name, copy, found.data)])
+        await self._show([*self._open, _Open(file.name, copy, found.data, archive)])
 
     async def _show(self, files: list[_Open]) -> None:
         """Show the last of these; the others are the zips around it."""
@@ -189,7 +208,9 @@ class FileView(QWidget):
                 return CellsView(self._area, shown)
             case Packed():
                 view = PackedView(self._area, shown)
-                view.chosen.connect(lambda file: self._tasks.start(self._enter(document, file), key="open"))
+                view.chosen.connect(
+                    lambda file: self._tasks.start(self._enter(document, shown, file), key="open")
+                )
                 return view
         return RichView(self._area, shown)
 
@@ -238,6 +259,31 @@ class FileView(QWidget):
         self._up.setVisible(bool(above))
         if had_focus:
             view.setFocus()
+
+
+async def _read_all(stored: StoredFiles, paths: Sequence[str]) -> AsyncIterator[tuple[str, bytes]]:
+    for path, file in zip(paths, stored.files, strict=True):
+        yield path, await stored.read(file)
+
+
+async def _unpack_all(
+    archive: _Open, listing: Packed, paths: Sequence[str]
+) -> AsyncIterator[tuple[str, bytes]]:
+    """Yield the readable files of a zip archive, until they exceed the size limit of one file."""
+    document, _shown = await open_file(archive.data, archive.name)
+    remaining = limits.FILE_BYTES
+    try:
+        for path, file in list(zip(paths, listing.files, strict=True))[:MAX_UNPACKED]:
+            unpacked = await asyncio.to_thread(document.ask, Unpack(file.number), Unpacked)
+            remaining -= len(unpacked.data)
+            if remaining < 0:
+                return
+            if not unpacked.problem:
+                yield path, unpacked.data
+    except OutOfBounds:
+        return
+    finally:
+        document.close()
 
 
 def _about(shown: Content) -> str:

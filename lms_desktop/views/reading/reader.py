@@ -40,7 +40,7 @@ class FilesPage(Page):
         self.place = place
         self.note = label("", "muted", wrap=True)
         self.note.hide()
-        self.files = FileActions(self, context, self.tasks)
+        self.files = FileActions(self, context, self.tasks, lambda: self.file.siblings())
         copy = icon_button("download", "reader.save", _("Save a copy (Ctrl+S)"), self.save)
         outside = icon_button(
             "open", "reader.outside", _("Open in another program (Ctrl+O)"), self.open_outside
@@ -91,7 +91,7 @@ class FilesPage(Page):
 
     async def _show(self, file: WorkFile) -> None:
         assert self._stored is not None
-        await self.file.show_file(file.name, await self._stored.read(file), file)
+        await self.file.show_file(file.name, await self._stored.read(file), file, among=self._stored)
         self.file.focus()
 
     def _save_files(self) -> None:

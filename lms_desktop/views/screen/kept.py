@@ -1,23 +1,28 @@
-"""What a person types is kept, sealed on this computer, until it has arrived: a crash loses none."""
+"""Autosave: what a user enters is stored as an encrypted local draft until it is sent or discarded.
+
+Esc, the close button, navigation, lock, sign-out, quitting and crashes all keep the draft. A form uses
+`KeptForm`, a single text field with `KeptText`. A custom widget takes part in a form by providing the signal
+`draft_changed` and the methods `draft_text() -> str` and `restore_draft(text)`.
+"""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from PySide6.QtCore import QDateTime, QObject, Qt, QTimer
+from PySide6.QtCore import QDateTime, QObject, Qt, QTimer, Signal
 from PySide6.QtGui import QTextCursor
 from PySide6.QtWidgets import QCheckBox, QComboBox, QLineEdit, QPlainTextEdit, QRadioButton, QSpinBox, QWidget
 from shiboken6 import isValid
 
-from lms_desktop.client.drafts import TypedForm, TypedText
+from lms_desktop.client.drafts import TypedForm, TypedText, in_order
 from lms_desktop.client.errors import DocumentFailed
 from lms_desktop.translation import _
 from lms_desktop.views.screen.page import Context
 from lms_desktop.views.widgets.dialogs import Dialog, was_put_away
 from lms_desktop.views.widgets.due_edit import DueEdit
-from lms_desktop.views.widgets.widgets import Banner
+from lms_desktop.views.widgets.widgets import Banner, relabel
 
 KEEP_MS = 400  # after the last key
 
@@ -47,7 +52,7 @@ class KeptText(QObject):
 
     async def _load(self, name: str) -> None:
         try:
-            kept = await asyncio.to_thread(self._context.session.drafts.load, name, TypedText)
+            kept = await in_order(self._context.session.drafts.load, name, TypedText)
         except DocumentFailed:
             if name == self._name:
                 self._name = ""  # what could not be read is not written over
@@ -97,9 +102,9 @@ class KeptText(QObject):
     async def _write(self, name: str, text: str) -> None:
         drafts = self._context.session.drafts
         if text.strip():
-            await asyncio.to_thread(drafts.keep, name, TypedText(text))
+            await in_order(drafts.keep, name, TypedText(text))
         else:
-            await asyncio.to_thread(drafts.forget, name)
+            await in_order(drafts.forget, name)
 
 
 class _Kept(NamedTuple):
@@ -139,81 +144,183 @@ _KEPT = (
 )
 
 
-class KeptForm(QObject):
-    """Keeps what is typed and chosen in a dialog's fields, so that a lock, a sign-out or a crash loses none.
+_CUSTOM = _Kept(
+    QWidget, "draft_changed", lambda field: field.draft_text(), lambda field, text: field.restore_draft(text)
+)
 
-    Make it once the fields are there and filled. What was typed is shown again when the dialog of that name
-    is opened next; it is forgotten once the dialog's work is done, or by the person's own Cancel.
+
+class KeptForm(QObject):
+    """Autosaves the named fields of a form, and restores them when it is opened again.
+
+    Create it once the fields have their initial values. A dialog's draft is deleted when the dialog is
+    accepted, or by its Cancel button, which reads "Discard" while there are changes. Pages call `clear`.
+
+    Args:
+        form: A dialog or any other widget.
+        context: Of the signed-in user.
+        name: Identifies what is edited, so that a draft never appears in the form of something else.
+        only: The fields to save; by default all but passwords, keys and search boxes.
     """
 
-    def __init__(self, dialog: Dialog, context: Context, name: str) -> None:
-        super().__init__(dialog)
-        self._dialog = dialog
+    restored = Signal()
+
+    def __init__(self, form: QWidget, context: Context, name: str, *, only: Sequence[QWidget] = ()) -> None:
+        super().__init__(form)
+        self._form = form
         self._context = context
-        self._name = f"form/{dialog.objectName()}/{name}"
-        self._fields = {
+        self._name = f"form/{form.objectName()}/{name}"
+        self._fields: dict[str, tuple[Any, _Kept]] = {
             field.objectName(): (field, kept)
-            for kept in _KEPT
-            for field in dialog.findChildren(kept.kind)
-            if _is_filled_in(field)
+            for field in only or (form, *form.findChildren(QWidget))
+            if field.window() is form.window() and (kept := _accessor(field)) is not None
         }
-        self._given = self._texts()
+        self._initial = self._texts()
+        self._pending: dict[str, str] = {}  # stored values for fields whose choices are still loading
+        self._loaded = False
+        self._stopped = False
+        self._announced = False
+        self._cancel = form.cancel if isinstance(form, Dialog) and form.cancel.text() == _("Cancel") else None
         self._timer = QTimer(self, singleShot=True, interval=KEEP_MS)
-        self._timer.timeout.connect(self._keep)
+        self._timer.timeout.connect(self._save)
         for field, kept in self._fields.values():
-            getattr(field, kept.changed).connect(lambda *_value: self._timer.start())
-        dialog.finished.connect(self._on_end)
-        context.later(self._load())
+            getattr(field, kept.changed).connect(self._on_change)
+        if isinstance(form, Dialog):
+            form.finished.connect(self._on_finished)
+            form.cancel.clicked.disconnect()
+            form.cancel.clicked.connect(self._on_cancel)
+        lists = {
+            name: field.count()
+            for name, (field, _kept) in self._fields.items()
+            if isinstance(field, QComboBox)
+        }
+        context.later(self._load(form.tasks.running if isinstance(form, Dialog) else (), lists))
+
+    def flush(self) -> None:
+        """Save the latest changes now."""
+        if self._timer.isActive():
+            self._save()
+
+    def stop(self) -> None:
+        """Save, and ignore the form from now on."""
+        self.flush()
+        self._stopped = True
+        self.deleteLater()
+
+    def clear(self) -> None:
+        """Delete the draft; the current values count as unchanged. Also works once the form is gone."""
+        if self._active:
+            self._timer.stop()
+            self._initial, self._pending = self._texts(), {}
+        self._context.later(self._write({}))
+
+    @property
+    def _active(self) -> bool:
+        return isValid(self) and not self._stopped
 
     def _texts(self) -> dict[str, str]:
         return {name: kept.text(field) for name, (field, kept) in self._fields.items()}
 
-    async def _load(self) -> None:
+    def _changes(self) -> dict[str, str]:
+        return self._pending | {
+            name: text for name, text in self._texts().items() if text != self._initial[name]
+        }
+
+    async def _load(self, loading: Sequence[asyncio.Task[Any]], list_sizes: dict[str, int]) -> None:
         try:
-            found = await asyncio.to_thread(self._context.session.drafts.load, self._name, TypedForm)
+            draft = await in_order(self._context.session.drafts.load, self._name, TypedForm)
         except DocumentFailed:
-            self._name = ""  # what could not be read is not written over
+            self._name = ""  # never overwrite a draft that could not be read
             raise
-        if not found or not isValid(self._dialog):
-            return
-        texts = dict(found.fields)
-        shown = False
-        for name, text in self._texts().items():
-            if name in texts and text == self._given[name] != texts[name]:
-                field, kept = self._fields[name]
-                kept.show(field, texts[name])
-                shown = True
-        if shown:
-            told = Banner(_("What you typed here before is here again."), "accent")
-            self._dialog.body.insertWidget(0, told)
-            self._dialog.fit()
+        self._pending = dict(draft.fields) if draft else {}
+        self._loaded = True
+        running = set(loading)
+        while self._active:
+            for name, size in list(list_sizes.items()):
+                field = self._fields[name][0]
+                if field.count() != size:  # its choices have arrived, and with them its initial value
+                    self._initial[name] = field.currentText()
+                    del list_sizes[name]
+            self._restore()
+            if not running:
+                self._pending = {}
+                self._label_cancel()
+                return
+            _done, running = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
 
-    def _keep(self) -> None:
+    def _restore(self) -> None:
+        untouched = [name for name, text in self._texts().items() if text == self._initial[name]]
+        for name in filter(self._pending.__contains__, untouched):
+            field, kept = self._fields[name]
+            kept.show(field, self._pending[name])
+            if kept.text(field) != self._initial[name]:
+                del self._pending[name]
+                self._announce()
+
+    def _announce(self) -> None:
+        if not self._announced:
+            self._announced = True
+            self.restored.emit()
+            if isinstance(self._form, Dialog):
+                self._form.body.insertWidget(0, Banner(_("Your unsaved changes were restored."), "accent"))
+                self._form.fit()
+
+    def _on_change(self, *_value: object) -> None:
+        if self._active:
+            self._timer.start()
+            self._label_cancel()
+
+    def _label_cancel(self) -> None:
+        if self._cancel is not None:
+            relabel(self._cancel, _("Discard") if self._changes() else _("Cancel"))
+
+    def _on_cancel(self) -> None:
+        if self._cancel is not None and self._cancel.text() == _("Discard"):
+            self.clear()
+        self._form.close()
+
+    def _on_finished(self, accepted: int) -> None:
+        if not self._active:
+            return
+        if accepted:
+            self.clear()
+        elif self._changes() and not was_put_away(self._form):
+            self._context.messages.info(_("Your unsaved changes are kept. Open the form again to continue."))
+        self.stop()
+
+    def _save(self) -> None:
         self._timer.stop()
-        typed = tuple((name, text) for name, text in self._texts().items() if text != self._given[name])
-        self._context.later(self._write(typed))
+        changes = self._changes()
+        if changes or self._loaded:  # otherwise this would delete a draft that has not been shown yet
+            self._context.later(self._write(changes))
 
-    def _on_end(self) -> None:
-        if was_put_away(self._dialog):
-            self._keep()
-        else:
-            self._timer.stop()
-            self._context.later(self._write(()))
-
-    async def _write(self, fields: tuple[tuple[str, str], ...]) -> None:
+    async def _write(self, changes: dict[str, str]) -> None:
         drafts = self._context.session.drafts
-        if not self._name:
-            return
-        if fields:
-            await asyncio.to_thread(drafts.keep, self._name, TypedForm(fields))
-        else:
-            await asyncio.to_thread(drafts.forget, self._name)
+        if self._name and changes:
+            await in_order(drafts.keep, self._name, TypedForm(tuple(changes.items())))
+        elif self._name:
+            await in_order(drafts.forget, self._name)
+
+
+def flush_drafts(root: QWidget) -> None:
+    """Save the latest input of every form under `root`; call before it is closed or the keys are wiped."""
+    for text in root.findChildren(KeptText):
+        text.flush()
+    for form in root.findChildren(KeptForm):
+        form.flush()
+
+
+def _accessor(field: QWidget) -> _Kept | None:
+    if hasattr(field, "restore_draft"):
+        return _CUSTOM
+    return next((kept for kept in _KEPT if isinstance(field, kept.kind) and _is_filled_in(field)), None)
 
 
 def _is_filled_in(field: QWidget) -> bool:
     """Whether it is a field of the form's own, to be filled in and no secret."""
     name = field.objectName()
     if not name or name.startswith("qt_") or name.endswith(".search"):
+        return False
+    if field.inputMethodHints() & Qt.InputMethodHint.ImhSensitiveData:
         return False
     if isinstance(field, QLineEdit):
         own = not isinstance(field.parentWidget(), QComboBox)

@@ -135,6 +135,9 @@ class Page(QWidget):
     def on_item(self, item: OutboxItem) -> None:
         """A write of this person moved on."""
 
+    def on_files_edited(self) -> None:
+        """Called when the user's edited working copies may have changed."""
+
     def leave(self) -> None:
         """Called before the person goes elsewhere."""
 

@@ -43,9 +43,12 @@ class CheckList(QWidget):
     """People with check boxes. `changed` tells that others are chosen now."""
 
     changed = Signal()
+    draft_changed = Signal()
 
     def __init__(self, object_name: str, accessible: str, empty: str) -> None:
         super().__init__()
+        self.setObjectName(f"{object_name}.choices")
+        self.changed.connect(self.draft_changed)
         self._choices: tuple[Choice, ...] = ()
         self._empty = empty
         self.search = named(QLineEdit(), f"{object_name}.search", _("Find by name or login"))
@@ -101,6 +104,25 @@ class CheckList(QWidget):
         self.list.blockSignals(False)
         if self.chosen() != before:
             self._count()
+
+    def draft_text(self) -> str:
+        """Return the user's changes only ("+3 -5"), so that restoring them does not undo a colleague's."""
+        chosen = set(self.chosen())
+        return " ".join(
+            _toggle(choice)
+            for choice in self._choices
+            if choice.enabled and choice.checked != (choice.person in chosen)
+        )
+
+    def restore_draft(self, text: str) -> None:
+        """Apply the changes from `draft_text`."""
+        changes = set(text.split())
+        self.list.blockSignals(True)
+        for choice, item in zip(self._choices, self._items(), strict=True):
+            if choice.enabled and _toggle(choice) in changes:
+                item.setCheckState(Qt.CheckState.Unchecked if choice.checked else Qt.CheckState.Checked)
+        self.list.blockSignals(False)
+        self._count()
 
     def _items(self) -> list[QListWidgetItem]:
         return [self.list.item(number) for number in range(self.list.count())]
@@ -183,6 +205,10 @@ class CheckList(QWidget):
         self._state.setText(chosen if any(choice.enabled for choice in self._choices) else self._empty)
         self._show_answers()
         self.changed.emit()
+
+
+def _toggle(choice: Choice) -> str:
+    return f"{'-' if choice.checked else '+'}{choice.person}"
 
 
 def _item(choice: Choice, checked: bool) -> QListWidgetItem:

@@ -132,7 +132,7 @@ class Dialog(QDialog):
     """A dialog whose main button awaits `work` and closes when that succeeded; an error shows inside, nothing
     is lost.
 
-    Enter presses the main button, Esc cancels. Where the press needs `care`, Enter in a field only goes on to
+    Enter presses the main button, Esc closes. Where the press needs `care`, Enter in a field only goes on to
     the next one: the button itself is pressed, or Ctrl+Enter.
     """
 

@@ -1,8 +1,9 @@
 """The one route from the app to the person: notes that pass, and errors that stay until they are closed.
 
 A window has one `Messages`. Notes stand at its foot for a few seconds. An error stays, with what to do next
-and Details to copy, until it is closed (Esc closes the newest) or the same work is tried again. Everything is
-also kept in `history`, which the inbox shows, the newest last.
+and Details to copy, until it is closed (Esc closes the newest) or its cause is gone: the same work succeeds,
+its screen is closed, or the node is reachable again. Everything is also kept in `history`, which the inbox
+shows, the newest last.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from PySide6.QtCore import QEvent, QObject, Qt, QTimer, Signal
 from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent, QGuiApplication, QKeyEvent
 from PySide6.QtWidgets import QFrame, QPlainTextEdit, QWidget
 
-from lms_desktop.client.errors import ClientError
+from lms_desktop.client.errors import ClientError, NodeUnreachable
 from lms_desktop.translation import _
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.widgets import TONE_ICONS, button, column, icon_button, label, named, row
@@ -28,6 +29,8 @@ SECONDS_SHOWN = 5
 SECONDS_WITH_ACTION = 15  # to read it, think, and reach the button
 MAX_SHOWN = 3
 MAX_KEPT = 200
+CONNECTION = "connection"
+"""Emit `Messages.worked` with this to dismiss every error that an unreachable node caused."""
 
 log = logging.getLogger(__name__)
 
@@ -51,6 +54,7 @@ class Message:
     action: Action | None = None
     at: datetime | None = None
     source: str = ""  # names the work that failed
+    disconnected: bool = False
 
     @property
     def stays(self) -> bool:
@@ -98,7 +102,7 @@ class Messages(QObject):
 
     def error(self, error: BaseException, source: str = "") -> None:
         """Tell what failed and what to do next; `source` names the work, for `worked` to take it back."""
-        message = replace(explain(error), source=source)
+        message = replace(explain(error), source=source, disconnected=isinstance(error, NodeUnreachable))
         if message.details:
             log.error("unexpected error in a view", exc_info=error)
         self._post(message)
@@ -208,7 +212,7 @@ class Toasts(QWidget):
 
     def _take_back(self, source: str) -> None:
         for toast in self.shown():
-            if toast.message.source == source:
+            if toast.message.source == source or (source == CONNECTION and toast.message.disconnected):
                 self._close(toast)
 
     def clear(self) -> None:

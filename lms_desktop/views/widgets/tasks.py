@@ -22,6 +22,7 @@ class Tasks:
     def __init__(self, messages: Messages) -> None:
         self._messages = messages
         self._running: dict[asyncio.Task[Any], str] = {}
+        self._errors: dict[str, str] = {}  # the key of the work, by the source of its error message
 
     def start(
         self,
@@ -39,7 +40,7 @@ class Tasks:
         if key:
             for task in [task for task, other in self._running.items() if other == key]:
                 task.cancel()
-        task = asyncio.get_event_loop().create_task(self._guard(work, busy, on_error))
+        task = asyncio.get_event_loop().create_task(self._guard(work, key, busy, on_error))
         self._running[task] = key
         task.add_done_callback(lambda done: self._end(done, work))
         return task
@@ -51,6 +52,7 @@ class Tasks:
     async def _guard(
         self,
         work: Coroutine[Any, Any, Any],
+        key: str,
         busy: QWidget | None,
         on_error: Callable[[Exception], bool] | None,
     ) -> Any:
@@ -65,16 +67,24 @@ class Tasks:
         try:
             result = await work
             self._messages.worked.emit(source)
+            if key:
+                self._dismiss_errors(key)
             return result
         except Exception as error:
             handled = on_error is not None and on_error(error)
             if not handled and not isinstance(error, SignedOut):
+                self._errors[source] = key
                 self._messages.error(error, source)
             return None
         finally:
             if busy is not None and isValid(busy):
                 busy.setEnabled(True)
                 go_on(busy.window())
+
+    def _dismiss_errors(self, key: str | None = None) -> None:
+        for source in [source for source, failed in self._errors.items() if key in (None, failed)]:
+            del self._errors[source]
+            self._messages.worked.emit(source)
 
     @property
     def running(self) -> tuple[asyncio.Task[Any], ...]:
@@ -86,7 +96,8 @@ class Tasks:
         return key in self._running.values()
 
     def cancel(self) -> None:
-        """End everything that still runs."""
+        """End everything that still runs, and dismiss the errors of what has failed."""
+        self._dismiss_errors()
         for task in list(self._running):
             task.cancel()
 

@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from PySide6.QtWidgets import QPlainTextEdit, QWidget
+from PySide6.QtCore import Signal
+from PySide6.QtWidgets import QMenu, QPlainTextEdit, QWidget
 
 from lms_desktop import files
 from lms_desktop.client.courses.asked import hint, in_words, is_asked
-from lms_desktop.client.errors import BadFile, ClientError
+from lms_desktop.client.errors import BadFile, BadInput, ClientError
 from lms_desktop.client.files import making
 from lms_desktop.client.files.file_names import in_short
 from lms_desktop.client.files.preflight import Preflight, renamed
-from lms_desktop.client.work import private
+from lms_desktop.client.work import private, unsubmitted, working_copies
 from lms_desktop.client.work import submit as api
 from lms_desktop.client.work.assignment import AssignmentDetails, withdraw
 from lms_desktop.protocol.local import ItemState, OutboxItem
@@ -32,12 +34,25 @@ from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.messages import explain
 from lms_desktop.views.widgets.tables import Column, Table
 from lms_desktop.views.widgets.tasks import Tasks
-from lms_desktop.views.widgets.widgets import Card, boxed, button, clear, column, label, named, relabel, row
+from lms_desktop.views.widgets.widgets import (
+    Banner,
+    Card,
+    as_given,
+    boxed,
+    button,
+    clear,
+    column,
+    label,
+    named,
+    relabel,
+    row,
+)
 from lms_desktop.views.work.parts import PartsDialog, TextDialog
 from lms_desktop.views.work.receipt import ReceiptBox
 from lms_desktop.views.work.waiting import StageProgress, copies_text
 
 FOLLOW_S = 600.0
+EDITED_SHOWN = 20
 FILES_SHOWN, REFUSED_SHOWN = 5, 3
 MADE = "work.pdf"  # such a file is made of typed text, and of several files
 PREVIEW_WIDTH, PREVIEW_HEIGHT = 760, 460
@@ -46,10 +61,13 @@ AROUND_PREVIEW = 160
 
 
 class HandIn(Card):
-    """The panel beside an assignment; the screen places its `receipt`.
+    """The panel beside an assignment; the screen places its `receipt`, and its `submit_bar` outside the
+    scrolling area.
 
     `changed` is called when the assignment should be loaded again.
     """
+
+    selection_shown = Signal(bool)
 
     def __init__(self, context: Context, tasks: Tasks, assignment: int, changed: Callable[[], None]) -> None:
         super().__init__(gap=12)
@@ -67,6 +85,7 @@ class HandIn(Card):
         self._failed = False
         self._status_refreshed = False
         self._closed = False
+        self._unchecked: Sequence[Path] = ()
         self._made: list[Path] = []  # folders with what is only here to be handed in
         self._typed: Path | None = None  # the one that was made of the text typed here
         self.problem = Problem(self)
@@ -96,6 +115,8 @@ class HandIn(Card):
         self.submit = button(
             _("&Submit"), "handin.submit", kind="primary", symbol="send", on_click=self._submit
         )
+        self._reminder = Banner("", "warning", self.submit)
+        self.submit_bar = boxed(row(self._reminder, margins=(24, 8, 24, 12)))
         self._look = button(_("&Look at it"), "handin.look", symbol="file", on_click=self._show_file)
         self._other = button(_("Choose &another"), "handin.other", on_click=self.start_over)
         self._review = boxed(
@@ -105,7 +126,7 @@ class HandIn(Card):
                 self._files,
                 self._replaces,
                 self.note,
-                row(self._other, self._look, None, self.submit),
+                row(self._other, self._look, None),
                 gap=10,
             )
         )
@@ -125,9 +146,16 @@ class HandIn(Card):
             self._kept,
             self._waits,
         )
-        for item in (self._title, self.problem, *self._parts):
+        for item in (self._title, self.problem, self._edited_box(), *self._parts):
             self.body.addWidget(item)
         self._show_only()
+
+    def _edited_box(self) -> QWidget:
+        opener = button(_("Add a file that you edited"), "handin.edited", symbol="edit")
+        self._edited_menu = named(QMenu(opener), "handin.edited.menu", _("Edited files"))
+        opener.setMenu(self._edited_menu)
+        self._edited = boxed(row(opener, None))
+        return self._edited
 
     def _choice_box(self) -> QWidget:
         """Where the work is chosen: dropped, typed, or a folder of it."""
@@ -169,15 +197,25 @@ class HandIn(Card):
 
     def _show_only(self, *widgets: QWidget) -> None:
         focus = self.window().focusWidget()
-        if focus is not None and self.isAncestorOf(focus):
+        if focus is not None and (self.isAncestorOf(focus) or focus is self.submit):
             self.setFocus()  # what is hidden would hand it to the sidebar
         self._title.setVisible(bool(self._title.text()))
         for widget in self._parts:
             widget.setVisible(widget in widgets)
+        self.submit_bar.setVisible(self._review in widgets)
+        if self._checked is not None and self._checked.identical:
+            self._reminder.say(_("The same as your last version: it need not be sent again"), "accent")
+        else:
+            self._reminder.say(_("Not submitted yet. Press Submit when your files are ready."), "warning")
+        self.selection_shown.emit(self._review in widgets)
+        self._show_edited()
 
     def show_page(self, page: AssignmentDetails) -> None:
         """Show where the hand-in stands, unless the person is in the middle of one."""
+        if self._page is None:
+            self.tasks.start(self._restore(), key="restore", on_error=self._on_bad_file)
         self._page = page
+        self.find_edited()
         self._show_asked(page.row.content)
         if page.pending and self._following is None:
             self._follow(page.pending[0])
@@ -199,7 +237,8 @@ class HandIn(Card):
 
     def _show_idle(self, page: AssignmentDetails) -> None:
         standing = page.standing
-        self._title.setText(_("Hand in") if standing is None else "")  # the receipt says that it is handed in
+        title = _("Hand in") if page.times.standing.excused else _("Not submitted yet")
+        self._title.setText(title if standing is None else "")  # the receipt says that it is handed in
         self.again.setVisible(page.times.takes_work)
         self.take_back.setVisible(page.times.may_withdraw)
         if standing is not None and (page.times.takes_work or page.times.may_withdraw):
@@ -212,6 +251,56 @@ class HandIn(Card):
 
     # Choosing
 
+    async def _restore(self) -> None:
+        """Show the files that were chosen earlier, as they are now."""
+        selection = (await unsubmitted.selections(self.session)).get(self._assignment)
+        if selection is None:
+            return
+        if selection.files:
+            await self._restore_files(selection)
+        if selection.unchecked:
+            self.take([Path(os.fsdecode(path)) for path in selection.unchecked])
+            await self._remember(self._checked)
+
+    async def _restore_files(self, selection: unsubmitted.SelectionDraft) -> None:
+        try:
+            checked = await api.check(
+                self.session, assignment=self._assignment, paths=(), beside=selection.files
+            )
+        except (BadFile, BadInput) as error:  # keep the selection: a USB stick may only be unplugged
+            self._on_bad_file(error)
+            checked = api.CheckedWork(selection.files)
+        if self._checked is None and self._following is None and not self._saving:
+            self._typed = Path(os.fsdecode(selection.typed)) if selection.typed else None
+            self.show_checked(checked, restored=True)
+
+    async def _remember(self, checked: api.CheckedWork | None, unchecked: Sequence[Path] = ()) -> None:
+        chosen = () if checked is None or checked.identical else checked.files
+        if not (chosen or unchecked):
+            await unsubmitted.forget(self.session, self._assignment)
+        else:
+            version = max((row.number for row in self._page.versions), default=0) if self._page else 0
+            selection = unsubmitted.SelectionDraft(
+                chosen, version, os.fsencode(self._typed or ""), tuple(map(os.fsencode, unchecked))
+            )
+            await unsubmitted.save(self.session, self._assignment, selection)
+        self.context.refresh_status()
+
+    def find_edited(self) -> None:
+        """Offer the files that the student has edited in another program."""
+        self.tasks.start(self._offer_edited(), key="edited")
+
+    async def _offer_edited(self) -> None:
+        edited = await asyncio.to_thread(working_copies.edited, self.session)
+        self._edited_menu.clear()
+        for file in edited[:EDITED_SHOWN]:
+            self._edited_menu.addAction(as_given(file.name), lambda path=file.path: self.take((path,)))
+        self._show_edited()
+
+    def _show_edited(self) -> None:
+        choosing = not (self._choice.isHidden() and self._review.isHidden())
+        self._edited.setVisible(choosing and not self._edited_menu.isEmpty())
+
     def _offer_again(self) -> None:
         self._title.setText(_("Hand in a new version"))
         self._show_only(self._choice)
@@ -220,6 +309,7 @@ class HandIn(Card):
     def take(self, paths: Sequence[Path]) -> None:
         """Take files that were dropped or chosen, and those in folders, to the ones chosen before."""
         self.problem.say(_("The files are checked ..."), "accent")
+        self._unchecked = paths
         self.setFocus()  # what is disabled would hand it to the sidebar
         self._choice.setEnabled(False)
         self.tasks.start(self._check(paths), key="check", on_error=self._on_bad_file)
@@ -272,7 +362,7 @@ class HandIn(Card):
 
     @property
     def _text_name(self) -> str:
-        return f"text/{self._assignment}"
+        return f"{unsubmitted.TEXT}{self._assignment}"
 
     @property
     def _note_name(self) -> str:
@@ -317,8 +407,11 @@ class HandIn(Card):
             self.drop.choose.setFocus()
         return not message.details
 
-    def show_checked(self, checked: api.CheckedWork) -> None:
-        """Show what was found in the files."""
+    def show_checked(self, checked: api.CheckedWork, *, restored: bool = False) -> None:
+        """Show what was found in the files, and remember the selection unless it was just `restored`."""
+        if not restored:
+            self._unchecked = ()
+            self.context.later(self._remember(checked))
         self._checked = checked
         several = len(checked.files) != 1
         clear(self._checks)
@@ -336,7 +429,7 @@ class HandIn(Card):
         relabel(self._keep, ngettext("Keep {n} file t&oo", "Keep {n} files t&oo", count).format(n=count))
         self._keep.setVisible(count > 0)
         standing = self._page.standing if self._page else None
-        self._title.setText(_("Hand in a new version") if standing else _("Hand in"))
+        self._title.setText(_("Hand in a new version") if standing else _("Not submitted yet"))
         times = self._page.times if self._page else None
         words = times.replacing(standing.number) if times and standing else ""
         self._replaces.setText(words)
@@ -357,6 +450,7 @@ class HandIn(Card):
 
     def start_over(self) -> None:
         """Forget the chosen files."""
+        self.context.later(self._remember(None))
         self._checked = None
         self._discard()
         if self._failed:
@@ -410,6 +504,9 @@ class HandIn(Card):
         self._saving = False
         self._checked = None
         self._discard()
+        contents = [(chosen.path, chosen.file.sha256) for chosen in checked.files]
+        await asyncio.to_thread(working_copies.mark_exported, self.session, contents)
+        await self._remember(None)
         await asyncio.to_thread(self.session.drafts.forget, self._note_name)
         if not self._closed:
             self._kept_note.done()
@@ -522,7 +619,9 @@ class HandIn(Card):
     def close_panel(self) -> None:
         """The screen goes; a hand-in that is under way, or is to go on later, does not."""
         self._closed = True
-        if not (self._saving or self._failed):
+        if self._unchecked and self.tasks.runs("check"):
+            self.context.later(self._remember(self._checked, self._unchecked))
+        elif self._checked is None:
             self._discard()
 
 
@@ -544,7 +643,7 @@ def _where_kept(step: api.HandInStep) -> str:
 
 def _findings(checked: api.CheckedWork) -> Iterator[tuple[str, str, str]]:
     """What was found, line by line: a symbol, its tone, and the words."""
-    good = "check-circle", "success"
+    good = "file", "muted"  # green ticks are for submitted work only
     only = checked.files[0] if len(checked.files) == 1 else None
     if only is None:
         words = ngettext("{n} file, {size}", "{n} files, {size}", len(checked.files))

@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from PySide6.QtCore import Qt
+from PySide6.QtCore import Qt, Signal
 from PySide6.QtWidgets import QAbstractItemView, QListWidget, QListWidgetItem, QPlainTextEdit, QWidget
 
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.files import making as api
 from lms_desktop.client.files.preflight import check_count
 from lms_desktop.translation import N_, _, ngettext, whole
-from lms_desktop.views.screen.kept import KeptText
+from lms_desktop.views.screen.kept import KeptForm, KeptText
 from lms_desktop.views.screen.page import Context
 from lms_desktop.views.widgets.dialogs import Dialog, field, open_files
 from lms_desktop.views.widgets.formats import size_text
@@ -59,6 +60,8 @@ class _MakeDialog(Dialog):
 class PartsDialog(_MakeDialog):
     """Files in a list, moved up and down by buttons, by Alt and the arrow keys, or dragged."""
 
+    draft_changed = Signal()
+
     def __init__(
         self, parent: QWidget, context: Context, paths: Sequence[Path], name: str, taken: Taken
     ) -> None:
@@ -90,6 +93,16 @@ class PartsDialog(_MakeDialog):
             self.busy,
         )
         self.add_files(tuple(paths))
+        KeptForm(self, context, self.draft_text())
+
+    def draft_text(self) -> str:
+        """Return the paths, in order, as JSON."""
+        return json.dumps([str(path) for path in self.parts()])
+
+    def restore_draft(self, text: str) -> None:
+        """List the paths from `draft_text`."""
+        self.list.clear()
+        self.add_files([Path(path) for path in json.loads(text)])
 
     def add_files(self, paths: Sequence[Path]) -> None:
         """Put files at the end of the list; more than one PDF may hold are refused, all of them."""
@@ -140,6 +153,7 @@ class PartsDialog(_MakeDialog):
         self.down.setEnabled(0 <= line < count - 1)
         self.away.setEnabled(line >= 0)
         self.main.setEnabled(count > 0)
+        self.draft_changed.emit()
         size = 0
         for path in self.parts():
             try:
@@ -185,4 +199,5 @@ class TextDialog(_MakeDialog):
     def done(self, result: int) -> None:
         """Close; what was typed in the last moment is kept."""
         self.kept.flush()
+        self.context.refresh_status()
         super().done(result)

@@ -35,6 +35,7 @@ from lms_desktop.views.widgets.widgets import (
     Banner,
     Card,
     Scroll,
+    boxed,
     button,
     clear,
     column,
@@ -91,6 +92,7 @@ class AssignmentPage(Page):
         for box in (self._grade, self._versions):
             box.setLayout(column())
         self.hand_in = HandIn(context, self.tasks, self._assignment, self.refresh)
+        self.hand_in.selection_shown.connect(self._on_selection_shown)
         panel = QWidget()
         panel.setMinimumWidth(LEAST_PANEL)
         panel.setMaximumWidth(PANEL_WIDTH)
@@ -104,7 +106,8 @@ class AssignmentPage(Page):
         head = column(
             row(self._title, self._state, self._claim, self._ask, gap=12, stretch=0), self._facts, gap=4
         )
-        self.set_content(Scroll(head, columns, None, gap=16))
+        page = Scroll(head, columns, None, gap=16)
+        self.set_content(boxed(column(page, self.hand_in.submit_bar, gap=0, stretch=0)))
 
     async def load(self) -> None:
         """Ask and show; a grade that is seen here is no longer new."""
@@ -241,6 +244,14 @@ class AssignmentPage(Page):
         if self._page is not None:
             row = self._page.row
             self.context.go(Place("ask", row.course, row.content.title, self._assignment))
+
+    def _on_selection_shown(self, shown: bool) -> None:
+        # The green status of an earlier version would read as if it applied to the new files.
+        self._state.setHidden(shown and self._page is not None and self._page.standing is not None)
+
+    def on_files_edited(self) -> None:
+        """Offer them for submission."""
+        self.hand_in.find_edited()
 
     def close_page(self) -> None:
         """End the screen's work."""

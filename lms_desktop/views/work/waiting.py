@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QProgressBar, QWidget
 
+from lms_desktop.client.files.file_names import in_short
 from lms_desktop.client.grading.rewrap import awaited
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.work import unsubmitted, working_copies
 from lms_desktop.client.work.submit import HandInStep, unfinished
 from lms_desktop.protocol.local import ItemState, NodeStatus, OutboxItem
 from lms_desktop.school.outcomes import sentence
@@ -185,6 +188,18 @@ def standing_text(older: str, status: NodeStatus, role: Role = Role.STUDENT) -> 
     return older or status.cut_off
 
 
+async def _local_work_text(session: Session) -> str:
+    lines = []
+    if titles := await unsubmitted.titles(session):
+        text = _("Not submitted yet: {names}. Your instructor cannot see this work.")
+        lines.append(text.format(names=in_short(list(titles.values()))))
+    edited = await asyncio.to_thread(working_copies.edited, session)
+    if names := [file.name for file in edited if not file.exported]:
+        text = _("Only on this computer: {names}. See “Edited files” in the menu under your name.")
+        lines.append(text.format(names=in_short(names)))
+    return "\n".join(lines)
+
+
 class WaitingDialog(Dialog):
     """The list behind the status pill."""
 
@@ -214,18 +229,22 @@ class WaitingDialog(Dialog):
         self._cut_off = Banner("", "warning")
         self._table.hide()
         self._hint.hide()
-        self.add(self._refused, self._cut_off, self._hint, self._table, self._empty)
+        self._local = Banner("", "warning")
+        self.add(self._local, self._refused, self._cut_off, self._hint, self._table, self._empty)
         self._timer = QTimer(self, interval=LOOK_MS)
         self._timer.timeout.connect(self._look)
         self._timer.start()
         self._look()
 
     def _look(self) -> None:
-        self.tasks.start(self._load(), key="load")
+        if not self.tasks.runs("load"):
+            self.tasks.start(self._load(), key="load")
 
     async def _load(self) -> None:
         items = await all_waiting(self._session)
         refused = await refused_text(self._session)
+        local = await _local_work_text(self._session)
+        self._local.say(local, "warning")
         school = await self._session.status()
         self._cut_off.say(school.cut_off, "warning")
         self._refused.say(refused, "danger")
@@ -234,7 +253,7 @@ class WaitingDialog(Dialog):
         self._table.fit(8)
         self._table.setVisible(bool(items))
         self._hint.setVisible(bool(items))
-        self._empty.setVisible(not (items or refused))
+        self._empty.setVisible(not (items or refused or local))
         self.fit()
 
 

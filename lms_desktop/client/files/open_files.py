@@ -1,0 +1,62 @@
+"""Best-effort detection of files that other programs have open. Every function blocks.
+
+An editor that reads a file into memory and closes it leaves no trace, except perhaps on its command line.
+"""
+
+import contextlib
+import os
+import time
+from collections.abc import Collection
+from pathlib import Path
+
+import psutil
+
+from lms_desktop import files
+
+STALE_LOCK_S = 12 * 3600
+
+
+def is_lock_file(path: Path) -> bool:
+    """Return whether this is a lock file of LibreOffice or Microsoft Office."""
+    return path.name.startswith((".~lock.", "~$"))
+
+
+def being_edited(paths: Collection[Path]) -> set[Path]:
+    """Return the paths that have a fresh lock file or are open for writing."""
+    oldest = max(psutil.boot_time(), time.time() - STALE_LOCK_S)
+    locked = {path for path in paths if _has_lock_file(path, oldest)}
+    if os.name == "nt":  # listing handles is slow and incomplete there
+        return locked | set(filter(_has_sharing_violation, paths))
+    written: set[str] = set()
+    for process in psutil.process_iter():
+        with contextlib.suppress(psutil.Error, OSError):
+            written.update(file.path for file in process.open_files() if getattr(file, "mode", "w") != "r")
+    return locked | {path for path in paths if str(path.resolve()) in written}
+
+
+def probably_open(paths: Collection[Path]) -> set[Path]:
+    """Return the paths that are being edited, or with which a running program was started."""
+    if not paths:
+        return set()
+    arguments: set[str] = set()
+    for process in psutil.process_iter():
+        with contextlib.suppress(psutil.Error, OSError):
+            arguments.update(process.cmdline())
+    return being_edited(paths) | {path for path in paths if {str(path), path.absolute().as_uri()} & arguments}
+
+
+def _has_lock_file(path: Path, oldest: float) -> bool:
+    # Word replaces up to two leading characters of a long name.
+    for name in (f".~lock.{path.name}#", *(f"~${path.name[skip:]}" for skip in range(3))):
+        with contextlib.suppress(OSError):
+            if path.with_name(name).stat().st_mtime > oldest:
+                return True
+    return False
+
+
+def _has_sharing_violation(path: Path) -> bool:
+    try:
+        files.replace(path, path)
+    except OSError as error:
+        return isinstance(error, PermissionError)
+    return False

@@ -1,0 +1,101 @@
+"""Work that a student has prepared on this computer but not submitted: chosen files and typed answers."""
+
+import asyncio
+from typing import Annotated
+
+from msgspec import Meta
+
+from lms_desktop.client.courses.course import assignment_row
+from lms_desktop.client.drafts import in_order
+from lms_desktop.client.errors import BadInput
+from lms_desktop.client.files.preflight import Preflight
+from lms_desktop.client.session import Session
+from lms_desktop.client.work import submit, working_copies
+from lms_desktop.client.work.assignment import assignment_of
+from lms_desktop.school.submissions import Submission, SubmissionRow
+from lms_desktop.trust.wire import Record
+
+TEXT = "text/"
+"""Prefix of the draft that holds a typed answer; the assignment's number follows."""
+_SELECTION = "selection/"
+
+
+class SelectionDraft(Record):
+    """The files chosen for an assignment.
+
+    Attributes:
+        files: As they were when chosen; check them again before use.
+        version: The latest submitted version at that time, or 0. A later one supersedes the selection.
+        typed: Path of the PDF that was generated from a typed answer, or empty.
+        unchecked: Paths that were still being checked when the student left the page.
+    """
+
+    files: Annotated[tuple[Preflight, ...], Meta(max_length=10_000)]
+    version: int
+    typed: bytes = b""
+    unchecked: Annotated[tuple[bytes, ...], Meta(max_length=10_000)] = ()
+
+
+async def save(session: Session, assignment: int, selection: SelectionDraft) -> None:
+    """Store a selection as an encrypted draft. Files that the app generated for it survive sign-out.
+
+    Raises:
+        DocumentFailed: The disk cannot be written.
+    """
+    drafts = session.drafts
+
+    def write() -> None:
+        drafts.keep(f"{_SELECTION}{assignment}", selection)
+        parents = {parent for file in selection.files for parent in file.path.parents}
+        for folder in parents.intersection(session.private.glob("*")):
+            working_copies.protect(session, folder)
+
+    await in_order(write)
+
+
+async def forget(session: Session, assignment: int) -> None:
+    """Remove the stored selection, but not its files."""
+    await in_order(session.drafts.forget, f"{_SELECTION}{assignment}")
+
+
+async def selections(session: Session) -> dict[int, SelectionDraft]:
+    """Return the stored selections by assignment, without those that are being or have been submitted."""
+    assignments = await _assignments(session, _SELECTION)
+    submitting = {item.assignment for item in await submit.unfinished(session)} if assignments else set()
+    result = {}
+    for assignment in assignments - submitting:
+        selection = await asyncio.to_thread(session.drafts.load, f"{_SELECTION}{assignment}", SelectionDraft)
+        if selection is not None and await _latest_version(session, assignment) <= selection.version:
+            result[assignment] = selection
+    return result
+
+
+async def titles(session: Session) -> dict[int, str]:
+    """Return the titles, by number, of the current assignments that have unsubmitted work here."""
+    assignments = set(await selections(session))
+    if typed := await _assignments(session, TEXT):
+        sending = {
+            await assignment_of(session, item)
+            for item in await session.pending()
+            if item.kind == Submission.KIND
+        }
+        assignments |= {number for number in typed - sending if not await _latest_version(session, number)}
+    result = {}
+    for assignment in sorted(assignments):
+        try:
+            row = await assignment_row(session, assignment)
+        except BadInput:  # unpublished since
+            continue
+        if not row.archived:
+            result[assignment] = row.content.title
+    return result
+
+
+async def _assignments(session: Session, prefix: str) -> set[int]:
+    drafts = session.drafts
+    return await in_order(lambda: {int(name.removeprefix(prefix)) for name in drafts.names(prefix)})
+
+
+async def _latest_version(session: Session, assignment: int) -> int:
+    rows = await session.query(SubmissionRow, "submissions", assignment, session.person.number, ())
+    return max((row.number for row in rows), default=0)

@@ -1,0 +1,166 @@
+"""Dialogs about work that exists only on this computer: edited files, and the reminder at sign-out."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from PySide6.QtWidgets import QListWidget, QWidget
+
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.files.file_names import in_short
+from lms_desktop.client.files.open_files import probably_open
+from lms_desktop.client.session import Session
+from lms_desktop.client.work import unsubmitted, working_copies
+from lms_desktop.client.work.working_copies import EditedFile
+from lms_desktop.translation import _
+from lms_desktop.views.reading.file_actions import FileActions
+from lms_desktop.views.screen.page import Context, Place
+from lms_desktop.views.widgets.dialogs import Dialog, YesOrNo, confirm, open_folder
+from lms_desktop.views.widgets.formats import now_ms, when
+from lms_desktop.views.widgets.widgets import Banner, button, label, named, relabel, row
+
+NODE_TIMEOUT_S = 5.0
+
+
+@dataclass(frozen=True, slots=True)
+class Reminders:
+    """Titles of unsubmitted assignments by number, and names of open and of edited files."""
+
+    assignments: dict[int, str]
+    open_files: list[str]
+    edited_files: list[str]
+
+    def __bool__(self) -> bool:
+        return bool(self.assignments or self.open_files or self.edited_files)
+
+
+async def reminders(session: Session) -> Reminders:
+    """Return what the user should know before leaving. An unreachable node does not prevent sign-out."""
+    assignments = {}
+    with contextlib.suppress(ClientError, TimeoutError):
+        async with asyncio.timeout(NODE_TIMEOUT_S):
+            assignments = await unsubmitted.titles(session)
+    still_open = await asyncio.to_thread(lambda: probably_open(working_copies.modification_times(session)))
+    edited = await asyncio.to_thread(working_copies.edited, session)
+    return Reminders(
+        assignments,
+        sorted(path.name for path in still_open),
+        [file.name for file in edited if not file.exported and file.path not in still_open],
+    )
+
+
+class ReminderDialog(Dialog):
+    """Accepted if the user leaves anyway; `action` is the text of that button."""
+
+    def __init__(self, parent: QWidget, context: Context, pending: Reminders, action: str) -> None:
+        super().__init__(parent, "reminder", _("Before you leave"), action, context.messages)
+        relabel(self.cancel, _("Go &back"))
+        for text, names in (
+            (
+                _("Not submitted yet: {names}. Your instructor cannot see this work."),
+                list(pending.assignments.values()),
+            ),
+            (
+                _(
+                    "Still open in another program: {names}. Save and close it first, or the next person at "
+                    "this computer can read it."
+                ),
+                pending.open_files,
+            ),
+            (
+                _("Edited, and only on this computer: {names}. Save and close it if it is still open."),
+                pending.edited_files,
+            ),
+        ):
+            if names:
+                self.add(Banner(text.format(names=in_short(names)), "warning"))
+        self.add(label(_("You can continue the next time you sign in on this computer."), wrap=True))
+        if pending.assignments:
+            place = Place("assignment", *next(iter(pending.assignments.items())))
+            self.cancel.clicked.connect(lambda: context.go(place))
+        self.cancel.setFocus()
+
+
+class EditedFilesDialog(Dialog):
+    """Open, save or delete edited working copies. Closing it keeps them."""
+
+    def __init__(
+        self, parent: QWidget, context: Context, files: Sequence[EditedFile], changed: Callable[[], None]
+    ) -> None:
+        super().__init__(parent, "edited", _("Edited files"), _("&Close"), context.messages, width=620)
+        self.cancel.hide()
+        self._context = context
+        self._changed = changed
+        self.list = named(QListWidget(), "edited.files", _("Edited files"))
+        self.list.setSelectionMode(QListWidget.SelectionMode.ExtendedSelection)
+        self.list.itemSelectionChanged.connect(self._enable)
+        actions = FileActions(self, context, self.tasks)
+        self._open = button(
+            _("&Open"),
+            "edited.open",
+            symbol="open",
+            on_click=lambda: actions.reopen(self._selected()[0].path),
+        )
+        self._save = button(
+            _("&Save a copy ..."), "edited.save", symbol="download", on_click=self._ask_folder
+        )
+        self._delete = button(_("&Delete ..."), "edited.delete", symbol="close", on_click=self._ask_delete)
+        text = _(
+            "Files that you edit in another program stay on this computer until you delete them. "
+            "Saving a file does not submit it."
+        )
+        self.add(label(text, wrap=True), self.list, row(self._open, self._save, self._delete, None))
+        self._show(files)
+
+    def _show(self, files: Sequence[EditedFile]) -> None:
+        self.list.clear()
+        self._files = files
+        for file in files:
+            self.list.addItem(
+                f"{file.name}  ·  {when(int(file.saved_at * 1000), self._context.zone, now_ms())}"
+            )
+        self.list.setCurrentRow(0)
+        self._enable()
+
+    def _selected(self) -> list[EditedFile]:
+        return [self._files[index.row()] for index in self.list.selectedIndexes()]
+
+    def _enable(self) -> None:
+        count = len(self.list.selectedIndexes())
+        self._open.setEnabled(count == 1)
+        self._save.setEnabled(count > 0)
+        self._delete.setEnabled(count > 0)
+
+    def _ask_folder(self) -> None:
+        open_folder(
+            self,
+            _("Choose a folder"),
+            lambda folder: self.tasks.start(
+                self._export(folder), busy=self._save, on_error=self.show_problem
+            ),
+        )
+
+    async def _export(self, folder: Path) -> None:
+        files = self._selected()
+        await asyncio.to_thread(working_copies.export, self._context.session, files, folder)
+        self.problem.say(
+            _("Saved a copy: {name}").format(name=in_short([file.name for file in files])), "success"
+        )
+        self._changed()
+
+    def _ask_delete(self) -> None:
+        files = self._selected()
+
+        async def delete() -> None:
+            await asyncio.to_thread(working_copies.delete, files)
+            self._show([file for file in self._files if file not in files])
+            self._changed()
+
+        text = _("Your changes to {names} will be deleted from this computer.")
+        names = in_short([file.name for file in files])
+        question = YesOrNo(_("Delete your changes?"), text.format(names=names), _("&Delete"), danger=True)
+        confirm(self, "delete_edited", question, self.messages, delete)

@@ -1,0 +1,132 @@
+"""Edits to working copies are never lost, and are unreadable while their owner is signed out."""
+
+import io
+import os
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from lms_desktop.client.work import private, working_copies
+from lms_desktop.trust.errors import SealError
+from lms_desktop.trust.file_encryption import decrypt_file, encrypt_file
+from lms_desktop.trust.primitives import SEAL_OVERHEAD, SealingKey
+
+
+def user(data: Path, number: int, key: int) -> Any:
+    keys = SimpleNamespace(sealing=SealingKey(bytes([key]) * 32))
+    return SimpleNamespace(private=data / "private" / str(number), keys=keys)
+
+
+def sweep(data: Path) -> None:
+    working_copies.sweep(data, lambda: None)
+
+
+def restored(session: Any) -> dict[str, bytes]:
+    working_copies.restore(session)
+    return {file.name: file.path.read_bytes() for file in working_copies.edited(session)}
+
+
+def readable(data: Path, secret: bytes) -> bool:
+    return any(secret in path.read_bytes() + path.name.encode() for path in data.rglob("*") if path.is_file())
+
+
+@pytest.fixture
+def mia(tmp_path: Path) -> Any:
+    return user(tmp_path, 1, 1)
+
+
+@pytest.fixture
+def sheet(mia: Any) -> Path:
+    folder = working_copies.create(mia, b"assignment")
+    working_copies.add(folder, "week/planets.txt", b"????")
+    return folder / "week" / "planets.txt"
+
+
+def test_edited_and_new_files_are_encrypted_to_their_owner(tmp_path: Path, mia: Any, sheet: Path) -> None:
+    before = sheet.stat()
+    sheet.write_bytes(b"Mars")
+    os.utime(sheet, ns=(before.st_atime_ns, before.st_mtime_ns))  # same size, same time
+    sheet.with_name("saved as.txt").write_bytes(b"Mars, Venus")
+    private.clean(mia.private)
+    sweep(tmp_path)
+    assert not readable(tmp_path, b"Mars")
+    assert not readable(tmp_path, b"planets")
+    for stranger in (user(tmp_path, 2, 2), user(tmp_path, 1, 3)):
+        assert restored(stranger) == {}
+        private.clean(stranger.private)
+    for _sign_in in range(2):
+        assert restored(mia) == {"week/planets.txt": b"Mars", "week/saved as.txt": b"Mars, Venus"}
+        sweep(tmp_path)
+
+
+def test_unchanged_copy_is_removed_and_a_later_save_is_kept(tmp_path: Path, mia: Any, sheet: Path) -> None:
+    working_copies.sweep(tmp_path, lambda: mia)
+    assert sheet.exists()
+    sweep(tmp_path)
+    sweep(tmp_path)
+    assert restored(mia) == {}
+    assert not sheet.exists()
+    sheet.write_bytes(b"Mars")
+    sweep(tmp_path)
+    assert not sheet.exists()
+    assert restored(mia) == {"week/planets.txt": b"Mars"}
+
+
+def test_later_saves_never_replace_the_version_from_sign_out(tmp_path: Path, mia: Any, sheet: Path) -> None:
+    for second, content in enumerate((b"Mars", b"Ma", b""), 1_700_000_000):
+        sheet.write_bytes(content)
+        os.utime(sheet, (second, second))
+        sweep(tmp_path)
+    assert restored(mia) == {"week/planets.txt": b"", "week/planets (earlier version).txt": b"Mars"}
+
+
+@pytest.mark.parametrize("name", [".~lock.planets.txt#", "~$anets.txt"])
+def test_locked_file_stays_until_the_lock_is_stale(tmp_path: Path, mia: Any, sheet: Path, name: str) -> None:
+    sheet.with_name(name).touch()
+    sheet.write_bytes(b"Mars")
+    sweep(tmp_path)
+    assert sheet.exists()
+    os.utime(sheet.with_name(name), (1_000_000_000, 1_000_000_000))
+    sweep(tmp_path)
+    assert not sheet.exists()
+    assert restored(mia) == {"week/planets.txt": b"Mars"}
+
+
+def test_writes_through_an_open_handle_are_kept(tmp_path: Path, mia: Any, sheet: Path) -> None:
+    with sheet.open("r+b") as handle:
+        sweep(tmp_path)
+        handle.write(b"Mars")
+    sweep(tmp_path)
+    assert restored(mia) == {"week/planets.txt": b"Mars"}
+
+
+def test_file_stays_if_it_cannot_be_encrypted(tmp_path: Path, sheet: Path) -> None:
+    sheet.write_bytes(b"Mars")
+    next(tmp_path.rglob("owner")).write_bytes(b"damaged")
+    sweep(tmp_path)
+    assert sheet.read_bytes() == b"Mars"
+
+
+def test_opening_again_keeps_the_edits(mia: Any, sheet: Path) -> None:
+    sheet.write_bytes(b"Mars")
+    assert working_copies.add(working_copies.create(mia, b"assignment"), "week/planets.txt", b"????")
+    assert sheet.read_bytes() == b"Mars"
+
+
+def test_planted_file_cannot_leave_its_folder(tmp_path: Path, mia: Any, sheet: Path) -> None:
+    with next(tmp_path.rglob("owner")).with_name("planted.enc").open("wb") as sink:
+        encrypt_file(mia.keys.sealing.public, b"../outside", io.BytesIO(b"payload"), sink)
+    assert restored(mia) == {}
+    assert not readable(tmp_path, b"payload")
+
+
+@pytest.mark.parametrize("size", [0, 1 << 20, (1 << 20) + 1])
+def test_encryption_round_trips_and_detects_truncation(mia: Any, size: int) -> None:
+    key, encrypted, plain = mia.keys.sealing, io.BytesIO(), io.BytesIO()
+    encrypt_file(key.public, b"name", io.BytesIO(bytes(size)), encrypted)
+    assert decrypt_file(key, io.BytesIO(encrypted.getvalue()), plain) == b"name"
+    assert plain.getvalue() == bytes(size)
+    with pytest.raises(SealError):
+        decrypt_file(key, io.BytesIO(encrypted.getvalue()[:-SEAL_OVERHEAD]), plain)
