@@ -125,7 +125,7 @@ class SchoolNode:
         dropped = DroppedAlarm(links.dropped, host.alarms, self._name_of)
         self._ticks = *(part.tick for part in ticking), work.planned.tick, dropped.tick
         closing = renewal, rollback_check, restarted, removal, upkeep, missing, nightly, tutoring, whereabouts
-        last = feed_client.close, feed_server.close, host.hand_over, work.close, membership.close
+        last = feed_client.close, feed_server.close, host.hand_over, work.close
         self._closes = *(part.close for part in closing), *last
 
     def _open_outbox(self) -> Outbox:

@@ -57,7 +57,7 @@ class Flood:
             while True:
                 await asyncio.sleep(to_beat(LOOK_S))
                 for key in self._links.costs.excessive(time.monotonic()):
-                    await self._links.shut_out(key)
+                    self._links.shut_out(key)
                 held = self._held()
                 usual = min(usual, held)
                 if held > usual + ROOM and not await self._shrinks_to(usual + ROOM):

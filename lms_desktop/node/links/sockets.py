@@ -59,13 +59,15 @@ def dialer(
     address: str,
     *,
     high_water: int,
+    probe: bool = False,
 ) -> zmq.Socket[bytes]:
     """A DEALER that keeps connecting to the one server whose key is pinned, ever more rarely while it
     fails. Raises PeerError (`unreachable`) for what is no address: machines choose what they say of
-    themselves."""
+    themselves. With `probe`, each new connection starts with an empty message."""
     socket = context.socket(zmq.DEALER)
     _bound(socket, high_water)
     socket.setsockopt(zmq.IMMEDIATE, 1)
+    socket.setsockopt(zmq.PROBE_ROUTER, int(probe))
     socket.setsockopt(zmq.RECONNECT_IVL, 200)
     socket.setsockopt(zmq.RECONNECT_IVL_MAX, 10_000)
     socket.setsockopt(zmq.CURVE_SERVERKEY, server_key)

@@ -25,6 +25,7 @@ from msgspec.structs import replace
 from lms_desktop.loop import SocketReader, events
 from lms_desktop.node.errors import PeerError, RequestRefused
 from lms_desktop.node.links.admission import FILES_DOMAIN, PEER_DOMAIN, Admission
+from lms_desktop.node.links.connections import IncomingConnections
 from lms_desktop.node.links.costs import Costs
 from lms_desktop.node.links.sockets import Context, Listener, Watch, dialer, send
 from lms_desktop.node.machine.alarms import Alarms
@@ -237,7 +238,7 @@ class Caller:
     ) -> None:
         self._loop = loop
         self._address = address
-        self._socket = dialer(context, keys, server_key, address, high_water=FILES_QUEUE)
+        self._socket = dialer(context, keys, server_key, address, high_water=FILES_QUEUE, probe=True)
         self._reader = SocketReader(loop, self._socket, self._receive)
         self._monitor = self._socket.get_monitor_socket(zmq.EVENT_DISCONNECTED)
         self._watch = SocketReader(loop, self._monitor, self._disconnected)
@@ -347,6 +348,7 @@ class PeerLinks:
         self._frames: dict[int, bytes] = {}
         self._listeners: dict[str, Listener] = {}
         self._addresses: dict[str, str] = {}
+        self._incoming: dict[str, IncomingConnections] = {}
         self._peers: dict[int, Peer] = {}
         self._dialers: dict[int, zmq.Socket[bytes]] = {}
         self._dialled: dict[int, float] = {}
@@ -383,6 +385,7 @@ class PeerLinks:
             self._listeners[name] = listening
             self._addresses[name] = listening.address
         ports = [int(address.rpartition(":")[2]) for address in self._addresses.values()]
+        self._incoming = dict(zip(self._addresses, map(IncomingConnections, ports), strict=True))
         self.place = host, ports[0], ports[1]
         return ports[0], ports[1]
 
@@ -427,21 +430,31 @@ class PeerLinks:
         self.keep_dialled(self._kept)
 
     async def rebind(self, *ports: str) -> None:
-        """Drop every incoming connection (of these ports alone, where any are named): those of a machine that
-        was removed do not come back."""
+        """Drop every incoming connection (of these ports alone, where any are named)."""
         for name in ports or (CONSENSUS, FILES):
             await self._listeners[name].rebind()
 
-    async def shut_out(self, key: bytes) -> None:
-        """Drop the connections of this key's owner, and have none for a while. A ROUTER can only end all of
-        them: the others are back in a moment."""
+    def disconnect(self, key: bytes) -> None:
+        """Close the incoming connections of this CURVE key, and no others."""
+        self._headers.pop(key, None)
+        for connections in self._incoming.values():
+            connections.close(key)
+
+    def charge(self, machine: int, *, commands: int = 0, thread_s: float = 0.0) -> None:
+        """Add forwarded commands, or CPU seconds spent outside a message handler, to a peer's costs."""
+        peer = self._peers.get(machine)
+        if peer is not None:
+            self.costs.charge(peer.curve_public, commands, thread_s)
+
+    def shut_out(self, key: bytes) -> None:
+        """Disconnect the owner of this CURVE key and ban it temporarily."""
         machine = self.admission.machine(key)
         self.dropped.note(EXCESSIVE, machine)
         self.admission.shut_out(key, self.timeouts.peer_ban_s)
         if machine is not None:
             self._hang_up(machine)
             self._redials[machine] = self._loop.call_later(self.timeouts.peer_ban_s, self._dial_kept)
-        await self.rebind()
+        self.disconnect(key)
 
     async def connect_anew(self) -> None:
         """Drop every connection, those that this machine made as well."""
@@ -534,6 +547,7 @@ class PeerLinks:
                     peer.curve_public,
                     f"tcp://{peer.host}:{peer.port}",
                     high_water=CONSENSUS_QUEUE,
+                    probe=True,
                 )
             except PeerError:
                 self.dropped["no address"] += 1
@@ -621,7 +635,7 @@ class PeerLinks:
 
     def _deliver(self, key: bytes, frames: list[zmq.Frame]) -> None:
         """Give a message to whom it is for. Raises TrustError for a malformed one."""
-        sender = self._sender(key, frames)
+        sender = self._sender(CONSENSUS, key, frames)
         if sender is None:
             return
         if sender.token:
@@ -641,7 +655,7 @@ class PeerLinks:
         frames = listening.receive()
         began, key = time.thread_time(), _key(frames)
         try:
-            sender = self._sender(key, frames)
+            sender = self._sender(FILES, key, frames)
             asked = decode(Call, frames[2].bytes, limit=MAX_MESSAGE) if sender is not None else None
         except TrustError:
             self.dropped.note(MALFORMED, self.admission.machine(key))
@@ -658,15 +672,19 @@ class PeerLinks:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    def _sender(self, key: bytes, frames: list[zmq.Frame]) -> Sender | None:
+    def _sender(self, port: str, key: bytes, frames: list[zmq.Frame]) -> Sender | None:
         """Who sent this with that key, None where it is dropped. Raises WireError for a malformed header."""
-        if len(frames) != 3 or self._header is None:
-            raise WireError("A message has a header and a body.")
+        self._incoming[port].record(key, frames)
         machine = self.admission.machine(key) or 0
         token = 0 if machine else self.admission.token(key) or 0
-        if not machine and not token:
+        if not (machine or token) or self.admission.is_shut_out(key):
             self.dropped["not a member"] += 1
+            self.disconnect(key)
             return None
+        if len(frames) == 2 and not len(frames[1]):  # the probe of a new connection
+            return None
+        if len(frames) != 3 or self._header is None:
+            raise WireError("A message has a header and a body.")
         frame = frames[1].bytes
         known = self._headers.get(key)
         if known is not None and known[0] == frame:

@@ -5,7 +5,6 @@ anew, this machine tells the school when it has moved, and the leader asks autop
 configuration.
 """
 
-import asyncio
 import logging
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
@@ -69,15 +68,10 @@ class Membership:
         self._applied: deque[int] = deque([1 << 62], maxlen=3)
         self._changing = False
         self._untold: dict[Command, Envelope] = {}
-        self._rebinding: asyncio.Task[None] | None = None
         self._allowed: AllowList | None = None
         gossip.on_moved(self._hear_place)
         host.on_applied(lambda entries, outcomes: self._refresh_if_changed())
         self._refresh()
-
-    async def close(self) -> None:
-        if self._rebinding is not None:
-            await self._rebinding
 
     def tick(self) -> None:
         """What is due every second."""
@@ -162,9 +156,9 @@ class Membership:
             return
         self._allowed = allowed
         self._links.admission.allow(allowed)
-        gone = before is not None and set(before.machines) - set(machines)
-        if gone and (self._rebinding is None or self._rebinding.done()):
-            self._rebinding = asyncio.get_running_loop().create_task(self._links.rebind())
+        if before is not None:
+            for key in before.machines.keys() - machines.keys():
+                self._links.disconnect(key)
 
     def _remember(self) -> None:
         """Keep `school.json` up to date, once a second at most: a machine may say every second that it
