@@ -8,6 +8,7 @@ So a reader drains with NOBLOCK until nothing is left, and looks at EVENTS again
 import asyncio
 import logging
 import os
+import time
 from collections.abc import Callable
 from typing import cast
 
@@ -15,6 +16,8 @@ import zmq
 
 DRAIN_LIMIT = 256
 """Messages, or frames of long ones, that one socket may deliver before the others get their turn."""
+DRAIN_S = 0.01
+"""How long one socket may deliver in one loop iteration. A ROUTER takes its peers' messages in turn."""
 POLLIN = int(zmq.POLLIN)  # a plain number: combining flags of pyzmq's enum costs microseconds
 _log = logging.getLogger(__name__)
 
@@ -35,15 +38,20 @@ class SocketReader:
     """
 
     def __init__(
-        self, loop: asyncio.AbstractEventLoop, socket: zmq.Socket[bytes], receive: Callable[[], None]
+        self,
+        loop: asyncio.AbstractEventLoop,
+        socket: zmq.Socket[bytes],
+        receive: Callable[[], None],
+        now: Callable[[], float] = time.perf_counter,
     ) -> None:
         self._loop = loop
         self._socket = socket
         self._receive = receive
+        self._now = now
         self._planned = False
         self._closed = False
         self._descriptor = cast(int, socket.getsockopt(zmq.FD))
-        loop.add_reader(self._descriptor, self._drain)
+        loop.add_reader(self._descriptor, self._on_readable)
         self.recheck()
 
     def recheck(self) -> None:
@@ -59,21 +67,27 @@ class SocketReader:
             self._loop.remove_reader(self._descriptor)
             self._socket.close(linger=0)
 
+    def _on_readable(self) -> None:
+        if not self._planned:  # otherwise the socket would be drained twice in one iteration
+            self._drain()
+
     def _drain(self) -> None:
         self._planned = False
+        deadline = self._now() + DRAIN_S
         try:
             for _ in range(DRAIN_LIMIT):
                 if self._closed:
                     return
                 self._receive()
+                if self._now() >= deadline:
+                    break
         except zmq.Again:
             return
         except Exception:
             if self._socket.closed:
                 raise
             _log.exception("a message could not be handled")
-        self._planned = True
-        self._loop.call_soon(self._drain)
+        self.recheck()  # reading EVENTS also makes libzmq notice peers that were idle until now
 
 
 def events(socket: zmq.Socket[bytes]) -> int:

@@ -19,14 +19,21 @@ class Cost:
     messages: int = 0
     size: int = 0
     thread_s: float = 0.0
+    commands: int = 0
 
     def exceeds(self, most: "Cost") -> bool:
         """Whether it is more in any way."""
-        return self.messages > most.messages or self.size > most.size or self.thread_s > most.thread_s
+        return (
+            self.messages > most.messages
+            or self.size > most.size
+            or self.thread_s > most.thread_s
+            or self.commands > most.commands
+        )
 
 
-MOST: Final = Cost(messages=200_000, size=2 << 30, thread_s=SPAN_S / 2)
-"""In a span. No work of a school comes near: see `tests/bench`."""
+MOST: Final = Cost(messages=200_000, size=2 << 30, thread_s=SPAN_S / 2, commands=60_000)
+"""In a span. No work of a school comes near: see `tests/bench`. A full outbox that is retried every
+2 s forwards 50,000 commands."""
 
 
 class Costs:
@@ -41,6 +48,12 @@ class Costs:
         cost = self._spent[key]
         cost.messages += 1
         cost.size += size
+        cost.thread_s += thread_s
+
+    def charge(self, key: bytes, commands: int, thread_s: float) -> None:
+        """Count forwarded commands, and CPU seconds spent after their message was handled."""
+        cost = self._spent[key]
+        cost.commands += commands
         cost.thread_s += thread_s
 
     def excessive(self, now_s: float) -> list[bytes]:

@@ -83,6 +83,8 @@ class Admitter:
         envelope = Envelope.parse(asked.envelope)
         if envelope.author != (sender.token or sender.machine) or envelope.kind != MachineJoin.KIND:
             raise PeerError("refused", "A key may here only let a machine in")
+        if not self._ledger.is_signed(envelope):  # the leader would blame this machine for forwarding it
+            raise PeerError("refused", "The request to join has an invalid signature")
         command = decode(MachineJoin, envelope.body)
         code = await settle(self._ledger, self._proposals, envelope)
         machines = [each for each in self._ledger.machines() if each.active]
