@@ -359,7 +359,7 @@ class Session:
         return tuple(
             item
             for item in await self.outbox()
-            if item.state in (ItemState.SAVED, ItemState.SENDING, ItemState.ACCEPTED)
+            if item.state in (ItemState.SAVED, ItemState.SENDING, ItemState.ACCEPTED) and not item.finished
         )
 
     async def undecided(self) -> frozenset[int]:

@@ -400,7 +400,8 @@ class KeeperProgress(Extensible):
 class OutboxItem(Extensible):
     """One write of a person on this computer, and how far it has come. `code`, `index` and `stamp_ms` are the
     ledger's once there is an outcome; `holders` are the keepers that have the whole file of `manifest`, and
-    `copies` the machines that hold the write too, sealed, until the class can accept it."""
+    `copies` the machines that hold the write too, sealed, until the class can accept it. `finished`: the
+    outbox has nothing left to do for it; with too few storage nodes an item finishes as `accepted`."""
 
     author: int
     lane: bytes
@@ -416,6 +417,7 @@ class OutboxItem(Extensible):
     holders: Machines
     manifest: bytes | None
     copies: Machines
+    finished: bool = False
 
     @property
     def key(self) -> tuple[int, bytes, int]:

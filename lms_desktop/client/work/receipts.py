@@ -19,7 +19,7 @@ from lms_desktop.school.submissions import Submission, SubmissionRow
 from lms_desktop.translation import _, overheard, whole
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.errors import TrustError
-from lms_desktop.trust.receipts import FileReceipt, Receipt, Ticket
+from lms_desktop.trust.receipts import FileReceipt, Receipt, Ticket, tickets_needed
 from lms_desktop.trust.wire import decode, encode
 
 _POLL_S = 0.1
@@ -37,6 +37,7 @@ class ShownReceipt:
     signed_by: str
     version: SubmissionRow
     details: WorkDetails
+    can_become_safe: bool = True  # False with fewer than three storage nodes
 
 
 async def receipt(
@@ -48,18 +49,19 @@ async def receipt(
     """
     is_safe, raw, details = await receipt_of(session, version, safe=safe, timeout_s=timeout_s)
     parsed = FileReceipt.parse(raw).signed
-    names = {machine.machine: machine.name for machine in await session.query(MachineRow, "machines")}
+    machines = await session.query(MachineRow, "machines")
+    names = {machine.machine: machine.name for machine in machines}
+    lasting = [machine for machine in machines if machine.active and not machine.guest]
+    holders = _holders(parsed)
     return ShownReceipt(
         raw,
         parsed.code,
         ItemState.SAFE if is_safe else ItemState.ACCEPTED,
-        tuple(
-            names.get(keeper, _("machine {keeper}").format(keeper=keeper))
-            for keeper in sorted(_holders(parsed))
-        ),
+        tuple(machine.name for machine in lasting if machine.machine in holders),
         names.get(parsed.signer, _("machine {signer}").format(signer=parsed.signer)),
         version,
         details,
+        can_become_safe=tickets_needed(sum(machine.keeper for machine in lasting)) > 0,
     )
 
 
@@ -170,4 +172,6 @@ def _file_text(file: WorkFile) -> str:
 
 
 def _holders(receipt: Receipt) -> set[int]:
-    return {Ticket.parse(ticket).keeper for ticket in receipt.tickets}
+    """The attesting storage nodes, and the computer that the work was submitted on."""
+    origin = decode(Submission, Envelope.parse(receipt.envelope).body).machine
+    return {origin, *(Ticket.parse(ticket).keeper for ticket in receipt.tickets)}

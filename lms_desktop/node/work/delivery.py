@@ -97,7 +97,7 @@ class Delivery:
                 if not self._is_under_way(item):
                     self._take_up(item)
                     self._settle_known(self._lane(item))
-            elif item.state is ItemState.ACCEPTED and item.manifest is not None:
+            elif item.state is ItemState.ACCEPTED and item.manifest is not None and item.ended_ms is None:
                 self._keeping.follow(item, self._ready)
 
     def close(self) -> None:

@@ -4,11 +4,16 @@ A keeper checks who signed and whether he may, pulls the chunks (from the machin
 keepers), and signs its ticket when every chunk is fsynced. The asking node collects tickets: as many as
 the ledger demands, and within five seconds one more, which makes the submission safe. It goes on where it
 was after any restart: chunks and tickets are on disk.
+
+With fewer than three voters nothing can become safe. An accepted item then finishes once every storage node
+holds it, and is resumed when the cluster grows. Accepted items wait for changes instead of polling, so the
+work of an idle node does not depend on their number.
 """
 
 import asyncio
 import contextlib
 import logging
+from collections import defaultdict
 from collections.abc import Callable, Sequence
 from functools import partial
 
@@ -17,8 +22,10 @@ from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.consensus.host import Host
 from lms_desktop.node.errors import DiskFull, NodeError, PeerError
 from lms_desktop.node.ledger.erasing import file_of
+from lms_desktop.node.ledger.lanes import Key
 from lms_desktop.node.links.school_file import ThisMachine
 from lms_desktop.node.links.transport import Sender
+from lms_desktop.node.machine.loop import end, to_beat
 from lms_desktop.node.work.outbox import Outbox
 from lms_desktop.node.work.outbox_file import Item
 from lms_desktop.node.work.receipts import Receipts
@@ -27,11 +34,12 @@ from lms_desktop.protocol.peers import Fetching, GetRoom, Keep
 from lms_desktop.school import rulebook
 from lms_desktop.school.outcomes import Outcome as Code
 from lms_desktop.school.outcomes import sentence
+from lms_desktop.school.receipts import read_submission
 from lms_desktop.school.submissions import Submission
 from lms_desktop.trust.envelope import MAX_TICKETS, Envelope, envelope_hash
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.manifest import Manifest, manifest_hash
-from lms_desktop.trust.receipts import Ticket, is_safe, tickets_needed
+from lms_desktop.trust.receipts import Receipt, Ticket, is_safe, tickets_needed
 
 REFUSED = "refused"
 POLL_S = 0.25
@@ -39,6 +47,9 @@ ANSWER_S = 5.0
 RETRY_S = (0.2, 0.5, 1.0, 2.0, 5.0)
 REFUSED_S = 30.0
 KEPT_AT_ONCE = 32
+BACKFILL_AT_ONCE = 4
+"""Concurrent requests to one storage node for items that are already accepted."""
+WATCH_S = 1.0
 _log = logging.getLogger(__name__)
 
 
@@ -67,11 +78,20 @@ class Keeping:
         self._tell = tell
         self._jobs: dict[Item, _Job] = {}
         self._kept: set[bytes] = set()
+        self._backfill: defaultdict[int, asyncio.Semaphore] = defaultdict(
+            partial(asyncio.Semaphore, BACKFILL_AT_ONCE)
+        )
+        self._watcher: asyncio.Task[None] | None = None
         host.links.serve(Keep, self._keep)
         host.links.serve(GetRoom, lambda *_: asyncio.to_thread(store.room))
 
+    def start(self) -> None:
+        """Start watching the cluster for changes that let accepted items progress."""
+        self._watcher = asyncio.create_task(self._watch())
+
     async def close(self) -> None:
         """Stop asking; what is on disk stays."""
+        await end(self._watcher)
         tasks = [job.task for job in self._jobs.values()]
         for task in tasks:
             task.cancel()
@@ -143,6 +163,61 @@ class Keeping:
 
         found = await asyncio.gather(*map(ask, self._ledger.keepers()))
         return tuple(each for each in found if each is not None)
+
+    async def receipt(self, key: Key) -> tuple[bytes, bool] | None:
+        """Like `Receipts.receipt`, but first add attestations of storage nodes that joined later."""
+        stored = await self._receipts.receipt(key)
+        if stored is None or stored[1] or self._outbox.items.get(key) in self._jobs:
+            return stored
+        receipt = Receipt.parse(stored[0])
+        submission = read_submission(receipt.envelope)
+        assert submission is not None
+        counted = {submission.machine, *(Ticket.parse(ticket).keeper for ticket in receipt.tickets)}
+        missing = ({self._machine, *self._links.online()} - counted).intersection(self._ledger.keepers())
+        if missing:
+            with contextlib.suppress(NodeError, TimeoutError):
+                async with asyncio.timeout(ANSWER_S):
+                    manifest = await self._swarm.manifest(submission.manifest, self._links.online)
+                    request = Keep(receipt.envelope, manifest)
+                    requests = (self._links.request(keeper, request, ANSWER_S / 2) for keeper in missing)
+                    answers = await asyncio.gather(*requests, return_exceptions=True)
+                    tickets = [answer for answer in answers if isinstance(answer, bytes)]
+                    await self._receipts.refresh(key, [*receipt.tickets, *tickets][:MAX_TICKETS])
+        return await self._outbox.receipt(key)
+
+    async def _watch(self) -> None:
+        host = self._host
+        topology: object = None
+        progress: object = None
+        while True:
+            await asyncio.sleep(to_beat(WATCH_S))
+            if topology != (topology := (self._ledger.machines_version, host.voters)):
+                self._resume_finished()
+            if progress != (progress := (topology, host.leader, host.held())):
+                for job in self._jobs.values():
+                    job.news.set()
+
+    def _resume_finished(self) -> None:
+        others = self.others()
+        for item in self._outbox.items.values():
+            finished = item.state is ItemState.ACCEPTED and item.ended_ms is not None
+            if finished and not self._is_at_capacity(item, others):
+                item.ended_ms = None
+                self._outbox.update(item)
+                self.leave(item)
+                self.follow(item, self._tell)
+
+    def _is_at_capacity(self, item: Item, others: Sequence[int]) -> bool:
+        """Whether all other storage nodes hold the item, and they are too few to make it safe."""
+        voters = set(self._host.voters)
+        return item.tickets.keys() >= set(others) and not is_safe(
+            len(voters), others, voters - {self._machine}
+        )
+
+    def _expects_safe(self, item: Item) -> bool:
+        """Whether the item is safe by this node's own count."""
+        holders = set(self._host.holders(item.index or 0)) - {self._machine}
+        return is_safe(len(self._host.voters), item.tickets.keys() & set(self.others()), holders)
 
     # --- the keeper's side ---
 
@@ -221,6 +296,7 @@ class _Job:
         self._on_ready = on_ready
         self._since = self._not_before = asyncio.get_running_loop().time()
         self._refused = False
+        self._receipt_tickets: set[int] | None = None  # whose tickets the stored receipt has
         self.news = asyncio.Event()
         self.ready = False
         self.task = asyncio.create_task(self._run())
@@ -235,15 +311,15 @@ class _Job:
     async def _run(self) -> None:
         asking: dict[int, asyncio.Task[None]] = {}
         rounds = 0  # without what was hoped for: each waits longer than the one before
-        safe = False
         try:
-            while not safe:
+            while True:
                 self.news.clear()
-                pause = RETRY_S[min(rounds, len(RETRY_S) - 1)]
+                pause: float | None = RETRY_S[min(rounds, len(RETRY_S) - 1)]
                 try:
                     await self._ask_all(asking)
                     if not self._item.open:
-                        safe = await self._finish()
+                        if await self._finish():
+                            return
                         rounds += 1
                     elif not self.ready:
                         await self._judge()
@@ -251,10 +327,12 @@ class _Job:
                 except NodeError as error:
                     _log.info("an item of the outbox has to wait: %s", error)
                     rounds += 1
-                if not safe:
-                    with contextlib.suppress(TimeoutError):
-                        async with asyncio.timeout(pause):
-                            await self.news.wait()
+                else:
+                    if rounds > 2 and not self._item.open and not self._keeping._expects_safe(self._item):
+                        pause = None  # only a ticket or a change in the cluster can help
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(pause):
+                        await self.news.wait()
         except Exception:
             _log.exception("an item of the outbox cannot be brought to the keepers")
         finally:
@@ -298,18 +376,20 @@ class _Job:
             self._on_ready(self._item)
 
     async def _finish(self) -> bool:
-        """After the outcome: get the receipt, and see whether the item is safe."""
+        """Update an accepted item's receipt. Return whether the item is finished."""
         keeping, item = self._keeping, self._item
-        if item.envelope.kind == Submission.KIND:
-            safe = await keeping._receipts.refresh(item.key, list(item.tickets.values()))
-        else:
-            holders = set(keeping._host.holders(item.index or 0)) - {keeping._machine}
-            safe = is_safe(len(keeping._host.voters), item.tickets.keys(), holders)
+        safe = keeping._expects_safe(item)
+        tickets = dict(item.tickets)
+        if item.envelope.kind == Submission.KIND and (safe or set(tickets) != self._receipt_tickets):
+            safe = await keeping._receipts.refresh(item.key, list(tickets.values()))
+            self._receipt_tickets = set(tickets)
         if safe:
             item.state = ItemState.SAFE
-            keeping._outbox.end(item)
-            keeping._tell(item)
-        return safe
+        elif tickets != item.tickets or not keeping._is_at_capacity(item, keeping.others()):
+            return False
+        keeping._outbox.end(item)
+        keeping._tell(item)
+        return True
 
     def _came(self, keeper: int, done: int, total: int, *, full: bool = False) -> None:
         self._item.progress[keeper] = KeeperProgress(keeper, done, total, full)
@@ -319,20 +399,24 @@ class _Job:
         """Ask one keeper until it gives its ticket."""
         keeping, item = self._keeping, self._item
         total, failures = Manifest.decode(raw_manifest).total_size, 0
+        request = Keep(item.envelope.raw, raw_manifest)
         while True:
-            try:
-                answer = await keeping._links.request(keeper, Keep(item.envelope.raw, raw_manifest), ANSWER_S)
-            except PeerError as error:
-                _log.info("keeper %d does not take a file yet: %s", keeper, error)
-                if error.code == DiskFull.code:
-                    held = item.progress.get(keeper)
-                    self._came(keeper, held.done if held else 0, total, full=True)
-                elif error.code == REFUSED and keeping._judge(item.envelope):
-                    self._refused = True
-                    self.news.set()
-                await asyncio.sleep(RETRY_S[min(failures, 4)])
-                failures += 1
-                continue
+            # The slot is held during the back-off: that bounds the retries to a node that is switched off.
+            async with contextlib.nullcontext() if item.open else keeping._backfill[keeper]:
+                try:
+                    answer = await keeping._links.request(keeper, request, ANSWER_S)
+                except PeerError as error:
+                    if not failures:
+                        _log.info("keeper %d does not take a file yet: %s", keeper, error)
+                    if error.code == DiskFull.code:
+                        held = item.progress.get(keeper)
+                        self._came(keeper, held.done if held else 0, total, full=True)
+                    elif error.code == REFUSED and keeping._judge(item.envelope):
+                        self._refused = True
+                        self.news.set()
+                    await asyncio.sleep(RETRY_S[min(failures, 4)])
+                    failures += 1
+                    continue
             failures = 0
             if isinstance(answer, Fetching):
                 self._came(keeper, min(answer.done, total), total)

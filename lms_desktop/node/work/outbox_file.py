@@ -90,6 +90,7 @@ class Item:
             holders=tuple(sorted(self.tickets)),
             manifest=self.manifest,
             copies=tuple(sorted(self.copies)),
+            finished=self.ended_ms is not None,
         )
 
     def row(self) -> Row:

@@ -85,6 +85,7 @@ class Work:
 
     def start(self) -> None:
         """Take up what an earlier run left."""
+        self._keeping.start()
         self._delivery.start()
         self._delivery.resume()
         self.replicator.start()
@@ -201,7 +202,7 @@ class Work:
         return None if item is None else item.envelope.raw
 
     async def _receipt(self, asked: local.GetReceipt) -> local.SignedReceipt | None:
-        kept = await self._receipts.receipt(asked.key)
+        kept = await self._keeping.receipt(asked.key)
         return None if kept is None else local.SignedReceipt(*kept)
 
     async def _earlier_receipts(self, asked: local.ListEarlierReceipts) -> tuple[bytes, ...]:

@@ -56,7 +56,13 @@ from lms_desktop.views.widgets.widgets import (
     row,
     shortcut,
 )
-from lms_desktop.views.work.waiting import WaitingDialog, all_waiting, standing_text
+from lms_desktop.views.work.waiting import (
+    WaitingDialog,
+    all_waiting,
+    fewest_copies,
+    standing_text,
+    stored_text,
+)
 
 MAX_TRAIL = 50
 INBOX_WIDTH = 58
@@ -107,6 +113,7 @@ class Shell(QWidget):
         self._place = Place("")
         self._trail: list[Place] = []
         self._connected = True
+        self._copies = 0
         self._quorum, self._removed, self._forgot = True, False, False
         self._pages = QStackedWidget()
         self.sidebar = Sidebar(session.school, session.person.role, self.go)
@@ -335,6 +342,7 @@ class Shell(QWidget):
     async def _load_status(self) -> None:
         await self.session.checkpoints.look()
         await self.session.sign_checkpoint()
+        self._copies = await fewest_copies(self.session)
         self.show_standing(await self.session.status())
         items = await all_waiting(self.session)
         accepted = sum(item.accepted for item in items)
@@ -400,6 +408,8 @@ class Shell(QWidget):
         elif accepted:
             text = ngettext("{n} item not copied yet", "{n} items not copied yet", accepted)
             text, tone = text.format(n=accepted), "warning"
+        elif self._copies:
+            text, tone = stored_text(self._copies), "success" if self._copies > 1 else "warning"
         else:
             text, tone = _("All work safe"), "success"
         self.status.setIcon(icon("check-circle" if tone == "success" else "clock", tone))

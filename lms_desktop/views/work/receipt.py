@@ -32,6 +32,7 @@ from lms_desktop.views.widgets.widgets import (
     relabel,
     row,
 )
+from lms_desktop.views.work.waiting import stored_text
 
 LISTED = 10  # files in the details
 
@@ -103,11 +104,14 @@ class ReceiptCard(Card):
         name = f"receipt-{receipt.short_code}.pdf"
         safe = receipt.state == ItemState.SAFE
         tone = "success" if safe else "accent"
-        state = (
-            _("Safe on {machines} machines").format(machines=len(receipt.holders))
-            if safe
-            else _("Accepted; safe when one more machine holds it")
-        )
+        if safe:
+            state = _("Safe on {machines} machines").format(machines=len(receipt.holders))
+        elif receipt.can_become_safe:
+            state = _("{stored}; safe when one more machine holds it").format(
+                stored=stored_text(len(receipt.holders))
+            )
+        else:
+            state = stored_text(len(receipt.holders))
         code = label(receipt.short_code, "title", selectable=True)
         code.setAccessibleName(_("Receipt code {short_code}").format(short_code=receipt.short_code))
         names = in_short([file.name for file in receipt.details.files])

@@ -87,6 +87,17 @@ async def all_waiting(session: Session) -> tuple[Waiting, ...]:
     return (*cut, *items)
 
 
+async def fewest_copies(session: Session) -> int:
+    """The lowest number of copies among the person's work that the school is too small to make safe, or 0."""
+    items = [item for item in await session.outbox() if item.finished and item.state is ItemState.ACCEPTED]
+    return min((len(item.holders) + 1 for item in items), default=0)
+
+
+def stored_text(copies: int) -> str:
+    """Say how many computers hold a piece of work."""
+    return ngettext("Stored on {n} computer", "Stored on {n} computers", copies).format(n=copies)
+
+
 async def refused_text(session: Session) -> str:
     """What the class did not accept of what the person did here, the newest first, and why."""
     refused = [item for item in await session.outbox() if item.state is ItemState.REFUSED]
@@ -206,9 +217,7 @@ class WaitingDialog(Dialog):
             ],
             identity=lambda item: item.key,
         )
-        self._empty = EmptyState(
-            "shield", _("All work is safe"), _("Everything that you did here is held by several machines.")
-        )
+        self._empty = EmptyState("shield", _("All work is safe"), _("Nothing is waiting to be sent."))
         self._hint = label("", "muted", wrap=True)
         self._refused = Banner("", "danger")
         self._cut_off = Banner("", "warning")
@@ -227,6 +236,8 @@ class WaitingDialog(Dialog):
         items = await all_waiting(self._session)
         refused = await refused_text(self._session)
         school = await self._session.status()
+        copies = await fewest_copies(self._session)
+        self._empty.title.setText(stored_text(copies) if copies else _("All work is safe"))
         self._cut_off.say(school.cut_off, "warning")
         self._refused.say(refused, "danger")
         self._hint.setText(hint_text(items))
