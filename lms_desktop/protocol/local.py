@@ -23,7 +23,7 @@ from msgspec import Meta
 
 from lms_desktop.protocol.alarms import COMPARED, Alarm
 from lms_desktop.protocol.calls import MAX_MESSAGE, MAX_WAIT_MS, OfCommand, Reply, Request
-from lms_desktop.protocol.peers import MAX_LABEL, Attempt, Sighting
+from lms_desktop.protocol.peers import MAX_LABEL, Attempt, OrphanPage, Sighting
 from lms_desktop.protocol.tutor import AskId, Update
 from lms_desktop.translation import _, overheard
 from lms_desktop.trust.genesis import FirstMachine
@@ -479,6 +479,29 @@ class ListEarlierReceipts(Request[Annotated[tuple[bytes, ...], Meta(max_length=1
 
     author: int
     start: Count
+
+
+class CountOrphans(Request[Count]):
+    """How many orphaned commands of this author are neither restored nor discarded."""
+
+    author: Number
+
+
+class ListOrphans(Request[OrphanPage]):
+    """One page of all authors' orphaned commands; empty at the end."""
+
+    start: Count
+
+
+class ReopenLane(OfCommand[Count]):
+    """The next free `seq` in this command's lane. If the command is a pending orphan, the outbox drops the
+    lane's items that a restart of the school ended."""
+
+
+class ValidateCommand(Request[int]):
+    """The outcome code that a signed command would get now, ignoring lane order. Changes nothing."""
+
+    envelope: bytes
 
 
 # --- files -----------------------------------------------------------------------------------------------

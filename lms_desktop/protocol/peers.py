@@ -16,7 +16,7 @@ from lms_desktop.protocol import consensus
 from lms_desktop.protocol.calls import MAX_WAIT_MS, OfCommand, Request
 from lms_desktop.protocol.consensus import Entry, Incarnation, Stamp
 from lms_desktop.protocol.tutor import AskId, Update, WorkerState
-from lms_desktop.trust.envelope import MAX_ENVELOPE, MAX_PAYLOAD, MAX_TICKET, MAX_TICKETS, Tickets
+from lms_desktop.trust.envelope import MAX_ENVELOPE, MAX_PAYLOAD, MAX_TICKET, MAX_TICKETS, Lane, Tickets
 from lms_desktop.trust.manifest import MAX_MANIFEST_BYTES
 from lms_desktop.trust.signed import HeadAnnouncement
 from lms_desktop.trust.wire import MAX_ITEMS, Count, Hash, Number, Record, encode
@@ -30,6 +30,7 @@ MAX_TIME: Final = 253_370_764_799_999
 MAX_LABEL: Final = 200
 """Characters: what a node keeps beside a write, to tell people what it is."""
 MAX_FORWARDED: Final = 512
+ORPHANS_PER_PAGE: Final = 16
 MAX_TOLD_ATTEMPTS: Final = 8
 MAX_BODIES: Final = 1024
 MAX_FED: Final = 512
@@ -356,6 +357,46 @@ class Keep(Request[bytes | Fetching]):
 
     envelope: SignedCommand
     manifest: Annotated[bytes, Meta(max_length=MAX_MANIFEST_BYTES)]
+
+
+class OrphanDetails(Record):
+    """An orphaned command as its abandoned history knew it. `audit` is its encoded audit row, `label` its
+    outbox label if it was never committed, and `submitters` how many students had submitted to its
+    assignment. People from number `first_new_person` on existed only in that history."""
+
+    envelope: SignedCommand
+    timestamp: Annotated[int, Meta(ge=0, le=MAX_TIME)]
+    audit: Annotated[bytes, Meta(max_length=16_384)] | None
+    label: Annotated[str, Meta(max_length=MAX_LABEL)]
+    course: Count
+    assignment: Count
+    submitters: Count
+    first_new_person: Number
+
+
+class Orphan(Record):
+    """A staff command that a restart of the school left out. It has no `details` once it was dealt with;
+    `replacement` is then its new reference, if it got one."""
+
+    author: Number
+    lane: Lane
+    seq: Count
+    details: OrphanDetails | None
+    replacement: Count = 0
+
+    @property
+    def key(self) -> tuple[int, bytes, int]:
+        """Its original command ID."""
+        return self.author, self.lane, self.seq
+
+
+OrphanPage = Annotated[tuple[Orphan, ...], Meta(max_length=ORPHANS_PER_PAGE)]
+
+
+class GetOrphans(Request[OrphanPage]):
+    """One page of the orphaned commands that a storage node knows; empty if none is pending."""
+
+    start: Count
 
 
 class GetRoom(Request[Count]):

@@ -16,7 +16,7 @@ from lms_desktop.client.errors import CannotOpen, NodeRefused, Refused
 from lms_desktop.client.files.files import Progress, clear_name, copy_blob, put_files
 from lms_desktop.client.files.preflight import Preflight, check_size, inspect_all, usable
 from lms_desktop.client.sealed import seal_item
-from lms_desktop.client.session import Sent, Session
+from lms_desktop.client.session import LanePlace, Sent, Session
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.school import limits
 from lms_desktop.school.announcements import Announcement, AnnouncementPublish
@@ -34,7 +34,7 @@ from lms_desktop.school.drafts import (
 from lms_desktop.school.machines import MachineRow
 from lms_desktop.school.materials import FileSet, Material, MaterialPublish
 from lms_desktop.school.schema import packed
-from lms_desktop.school.sealed import Slot
+from lms_desktop.school.sealed import Sealed, Slot
 from lms_desktop.translation import _
 from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES
 from lms_desktop.trust.primitives import random_bytes
@@ -198,20 +198,34 @@ async def _keep(
     replaces: int | None,
 ) -> Sent:
     """Hand over a draft in a lane of its own: other writes do not wait for its files."""
-    made = replace(made, content=packed(content))
-    staff, key, place = await session.opener.staff_reader(course), new_item_key(), session.new_place()
-    context = place.context(Unpublished.TYPE, course, 0)
-    plan = None
-    if at is not None:
-        machines = [each for each in await session.query(MachineRow, "machines") if each.keeper]
-        slots = [Slot(each.machine, make_slot(key, each.curve_public, context)) for each in machines]
-        plan = Plan(at, proof(made.kind, content, made.nonce), tuple(slots[: limits.KEEPERS_TOLD]))
-    sealed = seal_item(made, context, staff=staff, student=None, item_key=key)
+    place = session.new_place()
+    sealed, plan = await encrypt_draft(session, course, content, made, at, place)
     command = DraftKeep(course, replaces, sealed, plan, files)
     label = _("Draft of “{title}”").format(title=content.title)
     envelope = session.sign(session.keys, place, command)
     item = await session.hand_over(envelope, None if files is None else files.manifest, label)
     return Sent(await session.outcome(item, label), place.reference)
+
+
+async def encrypt_draft(
+    session: Session, course: int, content: Content, draft: Unpublished, at: int | None, place: LanePlace
+) -> tuple[Sealed, Plan | None]:
+    """Encrypt a draft to the course's staff and, if it is scheduled `at` a time (ms UTC), to the storage nodes."""
+    draft = replace(draft, content=packed(content))
+    staff, key = await session.opener.staff_reader(course), new_item_key()
+    context = place.context(Unpublished.TYPE, course, 0)
+    plan = None
+    if at is not None:
+        machines = [each for each in await session.query(MachineRow, "machines") if each.keeper]
+        slots = [Slot(each.machine, make_slot(key, each.curve_public, context)) for each in machines]
+        plan = Plan(at, proof(draft.kind, content, draft.nonce), tuple(slots[: limits.KEEPERS_TOLD]))
+    return seal_item(draft, context, staff=staff, student=None, item_key=key), plan
+
+
+def content_of(draft: Unpublished) -> Content:
+    """Decode what a decrypted draft would publish."""
+    content: Content = decode(_CONTENTS[draft.kind], draft.content)
+    return content
 
 
 def _size(files: Sequence[Preflight]) -> int:

@@ -89,7 +89,7 @@ async def _decide(
         (keys,) = await session.query(KeysRow, "keys", student)
         reader = None if keys.sealing is None else Reader(keys.key, keys.sealing)
         contents.append(_following(replace(content, **change), number, reader))
-        writes.append(Write(await _override(session, row, contents[-1], reader), label, keys.name))
+        writes.append(Write(await build_override(session, row, contents[-1], reader), label, keys.name))
     batch = await send_all(session, writes)
     for content, sent in zip(contents, batch.sent, strict=True):
         session.decided[row.assignment, content.student] = sent.made, content
@@ -111,7 +111,7 @@ async def write_anew(
     if not with_reasons:
         content = replace(content, extension_reason="", excuse_reason="")
     label = _("Extension for “{title}”").format(title=row.content.title)
-    await session.send(await _override(session, row, content, reader), label=label)
+    await session.send(await build_override(session, row, content, reader), label=label)
 
 
 def _following(content: OverrideContent, replaces: int | None, reader: Reader | None) -> OverrideContent:
@@ -120,7 +120,7 @@ def _following(content: OverrideContent, replaces: int | None, reader: Reader | 
     return replace(content, key=key, replaces=replaces, secret=random_bytes(32))
 
 
-async def _override(
+async def build_override(
     session: Session, row: AssignmentRow, content: OverrideContent, reader: Reader | None
 ) -> Callable[[LanePlace], Override]:
     """What makes the command for its place, for the staff, the student and the assistants of the student's

@@ -64,9 +64,9 @@ class Outlook:
         ).format(count=self.forgotten)
         aside = ngettext(
             "{count} record was written without them since: it is set aside. What students handed in "
-            "meanwhile goes in again by itself; what staff did has to be done again.",
+            "meanwhile goes in again by itself; staff are asked to restore their own changes.",
             "{count} records were written without them since: they are set aside. What students handed in "
-            "meanwhile goes in again by itself; what staff did has to be done again.",
+            "meanwhile goes in again by itself; staff are asked to restore their own changes.",
             self.since,
         ).format(count=self.since)
         return (*([won] if self.forgotten else []), *([aside] if self.since else []))

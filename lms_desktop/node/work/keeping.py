@@ -81,12 +81,17 @@ class Keeping:
         self._backfill: defaultdict[int, asyncio.Semaphore] = defaultdict(
             partial(asyncio.Semaphore, BACKFILL_AT_ONCE)
         )
+        self._is_blocked: Callable[[Envelope], bool] = lambda envelope: False
         self._watcher: asyncio.Task[None] | None = None
         host.links.serve(Keep, self._keep)
         host.links.serve(GetRoom, lambda *_: asyncio.to_thread(store.room))
 
-    def start(self) -> None:
-        """Start watching the cluster for changes that let accepted items progress."""
+    def start(self, is_blocked: Callable[[Envelope], bool]) -> None:
+        """Start watching the cluster for changes that let accepted items progress.
+
+        An item is not proposed while `is_blocked` holds for its command.
+        """
+        self._is_blocked = is_blocked
         self._watcher = asyncio.create_task(self._watch())
 
     async def close(self) -> None:
@@ -321,6 +326,8 @@ class _Job:
                         if await self._finish():
                             return
                         rounds += 1
+                    elif not self.ready and self._keeping._is_blocked(self._item.envelope):
+                        pause = WATCH_S
                     elif not self.ready:
                         await self._judge()
                         pause = POLL_S
@@ -411,7 +418,11 @@ class _Job:
                     if error.code == DiskFull.code:
                         held = item.progress.get(keeper)
                         self._came(keeper, held.done if held else 0, total, full=True)
-                    elif error.code == REFUSED and keeping._judge(item.envelope):
+                    elif (
+                        error.code == REFUSED
+                        and keeping._judge(item.envelope)
+                        and not keeping._is_blocked(item.envelope)
+                    ):
                         self._refused = True
                         self.news.set()
                     await asyncio.sleep(RETRY_S[min(failures, 4)])

@@ -24,6 +24,7 @@ from lms_desktop.node.work.delivery import Delivery
 from lms_desktop.node.work.forgetting import Forgetting
 from lms_desktop.node.work.holding import Holding
 from lms_desktop.node.work.keeping import Keeping
+from lms_desktop.node.work.orphans import OrphanTracker
 from lms_desktop.node.work.outbox import Outbox
 from lms_desktop.node.work.outbox_file import Item
 from lms_desktop.node.work.planned import Planned
@@ -71,6 +72,7 @@ class Work:
         self._swarm = swarm = Swarm(store, host.links)
         self._receipts = Receipts(me, host, outbox)
         self._keeping = keeping = Keeping(me, host, store, swarm, outbox, self._receipts, self._tell)
+        self._orphans = OrphanTracker(me, host, outbox, server)
         self.proposals = Proposals(host)
         self._delivery = Delivery(outbox, host, self.proposals, keeping, self._tell)
         self.replicator = Replicator(store, swarm, self._wanted, self._referenced, online)
@@ -85,7 +87,8 @@ class Work:
 
     def start(self) -> None:
         """Take up what an earlier run left."""
-        self._keeping.start()
+        self._orphans.start()
+        self._keeping.start(self._orphans.blocks)
         self._delivery.start()
         self._delivery.resume()
         self.replicator.start()
@@ -95,6 +98,7 @@ class Work:
 
     async def close(self) -> None:
         """Stop; what is open goes on at the next start."""
+        await self._orphans.close()
         await self._claiming.close()
         await self.planned.close()
         await self._holding.close()
@@ -253,7 +257,7 @@ class Work:
         if self._ledger.applied < self._host.raft.commit:
             return None
         named = {*material_manifests(self._db), *(manifest for manifest, _ in submission_manifests(self._db))}
-        named |= self._holding.files()
+        named |= self._holding.files() | self._orphans.files()
         return named | {item.manifest for item in self._outbox.items.values() if item.manifest is not None}
 
 

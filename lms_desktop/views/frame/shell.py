@@ -18,6 +18,7 @@ from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home import inbox as inbox_api
 from lms_desktop.client.link import Event, LinkChanged
 from lms_desktop.client.questions import questions as questions_api
+from lms_desktop.client.recovery import changes as lost_changes
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.work import submit
 from lms_desktop.client.work.lost_work import LostWork
@@ -121,7 +122,9 @@ class Shell(QWidget):
         body = column(gap=0)
         body.addWidget(self._header)
         self.cut_off = Banner("", "warning")
-        body.addLayout(row(self.cut_off, margins=(16, 8, 16, 0)))
+        review = button(_("Review"), "header.lost_changes", on_click=self.show_lost_changes)
+        self.lost_changes = Banner("", "warning", review)
+        body.addLayout(column(self.cut_off, self.lost_changes, margins=(16, 8, 16, 0)))
         body.addWidget(Room(self._pages), 1)
         self.setLayout(row(self.sidebar, body, gap=0, stretch=1))
         self._bridge = Bridge(self)
@@ -322,7 +325,23 @@ class Shell(QWidget):
             counts = await questions_api.counts(self.session)
             self.sidebar.show_badge("answering", counts.unanswered, _("unanswered"))
             self.tasks.start(self.context.rewrapper.run())
+            await self._count_lost_changes()
         await self._load_status()
+
+    async def _count_lost_changes(self) -> None:
+        count = await lost_changes.count(self.session)
+        text = ngettext(
+            "{n} of your changes was left out when the school's records were recovered.",
+            "{n} of your changes were left out when the school's records were recovered.",
+            count,
+        )
+        self.lost_changes.say(text.format(n=count) if count else "", "warning")
+
+    def show_lost_changes(self) -> None:
+        """Open the list of the person's changes that a recovery left out."""
+        from lms_desktop.views.frame.lost_changes import LostChangesDialog  # rarely needed, slow to import
+
+        LostChangesDialog(self, self.session, self.messages).open()
 
     async def _guard_work(self) -> None:
         for told in await self._lost_work.run():
