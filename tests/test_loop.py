@@ -5,7 +5,7 @@ import socket
 
 import pytest
 
-from lms_desktop.loop import selector_loop
+from lms_desktop.loop import DRAIN_S, SocketReader, selector_loop
 
 MANY = 600
 """More than Python's own `select` takes on Windows."""
@@ -40,3 +40,29 @@ def test_a_loop_tells_of_a_connection_that_cannot_be_made() -> None:
         caller.setblocking(False)
         with pytest.raises(ConnectionRefusedError):
             loop.run_until_complete(loop.sock_connect(caller, nobody.getsockname()))
+
+
+def test_a_busy_socket_gets_one_time_slice_per_iteration() -> None:
+    async def scenario() -> None:
+        with zmq.Context() as context, context.socket(zmq.PAIR) as sender:
+            receiver = context.socket(zmq.PAIR)
+            receiver.bind("inproc://busy")
+            sender.connect("inproc://busy")
+            for _ in range(20):
+                sender.send(b"costs most of a slice")
+            received: list[bytes] = []
+            reader = SocketReader(
+                asyncio.get_running_loop(),
+                receiver,
+                lambda: received.append(receiver.recv(zmq.NOBLOCK)),
+                now=lambda: len(received) * 0.6 * DRAIN_S,
+            )
+            counts = []
+            for _ in range(10):
+                await asyncio.sleep(0)
+                counts.append(len(received))
+            reader.close()
+            assert counts == list(range(2, 22, 2))
+
+    with asyncio.Runner(loop_factory=selector_loop) as runner:
+        runner.run(scenario())

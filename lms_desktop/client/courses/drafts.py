@@ -210,7 +210,7 @@ async def _keep(
 async def encrypt_draft(
     session: Session, course: int, content: Content, draft: Unpublished, at: int | None, place: LanePlace
 ) -> tuple[Sealed, Plan | None]:
-    """Encrypt a draft to the course's staff and, if it is scheduled `at` a time (ms UTC), to the storage nodes."""
+    """Encrypt a draft to the staff and, if scheduled `at` a time (ms UTC), to the storage nodes."""
     draft = replace(draft, content=packed(content))
     staff, key = await session.opener.staff_reader(course), new_item_key()
     context = place.context(Unpublished.TYPE, course, 0)

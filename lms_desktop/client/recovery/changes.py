@@ -144,7 +144,8 @@ def _check_command(session: Session, change: LostChange, envelope: Envelope) -> 
     ] != [envelope.author]
     if appoints_staff or not isinstance(command, RESTORABLE):
         return _(
-            "Changes to accounts, keys, roles or membership, and erasures, are never restored. Redo this one if it is still right."
+            "Changes to accounts, keys, roles or membership, and erasures, are never restored. "
+            "Redo this one if it is still right."
         )
     if not envelope.verify(session.cluster_id, session.keys.signing.public):
         return _("This was not signed with your current keys. Redo it if it is still right.")

@@ -45,7 +45,7 @@ def read_orphans(data: Path, school: SchoolFile) -> list[Orphan]:
 
     Args:
         data: The node's data folder. Its ledger must have reached the current epoch.
-        school: Folders of another school, or of this epoch, are skipped. So are unreadable ones, with a log entry.
+        school: Folders of another school, or of this epoch, are skipped. Unreadable ones are logged.
     """
     orphans: list[Orphan] = []
     for folder in sorted(data.glob("before-*")):

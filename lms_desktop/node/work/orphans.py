@@ -67,6 +67,7 @@ class OrphanTracker:
         self._by_replacement_lane: dict[bytes, int] = {}
         self._enrolments: defaultdict[int, list[int]] = defaultdict(list)  # references by student
         self._loaded = me.school.epoch <= 1
+        self._caught_up = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
         host.links.serve(GetOrphans, lambda _, request: self._page(request.start))
         server.on(local.ListOrphans, lambda request: self._page(request.start))
@@ -87,7 +88,7 @@ class OrphanTracker:
         return {file[0] for orphan in self._pending.values() if (file := file_of(orphan.envelope))}
 
     def blocks(self, envelope: Envelope) -> bool:
-        """Whether a submission must wait, because it would be refused for good until an orphan is restored."""
+        """Whether a submission must wait: it would be refused for good until an orphan is restored."""
         if self._me.school.epoch <= 1 or envelope.kind != Submission.KIND:
             return False
         if not self._loaded:
@@ -104,8 +105,8 @@ class OrphanTracker:
     # --- collecting ---
 
     async def _run(self) -> None:
-        while self._ledger.epoch < self._me.school.epoch or self._host.full:
-            await asyncio.sleep(POLL_S / 10)
+        if self._ledger.epoch < self._me.school.epoch:
+            await self._caught_up.wait()
         self._host.guarded(self._host.storage.commit)  # the worker thread sees committed rows only
         try:
             await self._add_all(await asyncio.to_thread(read_orphans, self._me.folder, self._me.school))
@@ -173,6 +174,8 @@ class OrphanTracker:
     # --- resolving ---
 
     def _applied(self, _entries: Sequence[Entry], outcomes: Sequence[object]) -> None:
+        if not self._loaded and self._ledger.epoch >= self._me.school.epoch:
+            self._caught_up.set()
         before = len(self._pending)
         for outcome in outcomes if before else ():
             assert isinstance(outcome, EntryOutcome)
@@ -223,7 +226,8 @@ class OrphanTracker:
 
     def _is_erased(self, orphan: _Pending) -> bool:
         """Whether its author or subject was erased after it was written."""
-        sql = "SELECT count(*) FROM school_audit WHERE kind = ? AND code = 0 AND person IN (?, ?) AND stamp >= ?"
+        sql = "SELECT count(*) FROM school_audit WHERE kind = ? AND code = 0 AND person IN (?, ?)"
+" AND stamp >= ?"
         values = Purge.KIND, orphan.envelope.author, orphan.subject, orphan.details.timestamp
         return bool(rulebook.number(self._ledger.db, sql, values))
 

@@ -76,7 +76,6 @@ async def keepers(
     try:
         yield membership, seats
     finally:
-        await membership.close()
         for seat in seats:
             seat.close()
         for station in stations:

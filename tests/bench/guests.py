@@ -1,0 +1,52 @@
+"""Write latency while a guest computer reboots thirty times in 15 s.
+
+Three node processes on loopback. Each reboot joins with new keys, which retires the previous ones, and
+connects to every node; the guest runs no node of its own. `quiet_*` is the same time without reboots.
+"""
+
+import asyncio
+import tempfile
+import time
+from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from lms_desktop.node.membership.joining import Pass
+from lms_desktop.protocol.peers import Forwarded
+from lms_desktop.school.machines import MachineRow
+from tests.bench.writes import measure_writes
+from tests.node.newcomer import guest_pass, newcomer
+from tests.node.processes import lab
+
+INTERVAL_S = 0.5
+
+
+def measure(quick: bool) -> Mapping[str, float]:
+    reboots = 10 if quick else 30
+    with (
+        tempfile.TemporaryDirectory(prefix="lms-bench-") as folder,
+        lab(Path(folder), "ABC") as school,
+        ThreadPoolExecutor(1) as thread,
+    ):
+        entry, quiet_until = guest_pass(school), time.monotonic() + reboots * INTERVAL_S
+        quiet = measure_writes(school, lambda: time.monotonic() > quiet_until)
+        rebooting = thread.submit(asyncio.run, _reboot(entry, reboots))
+        figures = measure_writes(school, rebooting.done)
+        retired = sum(not row.active for row in school.leader().rows(MachineRow, "machines"))
+        return {
+            "reboots": retired,
+            "duration_s": rebooting.result(),
+            **figures,
+            **{f"quiet_{name}": value for name, value in quiet.items()},
+        }
+
+
+async def _reboot(entry: Pass, reboots: int) -> float:
+    started = time.monotonic()
+    for boot in range(reboots + 1):
+        async with newcomer(entry, "guest") as guest:
+            while time.monotonic() < started + min(boot + 1, reboots) * INTERVAL_S:
+                for machine in guest.links.peers:
+                    guest.links.send(machine, Forwarded(()))
+                await asyncio.sleep(0.05)
+    return time.monotonic() - started
