@@ -106,7 +106,7 @@ async def teach_a_day(room: Classroom) -> Lost:
 
 
 async def _build(school: DemoSchool) -> Lost:
-    """Leave the only node as a follower is after a recovery: its ledger set aside, its outbox and blobs kept."""
+    """Leave the only node as a follower is after a recovery: ledger set aside, outbox and blobs kept."""
     room, (seat,) = await open_classroom(school, students=2), school.seats
     seat.stop()
     image = shutil.copytree(seat.data, school.folder / "image")

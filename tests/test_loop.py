@@ -1,9 +1,11 @@
 """The loop of whoever has ZeroMQ sockets."""
 
+import asyncio
 import contextlib
 import socket
 
 import pytest
+import zmq
 
 from lms_desktop.loop import DRAIN_S, SocketReader, selector_loop
 

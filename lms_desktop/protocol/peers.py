@@ -361,7 +361,7 @@ class Keep(Request[bytes | Fetching]):
 
 class OrphanDetails(Record):
     """An orphaned command as its abandoned history knew it. `audit` is its encoded audit row, `label` its
-    outbox label if it was never committed, and `submitters` how many students had submitted to its
+    outbox label if it was never committed, and `submissions` the number of submissions to its
     assignment. People from number `first_new_person` on existed only in that history."""
 
     envelope: SignedCommand
@@ -370,7 +370,7 @@ class OrphanDetails(Record):
     label: Annotated[str, Meta(max_length=MAX_LABEL)]
     course: Count
     assignment: Count
-    submitters: Count
+    submissions: Count
     first_new_person: Number
 
 

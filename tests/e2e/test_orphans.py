@@ -60,7 +60,8 @@ async def assert_restored(school: DemoSchool, staff: Session, lost: Lost) -> Non
 
     row = await grading_row(staff, lost.assignment)
     assert len(row.versions) == 2
-    assert await only_file(await grading.open_work(staff, version=row.versions[0])) == ESSAY
+    (current,) = (version for version in row.versions if version.submission == row.submission)
+    assert await only_file(await grading.open_work(staff, version=current)) == ESSAY
     (grade,) = await grading.grade_history(student, assignment=lost.assignment, student=row.student)
     assert (grade.value.points, grade.value.feedback) == (1750, "Well argued")
     assert grade.value.returned is not None

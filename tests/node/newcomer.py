@@ -5,8 +5,10 @@ from contextlib import asynccontextmanager
 
 from lms_desktop.config import Provisioning
 from lms_desktop.node.links.admission import AllowList
+from lms_desktop.node.machine.identity import Identity
 from lms_desktop.node.membership.joining import Pass, join_school
 from lms_desktop.school.machines import RoomTokenAdd
+from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes
 from tests.node.processes import Lab
 from tests.node.stations import Station, now_ms
 
@@ -23,7 +25,12 @@ def guest_pass(school: Lab) -> Pass:
 @asynccontextmanager
 async def newcomer(entry: Pass, name: str) -> AsyncIterator[Station]:
     """Join with new keys, and dial every machine."""
-    station = Station(0)
+    station = Station(
+        0,
+        identity=Identity(
+            SigningKey.generate(), CurveKeys.generate(), random_bytes(16), 1, random_bytes(16), (bytes(32),)
+        ),
+    )
     try:
         school = await join_school(station.context, entry, station.identity, name, station.links.place)
         station.number = school.machine

@@ -151,7 +151,7 @@ class _Restorer:
             rows = await self._session.query(SubmissionRow, "assignment_submissions", assignment, ())
             if graded in {row.submission for row in rows}:
                 break
-            if not graded and len({row.author for row in rows}) >= change.details.submitters:
+            if not graded and len(rows) >= change.details.submissions:
                 break
             if loop.time() >= deadline:
                 self._awaited.add(assignment)

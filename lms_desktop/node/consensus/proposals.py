@@ -41,8 +41,6 @@ MAX_QUEUED_BYTES: Final = 4 << 20
 """Per machine. The excess is dropped, and the sender's outbox retries it."""
 MAX_IN_FLIGHT: Final = 1024
 """Uncommitted proposals per machine: a quarter of what the leader accepts in all."""
-PENALTY_S: Final = 60.0
-"""How long a machine's batches are dropped unread after it exceeded its budget for invalid signatures."""
 _log = logging.getLogger(__name__)
 
 
@@ -175,7 +173,7 @@ class Proposals:
             if self._budget.takes(machine, len(payload)):
                 self._propose(payload, machine, None)
             else:
-                self._queues[machine].penalized_until = self._now() + PENALTY_S
+                self._queues[machine].penalized_until = self._now() + self._links.timeouts.peer_ban_s
                 self._links.dropped.note(EXCESSIVE, machine)
             return
         key = envelope.author, envelope.lane

@@ -8,7 +8,7 @@ Peers send an empty probe when they connect (`ZMQ_PROBE_ROUTER`), so idle connec
 import contextlib
 import socket
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple, cast
+from typing import NamedTuple
 
 import zmq
 
@@ -30,7 +30,7 @@ class IncomingConnections:
 
     def record(self, key: bytes, frames: Sequence[zmq.Frame]) -> None:
         """Remember the connection of a ROUTER message that was authenticated with this CURVE key."""
-        descriptor, routing_id = cast(int, frames[-1].get(_SRCFD)), frames[0].bytes
+        descriptor, routing_id = frames[-1].get(_SRCFD), frames[0].bytes
         known = self._connections.get(descriptor)
         if known is None or known.key != key or known.routing_id != routing_id:
             with contextlib.suppress(OSError), _borrow(descriptor) as tcp:

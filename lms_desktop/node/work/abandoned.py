@@ -108,16 +108,16 @@ def _orphan(
     if isinstance(command, QuestionPost):
         for thread in question(db, command.question):
             course, assignment = thread.course, thread.assignment
-    submitters = number(
+    submissions = number(
         db,
-        "SELECT count(DISTINCT student) FROM school_submissions WHERE assignment = ?",
+        "SELECT count(*) FROM school_submissions WHERE assignment = ?",
         (assignment or reference(*key),),
     )
     audited = next((encode(row) for row in audit(db, Filter(), index + 1, 1) if row.position == index), None)
     return Orphan(
         *key,
         OrphanDetails(
-            envelope.raw, timestamp, audited, label, course, assignment, submitters, first_new_person
+            envelope.raw, timestamp, audited, label, course, assignment, submissions, first_new_person
         ),
     )
 

@@ -97,10 +97,7 @@ class OrphanTracker:
         needs = [submission.assignment, *self._enrolments.get(envelope.author, ())]
         if submission.permit is not None:
             needs.append(submission.permit.override)
-        waits = not self._pending.keys().isdisjoint(needs) or any(
-            item.open and reference(*item.key) == submission.replaces for item in self._outbox.items.values()
-        )
-        return waits and self._validate(envelope) != Outcome.ACCEPTED
+        return not self._pending.keys().isdisjoint(needs) and self._validate(envelope) != Outcome.ACCEPTED
 
     # --- collecting ---
 
@@ -226,8 +223,10 @@ class OrphanTracker:
 
     def _is_erased(self, orphan: _Pending) -> bool:
         """Whether its author or subject was erased after it was written."""
-        sql = "SELECT count(*) FROM school_audit WHERE kind = ? AND code = 0 AND person IN (?, ?)"
-" AND stamp >= ?"
+        sql = (
+            "SELECT count(*) FROM school_audit WHERE kind = ? AND code = 0 AND person IN (?, ?)"
+            " AND stamp >= ?"
+        )
         values = Purge.KIND, orphan.envelope.author, orphan.subject, orphan.details.timestamp
         return bool(rulebook.number(self._ledger.db, sql, values))
 

@@ -76,7 +76,7 @@ class Receipts:
                 later, safe = await self._ask_one(brought.machine, key, tickets)
                 given = later if safe else given
         kept = await self._outbox.receipt(key)
-        if kept is None or not (kept[1] or kept[0] == given):
+        if kept is None or not (kept[1] or kept == (given, safe)):
             self._outbox.trace("before-receipt")
             await self._outbox.keep_receipt(key, given, safe=safe)
             self._outbox.trace("after-receipt")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.node.consensus.proposals import BUDGET_BYTES, MAX_QUEUED, PENALTY_S, SLICE_S, Proposals
+from lms_desktop.node.consensus.proposals import BUDGET_BYTES, MAX_QUEUED, SLICE_S, Proposals
 from lms_desktop.node.links.costs import MOST
 from lms_desktop.node.links.transport import EXCESSIVE, MALFORMED, Sender
 from lms_desktop.protocol.peers import MAX_FORWARDED, Forwarded
@@ -75,7 +75,7 @@ def test_budgets_are_checked_before_signatures(tmp_path: Path, monkeypatch: pyte
             assert leader.checked == forged[:1]
             assert leader.links.dropped.senders[EXCESSIVE] == {leader.hostile}
 
-            leader.now += PENALTY_S
+            leader.now += leader.links.timeouts.peer_ban_s
             leader.receive(leader.hostile, forged[1:])
             await leader.drain()
             assert leader.checked == forged
