@@ -9,6 +9,7 @@ from lms_desktop.client.courses import announcements, course, drafts, extensions
 from lms_desktop.client.grading import grading, returns
 from lms_desktop.client.machines.restarting import restart_command
 from lms_desktop.client.people import people
+from lms_desktop.client.questions import questions
 from lms_desktop.client.sealed import COMMENT, BankComment, seal_item
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin import sign_in
@@ -97,6 +98,9 @@ async def teach_a_day(room: Classroom) -> Lost:
     await drafts.keep(staff, course=new_course, content=Material("Exam", text="Translate."), at=due)
     (exam,) = await drafts.drafts(staff, course=new_course)
     await drafts.keep(staff, course=new_course, content=exam.content, at=due + DAY_MS, draft=exam)
+
+    question = (await questions.ask_instructor(student, course=room.course, text="May I talk to you?")).made
+    await questions.reply(staff, question=question, text="Come at noon.")
 
     newcomer = await school.first_sign_in(seat, await people.add_person(room.admin, person=STUDENTS[2]))
     await course.enrol(staff, course=room.course, students=(newcomer.person.number,))

@@ -375,7 +375,7 @@ class OrphanDetails(Record):
 
 
 class Orphan(Record):
-    """A staff command that a restart of the school left out. It has no `details` once it was dealt with;
+    """A command that a restart of the school left out. It has no `details` once it was dealt with;
     `replacement` is then its new reference, if it got one."""
 
     author: Number

@@ -35,6 +35,9 @@ KEEPS_ID: Final = (
 )
 """Restored under their original ID where it is free: keys, files or students' signed work are bound to it."""
 
+OF_STUDENTS: Final = (questions.QuestionAsk, questions.QuestionPost)
+"""All that students are offered. Their submissions are sent again by the outbox."""
+
 RESTORABLE: Final = (
     *KEEPS_ID,
     announcements.AnnouncementPublish,
@@ -54,7 +57,7 @@ RESTORABLE: Final = (
     materials.MaterialPublish,
     materials.MaterialEdit,
     materials.MaterialArchive,
-    questions.QuestionPost,
+    *OF_STUDENTS,
     questions.QuestionSettle,
     questions.ClassAnswer,
     questions.ClassAnswerWithdraw,

@@ -13,7 +13,7 @@ from lms_desktop.client.grading import grading, returns
 from lms_desktop.client.machines import restarting
 from lms_desktop.client.people import people
 from lms_desktop.client.recovery import changes, restoring
-from lms_desktop.client.sealed import BankComment, GradeContent
+from lms_desktop.client.sealed import BankComment, GradeContent, PostContent, QuestionContent
 from lms_desktop.client.session import Session
 from lms_desktop.demo.school import STUDENTS, DemoSchool, wait_for_voters
 from lms_desktop.school.announcements import Announcement
@@ -24,13 +24,14 @@ from lms_desktop.school.ledger import AuditRow, ContentRow, Filter, Purge
 from lms_desktop.school.limits import NUMBER
 from lms_desktop.school.materials import MaterialRow
 from lms_desktop.school.orphans import IGNORED, RESTORABLE
+from lms_desktop.school.questions import PostRow, QuestionRow
 from lms_desktop.school.rulebook import KINDS
 from tests.e2e.lab import WAIT_S, classroom, eventually, holds, only_file
 from tests.orphans import ESSAY, MARKED, RECOVERED, Lost, grading_row, session_at, teach_a_day
 from tests.templates import Templates
 
 Recovered = tuple[DemoSchool, Lost]
-ORPHANS = 17
+ORPHANS = 18
 MANUAL = [CourseUnenrol, CourseEnrol, GradeDraft]
 
 
@@ -46,6 +47,11 @@ async def listed(staff: Session, count: int = ORPHANS) -> list[changes.LostChang
 
     await eventually(complete)
     return (await changes.load(staff)).own
+
+
+async def restore_question(school: DemoSchool) -> None:
+    student = await session_at(school, school.seats[-1], STUDENTS[0].login)
+    assert await restoring.restore(student, await listed(student, 1)) == {}
 
 
 async def assert_restored(school: DemoSchool, staff: Session, lost: Lost) -> None:
@@ -66,6 +72,11 @@ async def assert_restored(school: DemoSchool, staff: Session, lost: Lost) -> Non
     assert (grade.value.points, grade.value.feedback) == (1750, "Well argued")
     assert grade.value.returned is not None
     assert await only_file(await returns.open_returned(student, grade.value.returned)) == MARKED
+
+    (question,) = await student.query(QuestionRow, "my_questions", student.person.number)
+    assert (await staff.opener.open_as_staff(question, QuestionContent)).text == "May I talk to you?"
+    (reply,) = await student.query(PostRow, "posts", question.question)
+    assert student.opener.open_as_student(reply, PostContent).text == "Come at noon."
 
     (comment,) = await staff.query(CommentRow, "bank", lost.new_course)
     assert (await staff.opener.open_as_staff(comment, BankComment)).text == "Bene"
@@ -88,6 +99,7 @@ def test_one_confirmation_restores_everything_once(recovered: Recovered) -> None
         own = await listed(staff)
         assert GradeContent(1750, "Well argued") in [change.plaintext for change in own]
         assert not await announcements.announcements(staff, lost.course), "nothing is replayed unasked"
+        await restore_question(school)
         for _ in range(2):
             assert await restoring.restore(staff, own, resubmission_s=WAIT_S) == {}
         await assert_restored(school, staff, lost)
@@ -105,6 +117,7 @@ def test_a_restore_resumes_after_a_refusal_and_a_node_restart(recovered: Recover
         assert len(await restoring.restore(staff, own[:2])) == 2
         await course.archive_course(staff, course=lost.course, archived=False)
         assert await restoring.restore(staff, own[:1]) == {}
+        await restore_question(school)
         school.seats[0].stop()
         await school.seats[0].restart()
         await wait_for_voters(school.seats)
@@ -120,14 +133,14 @@ def test_a_grade_never_reaches_whoever_got_a_lost_students_number(recovered: Rec
     async def scenario() -> None:
         seat = school.seats[0]
         staff, admin = await session_at(school, seat), await session_at(school, seat, school.people[0].login)
-        other = await school.first_sign_in(seat, await people.add_person(admin, person=STUDENTS[3]))
+        other = await school.first_sign_in(seat, await people.add_person(admin, person=STUDENTS[2]))
         await course.enrol(staff, course=lost.course, students=(other.person.number,))
         grade = (await listed(staff))[-1]
         assert isinstance(grade.command, GradeDraft)
         assert grade.command.student == other.person.number
         assert grade.plaintext == GradeContent(300, "Welcome")
         await restoring.restore(staff, [grade])
-        assert (await grading_row(staff, lost.old_assignment, STUDENTS[3].name)).grade is None
+        assert (await grading_row(staff, lost.old_assignment, STUDENTS[2].name)).grade is None
         assert all(change.manual for change in await listed(admin, 1))
 
     asyncio.run(scenario())
@@ -157,7 +170,7 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
         *("WrappedKeysSet", "PersonAdd", "PersonInvite", "InvitationAccept", "PersonSetActive"),
         *("PersonSetRole", "PersonRename", "TokenAdd", "TokenRevoke", "RoomTokenAdd", "MachineJoin"),
         *("MachineSet", "MachineAddress", "CourseStaff", "CourseEnrol", "CourseUnenrol", "CourseGroup"),
-        *("Purge", "Submission", "SubmissionWithdraw", "GradeSeen", "QuestionAsk"),
+        *("Purge", "Submission", "SubmissionWithdraw", "GradeSeen"),
     }
 
 
@@ -197,6 +210,7 @@ def test_work_on_reimaged_storage_nodes_is_restored_from_a_node_that_never_saw_i
                 admin, outlook=await restarting.outlook(admin), typed_name=admin.school
             )
             own = await listed(staff, ORPHANS + 1)
+            await restore_question(school)
             assert await restoring.restore(staff, own, resubmission_s=WAIT_S) == {}
             await assert_restored(school, staff, lost)
             titles = {row.content.title for row in await announcements.announcements(staff, room.course)}

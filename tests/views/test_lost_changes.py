@@ -20,24 +20,26 @@ def school(templates: Templates, run: Runner) -> Iterator[DemoSchool]:
 def test_an_instructor_reads_restores_and_discards_lost_changes(seat) -> None:
     instructor = seat("A").sign_in(INSTRUCTOR.login)
     instructor.window.resize(1366, 768)
-    instructor.reads("17 of your changes were left out")
+    instructor.reads("18 of your changes were left out")
+    instructor.waits(lambda: "Some work is missing" in instructor.window.shell.status.text())
     instructor.press("header.lost_changes", settle=False)
     dialog = instructor.find("lost_changes")
     instructor.waits(dialog.main.isEnabled)
-    assert dialog.main.text() == "Restore 14 changes"
+    assert dialog.main.text() == "Restore 15 changes"
     assert dialog.height() < instructor.window.height()
     shown = ""
-    for number in range(17):
+    for number in range(18):
         dialog.table.selectRow(number)
         shown += dialog.content.toPlainText()
     for content in ("Points: 17.5", "Feedback: Well argued", "Reason: Ill", "notes.txt", "Text: Translate."):
         assert content in shown
-    dialog.table.selectRow(9); instructor.settle(); from PySide6.QtGui import QPainter; p=instructor.window.grab(); q=QPainter(p); q.drawPixmap((1366-dialog.width())//2,768-dialog.height()-10,dialog.grab()); q.end(); p.save("/tmp/cl_shot.png"); print(shown)  # fmt: skip # noqa
 
     dialog.main.click()
-    instructor.waits(lambda: dialog.table.rows.rowCount() == 3)
+    instructor.waits(lambda: dialog.table.rows.rowCount() == 4)
     assert "never restored" in dialog.content.toPlainText()
-    assert not dialog.main.isEnabled()
+    dialog.table.selectRow(1)  # a reply to a question that its student has yet to restore
+    assert "depends on another change" in dialog.content.toPlainText()
+    dialog.grab().save("/tmp/cl_shot.png")
 
     dialog.table.selectAll()
     instructor.press("lost_changes.discard", settle=False)

@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import astuple
 
 from lms_desktop.client.errors import CannotOpen
-from lms_desktop.client.sealed import BankComment, GradeContent, OverrideContent, PostContent
+from lms_desktop.client.sealed import BankComment, GradeContent, OverrideContent, PostContent, QuestionContent
 from lms_desktop.client.session import LanePlace, Session
 from lms_desktop.protocol.local import CountOrphans, ListOrphans
 from lms_desktop.protocol.peers import Orphan, OrphanDetails
@@ -21,7 +21,7 @@ from lms_desktop.school.ledger import AuditRow
 from lms_desktop.school.orphans import RESTORABLE
 from lms_desktop.school.overrides import Override
 from lms_desktop.school.people import KeysRow
-from lms_desktop.school.questions import QuestionPost
+from lms_desktop.school.questions import QuestionAsk, QuestionPost
 from lms_desktop.school.rulebook import KINDS
 from lms_desktop.school.schema import EMPTIED_LINE, Command, reference
 from lms_desktop.school.sealed import Sealed, SealedContent
@@ -37,6 +37,7 @@ PLAINTEXT_TYPES: Final[Mapping[type[Command], type[SealedContent]]] = {
     GradeCorrect: GradeContent,
     CommentKeep: BankComment,
     Override: OverrideContent,
+    QuestionAsk: QuestionContent,
     QuestionPost: PostContent,
     DraftKeep: Unpublished,
 }
@@ -161,9 +162,13 @@ async def _decrypt(
     if kind is None or not isinstance(sealed, Sealed):
         return None
     context = change.place.context(kind.TYPE, change.course, change.details.assignment)
-    for key in (*await _current_key(session, change.course, sealed.staff.key, sealed.group), *orphaned_keys):
+    staff_keys = await _current_key(session, change.course, sealed.staff.key, sealed.group) + orphaned_keys
+    candidates = [(sealed.staff, key) for key in staff_keys]
+    if sealed.student is not None:
+        candidates.append((sealed.student, session.keys.sealing))
+    for slot, key in candidates:
         with contextlib.suppress(TrustError):
-            item_key = open_slot(sealed.staff.box, key, sealed.commitment, context)
+            item_key = open_slot(slot.box, key, sealed.commitment, context)
             return decode(kind, open_(item_key, sealed.box, context))
     return None
 

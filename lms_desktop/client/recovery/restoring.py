@@ -36,7 +36,7 @@ from lms_desktop.school.materials import FileSet
 from lms_desktop.school.orphans import KEEPS_ID, RESTORABLE, replacement_lane
 from lms_desktop.school.outcomes import Outcome, sentence
 from lms_desktop.school.overrides import Override
-from lms_desktop.school.questions import QuestionPost, QuestionRow
+from lms_desktop.school.questions import QuestionAsk, QuestionPost, QuestionRow
 from lms_desktop.school.schema import Command
 from lms_desktop.school.school import Void
 from lms_desktop.school.sealed import Slot
@@ -186,6 +186,8 @@ class _Restorer:
                 assignment, student = command.assignment, command.student
             case CommentKeep():
                 course, assignment, student = command.course, 0, 0
+            case QuestionAsk():
+                course, assignment, student = command.course, command.assignment or 0, place.author
             case QuestionPost():
                 threads = await self._session.query(QuestionRow, "question", command.question)
                 if not threads:

@@ -15,7 +15,7 @@ import zmq
 _SRCFD = int(zmq.SRCFD)
 
 
-class _Connection(NamedTuple):
+class _PeerConnection(NamedTuple):
     key: bytes
     routing_id: bytes
     remote_address: object
@@ -26,7 +26,7 @@ class IncomingConnections:
 
     def __init__(self, port: int) -> None:
         self._port = port
-        self._connections: dict[int, _Connection] = {}
+        self._connections: dict[int, _PeerConnection] = {}
 
     def record(self, key: bytes, frames: Sequence[zmq.Frame]) -> None:
         """Remember the connection of a ROUTER message that was authenticated with this CURVE key."""
@@ -34,7 +34,7 @@ class IncomingConnections:
         known = self._connections.get(descriptor)
         if known is None or known.key != key or known.routing_id != routing_id:
             with contextlib.suppress(OSError), _borrow(descriptor) as tcp:
-                self._connections[descriptor] = _Connection(key, routing_id, tcp.getpeername())
+                self._connections[descriptor] = _PeerConnection(key, routing_id, tcp.getpeername())
 
     def close(self, key: bytes) -> None:
         """Shut down every recorded connection of this CURVE key."""

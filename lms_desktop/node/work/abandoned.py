@@ -1,4 +1,4 @@
-"""Reads staff commands from the ledger and outbox that a computer set aside at a restart of its school.
+"""Reads people's commands from the ledger and outbox that a computer set aside at a restart of its school.
 
 Everything here blocks on the disk and opens its own read-only connections: call it in a worker thread.
 """
@@ -20,6 +20,7 @@ from lms_desktop.node.work import outbox_file
 from lms_desktop.protocol.peers import Orphan, OrphanDetails
 from lms_desktop.school import limits
 from lms_desktop.school.ledger import Filter, audit
+from lms_desktop.school.orphans import OF_STUDENTS
 from lms_desktop.school.people import PersonAdd, Role
 from lms_desktop.school.questions import QuestionPost, question
 from lms_desktop.school.rulebook import KINDS, number
@@ -30,10 +31,11 @@ from lms_desktop.trust.wire import decode, encode
 
 MAX_ORPHANS: Final = 20_000
 """From one folder or one peer."""
-_STAFF_ENTRIES: Final = """
+_ENTRIES: Final = f"""
 SELECT v.idx FROM ledger_verdicts v JOIN ledger_lanes l ON l.number = v.lane
-JOIN school_people p ON p.person = l.author
-WHERE v.idx > :fork AND v.code = 0 AND p.role <> :student AND p.person < :first_new_person
+JOIN school_people p ON p.person = l.author LEFT JOIN school_audit a ON a.position = v.idx
+WHERE v.idx > :fork AND v.code = 0 AND p.person < :first_new_person
+    AND (p.role <> :student OR a.kind IN {tuple(command.KIND for command in OF_STUDENTS)})
     AND v.idx NOT IN (SELECT position FROM school_erased)
 ORDER BY v.idx LIMIT :limit
 """
@@ -78,7 +80,7 @@ def _read_folder(data: Path, folder: Path) -> Iterator[Orphan]:
             "first_new_person": first_new_person,
             "limit": MAX_ORPHANS,
         }
-        for (index,) in db.execute(_STAFF_ENTRIES, values).fetchall():
+        for (index,) in db.execute(_ENTRIES, values).fetchall():
             entry = log.entry(index)
             if entry is not None:
                 envelope = Envelope.parse(split_payload(entry.payload)[0])

@@ -1,4 +1,4 @@
-"""Tracks the staff commands that a restart of the school orphaned, until their authors deal with them.
+"""Tracks the commands that a restart of the school orphaned, until their authors deal with them.
 
 The node never replays one: it lists them for the app, which signs replacements (`school.orphans`). The list
 is rebuilt at each start from this computer's abandoned ledgers and from the storage nodes, so authors can
@@ -28,7 +28,7 @@ from lms_desktop.protocol.peers import ORPHANS_PER_PAGE, GetOrphans, Orphan, Orp
 from lms_desktop.school import rulebook
 from lms_desktop.school.courses import CourseEnrol
 from lms_desktop.school.ledger import AuditRow, Purge
-from lms_desktop.school.orphans import IGNORED, KEEPS_ID, replacement_lane
+from lms_desktop.school.orphans import IGNORED, KEEPS_ID, OF_STUDENTS, replacement_lane
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people import Role, person, signing_keys
 from lms_desktop.school.schema import Command, reference
@@ -145,14 +145,15 @@ class OrphanTracker:
 
     def _add(self, orphan: Orphan) -> None:
         ref, details = reference(*orphan.key), orphan.details
-        if ref in self._known or all(
-            row.role is Role.STUDENT for row in person(self._ledger.db, orphan.author)
-        ):
+        authors = person(self._ledger.db, orphan.author)
+        if ref in self._known or not authors:
             return
         if details is not None:
             envelope = Envelope.parse(details.envelope)
             kind = rulebook.KINDS.get(envelope.kind)
             if kind is None or kind.command in IGNORED:
+                return
+            if authors[0].role is Role.STUDENT and kind.command not in OF_STUDENTS:
                 return
             command = decode(kind.command, envelope.body)
             subject = (

@@ -1,4 +1,4 @@
-"""The dialog in which staff review, restore or discard the changes that a recovery left out."""
+"""The dialog in which authors review, restore or discard the changes that a recovery left out."""
 
 from collections.abc import Iterator
 
@@ -20,7 +20,7 @@ from lms_desktop.views.widgets.dialogs import Dialog, text_edit
 from lms_desktop.views.widgets.formats import now_ms, when
 from lms_desktop.views.widgets.messages import Messages
 from lms_desktop.views.widgets.tables import Column, Table
-from lms_desktop.views.widgets.widgets import button, label, named, relabel
+from lms_desktop.views.widgets.widgets import button, label, named, relabel, row
 
 _TEXTS = {
     "title": N_("Title"),
@@ -115,10 +115,15 @@ class LostChangesDialog(Dialog):
         self._progress.setRange(0, 0)
         explanation = _(
             "The school's records were recovered from a computer that did not have these changes. "
-            "Restoring saves them again in your name. Students will see what you had published or released."
+            "Restoring saves them again in your name. Others will see what you had sent or published."
         )
-        self.add(label(explanation, "muted", wrap=True), self.table, self.content, self._progress)
-        self.foot.insertWidget(0, self._discard)
+        self.add(
+            label(explanation, "muted", wrap=True),
+            self.table,
+            row(self._discard, None),
+            self.content,
+            self._progress,
+        )
         relabel(self.cancel, _("Close"), _("Close"))
         self.table.picked.connect(self._show_change)
         self._set_busy(True)
@@ -162,7 +167,7 @@ class LostChangesDialog(Dialog):
         relabel(self.main, text, text)
         self.table.clearSelection()
         self.table.show_rows(self._changes)
-        self.table.fit(6)
+        self.table.fit(5)
         self.table.selectRow(0)
         self._set_busy(False)
         self.fit()

@@ -325,7 +325,7 @@ class Shell(QWidget):
             counts = await questions_api.counts(self.session)
             self.sidebar.show_badge("answering", counts.unanswered, _("unanswered"))
             self.tasks.start(self.context.rewrapper.run())
-            await self._count_lost_changes()
+        await self._count_lost_changes()
         await self._load_status()
 
     async def _count_lost_changes(self) -> None:
@@ -417,7 +417,7 @@ class Shell(QWidget):
             text, tone = _("Out of the school"), "warning"
         elif not self._quorum:
             text, tone = _("Waiting for other machines"), "warning"
-        elif self._forgot:
+        elif self._forgot or self.lost_changes.text():
             text, tone = _("Some work is missing here"), "warning"
         elif refused:
             text = ngettext("{n} hand-in not accepted", "{n} hand-ins not accepted", refused).format(
