@@ -201,7 +201,8 @@ def test_what_is_accepted_can_be_replaced_or_withdrawn_before_it_is_safe(
     monkeypatch.setattr(receipts, "receipt", not_safe)
     monkeypatch.setattr(submit, "follow", follow_to_acceptance)
     hand_in(zofia, SAMPLE)
-    zofia.reads("safe when one more machine holds it")
+    zofia.reads("Stored on 1 computer")
+    zofia.waits(lambda: "Stored on 1 computer" in zofia.window.shell.status.text())
     assert zofia.find("handin.again").isEnabled()
     assert zofia.find("handin.withdraw").isEnabled()
 

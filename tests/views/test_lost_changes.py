@@ -39,7 +39,6 @@ def test_an_instructor_reads_restores_and_discards_lost_changes(seat) -> None:
     assert "never restored" in dialog.content.toPlainText()
     dialog.table.selectRow(1)  # a reply to a question that its student has yet to restore
     assert "depends on another change" in dialog.content.toPlainText()
-    dialog.grab().save("/tmp/cl_shot.png")
 
     dialog.table.selectAll()
     instructor.press("lost_changes.discard", settle=False)
