@@ -4,10 +4,11 @@ import asyncio
 import contextlib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
-from msgspec.structs import astuple
+from msgspec.structs import asdict, astuple
 
+from lms_desktop.client.courses.drafts import content_of
 from lms_desktop.client.errors import CannotOpen
 from lms_desktop.client.sealed import BankComment, GradeContent, OverrideContent, PostContent, QuestionContent
 from lms_desktop.client.session import LanePlace, Session
@@ -29,6 +30,7 @@ from lms_desktop.translation import _
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.primitives import SealingKey
+from lms_desktop.trust.receipts import WorkFile
 from lms_desktop.trust.sealing import CourseKey, open_, open_slot
 from lms_desktop.trust.wire import Record, decode
 
@@ -69,6 +71,15 @@ class LostChange:
         if self.details.audit is not None:
             return decode(AuditRow, self.details.audit).sentence
         return self.details.label or _("Course materials were reordered.")
+
+    def fields(self) -> Iterator[tuple[str, Any]]:
+        """Yield the name and value of every nested field, decrypted ones first; `file_name` for each file."""
+        plaintext = content_of(self.plaintext) if isinstance(self.plaintext, Unpublished) else self.plaintext
+        for record in walk((plaintext, self.command)):
+            if isinstance(record, WorkFile):
+                yield "file_name", record.name
+            elif isinstance(record, Record):
+                yield from asdict(record).items()
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,19 +2,14 @@
 
 from collections.abc import Iterator
 
-from msgspec.structs import asdict
 from PySide6.QtWidgets import QProgressBar, QWidget
 
-from lms_desktop.client.courses.drafts import content_of
 from lms_desktop.client.grading.points import points_text
 from lms_desktop.client.recovery import changes, restoring
 from lms_desktop.client.recovery.changes import LostChange
 from lms_desktop.client.session import Session
-from lms_desktop.school.drafts import Unpublished
 from lms_desktop.school.tutor import TutorMode
 from lms_desktop.translation import N_, _, ngettext
-from lms_desktop.trust.receipts import WorkFile
-from lms_desktop.trust.wire import Record
 from lms_desktop.views.questions.tutor import mode_text
 from lms_desktop.views.widgets.dialogs import Dialog, text_edit
 from lms_desktop.views.widgets.formats import now_ms, when
@@ -30,6 +25,7 @@ _TEXTS = {
     "description": N_("Description"),
     "text": N_("Text"),
     "care": N_("Text"),
+    "file_name": N_("File"),
     "link": N_("Link"),
     "feedback": N_("Feedback"),
     "reason": N_("Reason"),
@@ -55,24 +51,17 @@ def content_text(change: LostChange, zone: str) -> str:
 def _fields(change: LostChange, zone: str) -> Iterator[tuple[str, str]]:
     for student in change.students:
         yield _("Student"), student
-    plaintext = (
-        content_of(change.plaintext) if isinstance(change.plaintext, Unpublished) else change.plaintext
-    )
-    for record in changes.walk((plaintext, change.command)):
-        if isinstance(record, WorkFile):
-            yield _("File"), record.name
-            continue
-        for name, value in asdict(record).items() if isinstance(record, Record) else ():
-            if name in _TEXTS and value:
-                yield _(_TEXTS[name]), value
-            elif name in _TIMES and value:
-                yield _(_TIMES[name]), when(value, zone, now_ms())
-            elif name == "points" and value is not None:
-                yield _("Points"), points_text(value)
-            elif name == "excused" and value:
-                yield _("Status"), _("Excused")
-            elif isinstance(value, TutorMode):
-                yield _("Tutor"), mode_text(value)
+    for name, value in change.fields():
+        if name in _TEXTS and value:
+            yield _(_TEXTS[name]), value
+        elif name in _TIMES and value:
+            yield _(_TIMES[name]), when(value, zone, now_ms())
+        elif name == "points" and value is not None:
+            yield _("Points"), points_text(value)
+        elif name == "excused" and value:
+            yield _("Status"), _("Excused")
+        elif isinstance(value, TutorMode):
+            yield _("Tutor"), mode_text(value)
 
 
 class LostChangesDialog(Dialog):
