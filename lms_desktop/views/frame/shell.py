@@ -18,6 +18,7 @@ from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home import inbox as inbox_api
 from lms_desktop.client.link import Event, LinkChanged
 from lms_desktop.client.questions import questions as questions_api
+from lms_desktop.client.recovery import changes as lost_changes
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.work import submit, unsubmitted, working_copies
 from lms_desktop.client.work.lost_work import LostWork
@@ -57,7 +58,13 @@ from lms_desktop.views.widgets.widgets import (
     row,
     shortcut,
 )
-from lms_desktop.views.work.waiting import WaitingDialog, all_waiting, standing_text
+from lms_desktop.views.work.waiting import (
+    WaitingDialog,
+    all_waiting,
+    fewest_copies,
+    standing_text,
+    stored_text,
+)
 
 MAX_TRAIL = 50
 INBOX_WIDTH = 58
@@ -110,6 +117,7 @@ class Shell(QWidget):
         self._unsubmitted: dict[int, str] = {}
         self._edited = 0  # files whose changes exist only on this computer
         self._connected = True
+        self._copies = 0
         self._quorum, self._removed, self._forgot = True, False, False
         self._pages = QStackedWidget()
         self.sidebar = Sidebar(session.school, session.person.role, self.go)
@@ -117,7 +125,9 @@ class Shell(QWidget):
         body = column(gap=0)
         body.addWidget(self._header)
         self.cut_off = Banner("", "warning")
-        body.addLayout(row(self.cut_off, margins=(16, 8, 16, 0)))
+        review = button(_("Review"), "header.lost_changes", on_click=self.show_lost_changes)
+        self.lost_changes = Banner("", "warning", review)
+        body.addLayout(column(self.cut_off, self.lost_changes, margins=(16, 8, 16, 0)))
         body.addWidget(Room(self._pages), 1)
         self.setLayout(row(self.sidebar, body, gap=0, stretch=1))
         self._bridge = Bridge(self)
@@ -349,7 +359,23 @@ class Shell(QWidget):
             counts = await questions_api.counts(self.session)
             self.sidebar.show_badge("answering", counts.unanswered, _("unanswered"))
             self.tasks.start(self.context.rewrapper.run())
+        await self._count_lost_changes()
         await self._load_status()
+
+    async def _count_lost_changes(self) -> None:
+        count = await lost_changes.count(self.session)
+        text = ngettext(
+            "{n} of your changes was left out when the school's records were recovered.",
+            "{n} of your changes were left out when the school's records were recovered.",
+            count,
+        )
+        self.lost_changes.say(text.format(n=count) if count else "", "warning")
+
+    def show_lost_changes(self) -> None:
+        """Open the list of the person's changes that a recovery left out."""
+        from lms_desktop.views.frame.lost_changes import LostChangesDialog  # rarely needed, slow to import
+
+        LostChangesDialog(self, self.session, self.messages).open()
 
     async def _guard_work(self) -> None:
         for told in await self._lost_work.run():
@@ -369,6 +395,7 @@ class Shell(QWidget):
     async def _load_status(self) -> None:
         await self.session.checkpoints.look()
         await self.session.sign_checkpoint()
+        self._copies = await fewest_copies(self.session)
         self.show_standing(await self.session.status())
         if self.session.person.role is Role.STUDENT:
             self._unsubmitted = await unsubmitted.titles(self.session)
@@ -429,7 +456,7 @@ class Shell(QWidget):
             text, tone = _("Out of the school"), "warning"
         elif not self._quorum:
             text, tone = _("Waiting for other machines"), "warning"
-        elif self._forgot:
+        elif self._forgot or self.lost_changes.text():
             text, tone = _("Some work is missing here"), "warning"
         elif refused:
             text = ngettext("{n} hand-in not accepted", "{n} hand-ins not accepted", refused).format(
@@ -444,6 +471,8 @@ class Shell(QWidget):
         elif self._edited:
             text = ngettext("{n} edited file", "{n} edited files", self._edited)
             text, tone = text.format(n=self._edited), "warning"
+        elif self._copies:
+            text, tone = stored_text(self._copies), "success" if self._copies > 1 else "warning"
         else:
             text, tone = _("All work safe"), "success"
         self.status.setIcon(icon("check-circle" if tone == "success" else "clock", tone))
