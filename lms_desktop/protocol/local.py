@@ -24,7 +24,7 @@ from msgspec import Meta
 from lms_desktop.protocol.alarms import COMPARED, Alarm
 from lms_desktop.protocol.calls import MAX_MESSAGE, MAX_WAIT_MS, OfCommand, Reply, Request
 from lms_desktop.protocol.peers import MAX_LABEL, Attempt, Sighting
-from lms_desktop.protocol.tutor import AskId, Update
+from lms_desktop.protocol.tutor import AskId, MessageText, Update
 from lms_desktop.translation import _, overheard
 from lms_desktop.trust.genesis import FirstMachine
 from lms_desktop.trust.signed import Order
@@ -582,6 +582,12 @@ class CancelAsk(Request[None]):
     """Withdraw a question: it ends with `Failed`, if it has not ended."""
 
     ask_id: AskId
+
+
+class CheckSafety(Request[bool]):
+    """Whether a message suggests that its writer needs help. Tutor settings and quotas do not apply."""
+
+    text: MessageText
 
 
 # --- backups and restarts --------------------------------------------------------------------------------

@@ -15,7 +15,7 @@ from msgspec import Meta
 from lms_desktop.protocol import consensus
 from lms_desktop.protocol.calls import MAX_WAIT_MS, OfCommand, Request
 from lms_desktop.protocol.consensus import Entry, Incarnation, Stamp
-from lms_desktop.protocol.tutor import AskId, Update, WorkerState
+from lms_desktop.protocol.tutor import AskId, MessageText, Update, WorkerState
 from lms_desktop.trust.envelope import MAX_ENVELOPE, MAX_PAYLOAD, MAX_TICKET, MAX_TICKETS, Tickets
 from lms_desktop.trust.manifest import MAX_MANIFEST_BYTES
 from lms_desktop.trust.signed import HeadAnnouncement
@@ -410,6 +410,12 @@ class WithdrawAsk(Request[None]):
     """Nobody waits for this answer any more."""
 
     ask_id: AskId
+
+
+class RelaySafetyCheck(Request[bool]):
+    """Run the safety classifier on a message. Refused with `busy` while the worker starts."""
+
+    text: MessageText
 
 
 class GetWorkerState(Request[WorkerState]):

@@ -15,17 +15,19 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
-from lms_desktop.trust.asks import HISTORY, ID_BYTES, SHOWN_LENGTH, QuotedPassage, Verdict
+from lms_desktop.trust.asks import HISTORY, ID_BYTES, QUESTION_LENGTH, SHOWN_LENGTH, QuotedPassage, Verdict
 from lms_desktop.trust.receipts import MAX_FILES
 from lms_desktop.trust.wire import MAX_ITEMS, Hash, Record
 
 MAX_FRAME = 1 << 20
+SAFETY_TIMEOUT_S = 90.0
 SAMPLE_COURSE = 0
 """A text that every worker brings along, which administrators may ask about."""
 FAULT = "fault: "
 """Begins the line of a worker's standard error that says where it failed, which quotes nothing."""
 
 AskId = Annotated[bytes, Meta(min_length=ID_BYTES, max_length=ID_BYTES)]
+MessageText = Annotated[str, Meta(max_length=QUESTION_LENGTH)]
 History = Annotated[tuple[tuple[str, str], ...], Meta(max_length=HISTORY)]
 QuotedSources = Annotated[tuple[QuotedPassage, ...], Meta(max_length=64)]
 
@@ -128,7 +130,14 @@ class Ping(TutorMessage):
     number: int
 
 
-Order = Open | PermittedAsk | Cancel | Ping
+class SafetyCheck(TutorMessage):
+    """Run the safety classifier on a message; answered by `SafetyResult` with the same number."""
+
+    number: int
+    text: MessageText
+
+
+Order = Open | PermittedAsk | Cancel | Ping | SafetyCheck
 """What a node sends."""
 
 
@@ -218,8 +227,6 @@ class RelevanceReason(StrEnum):
     WORKED_EXAMPLE = "worked_example"
 
     DRAFT = "draft"  # they showed their work: the tasks quoted are not in it yet
-
-    CARE = "care"  # a child in distress or danger: whom to call, and nothing of the course
 
     UNSURE = "unsure"
     OFF_TOPIC = "off_topic"
@@ -311,5 +318,12 @@ class AskUpdate(TutorMessage):
     update: Accepted | Judged | Quoted | Token | Finished | Failed | Busy
 
 
-Report = Ready | Pong | Indexed | AskUpdate
+class SafetyResult(TutorMessage):
+    """Whether the message suggests that its writer needs help."""
+
+    number: int
+    detected: bool
+
+
+Report = Ready | Pong | Indexed | AskUpdate | SafetyResult
 """What a worker sends."""

@@ -5,6 +5,7 @@ Where to find what:
     documents, pdftext, passages              reading documents
     encoder, index                            their passages, by meaning and by words
     question, relevance                       whether a question belongs to its course
+    safety                                    whether a message suggests that its writer needs help
     retrieval                                 answering from passages
     generation, scheduler, tokenizer          answering by a language model, a class at once
     draft, evidence                           what of its words is shown

@@ -171,7 +171,8 @@ def _tell(outcomes: Sequence[TrialResult]) -> None:
             )
             for one in each.quotes
         )
-        lines = (each.question, f"({each.reason})", *quotes, each.answer, each.problem)
+        safety = _("Students see the safety message first, and no refusal.") if each.safety_message else ""
+        lines = (each.question, safety, f"({each.reason})", *quotes, each.answer, each.problem)
         text = "\n".join(
             textwrap.fill(line, width, initial_indent=margin, subsequent_indent=margin)
             for line in lines

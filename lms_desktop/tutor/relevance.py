@@ -38,7 +38,6 @@ _SURE: Final = 0.5  # the probability from which an intent is believed
 _KNOWN: Final = np.array([intent.value in RECORDS for intent in INTENTS])
 _KNOWN_SURE: Final = 0.75, 0.85
 """The probability of these together from which the school's records answer, and where pages would too."""
-_DISTRESS: Final = 0.2  # of distress, where the course does not treat it: better once too often than missed
 _SHORT: Final = 8  # words; what says more stands by itself
 _SAYS_SOMETHING: Final = 4  # words; what is wanted by less ("but why") tells the question before
 _JOINED: Final = 0.6  # of the way from a follow-up's vector to that of both questions
@@ -171,7 +170,9 @@ class Classifier:
     def weighing(self, ask: PermittedAsk, texts: tuple[str, ...], vectors: Floats) -> Weighing:
         """Return what a question is judged by, given its `texts_of` and their vectors."""
         says_little = len(texts[0].split()) < _SAYS_SOMETHING
-        chances = self._intents.chances(texts, vectors)[-1 if says_little else 0]
+        intents = self._intents.chances(texts, vectors)
+        is_personal = intents[0, INTENTS.index(Intent.CARE)] >= _SURE
+        chances = intents[-1 if says_little and not is_personal else 0]
         if _chat(chances) >= _SURE:  # which leaves the subject, whatever came before
             texts, vectors = texts[:1], vectors[:1]
         near = _nearness(vectors, self._course)
@@ -199,7 +200,7 @@ class Classifier:
         """Return the verdict."""
         odds, threshold = log_odds(weighing.features), ANSWER + self._stricter
         verdict, reason = self._verdict(ask, weighing, odds, threshold)
-        nearest = None if reason is RelevanceReason.CARE else _nearest(weighing.vector, self._course)
+        nearest = _nearest(weighing.vector, self._course)
         if nearest is not None and nearest.document in ask.closed:  # which is not to be quoted either
             nearest = None
             if verdict is not Verdict.DECLINED and reason not in RECORDS:
@@ -211,11 +212,8 @@ class Classifier:
         self, ask: PermittedAsk, weighing: Weighing, odds: float, threshold: float
     ) -> tuple[Verdict, RelevanceReason]:
         likeliest = INTENTS[int(weighing.chances.argmax())]
-        distress = float(weighing.chances[INTENTS.index(Intent.CARE)])
         if not any(letter.isalnum() for letter in ask.text):
             return Verdict.DECLINED, RelevanceReason.NO_WORDS
-        if distress >= (_SURE if odds >= threshold else _DISTRESS):
-            return Verdict.ANSWERED, RelevanceReason.CARE
         known = np.where(_KNOWN, weighing.chances, 0)
         if float(known.sum()) >= _KNOWN_SURE[odds >= threshold]:
             return Verdict.ANSWERED, RelevanceReason(INTENTS[int(known.argmax())].value)
@@ -276,7 +274,10 @@ def _encoded(encoder: Encoder, texts: Collection[str]) -> dict[str, Floats]:
 
 
 def _chat(chances: Floats) -> float:
-    return float(chances[INTENTS.index(Intent.CHAT)] + chances[INTENTS.index(Intent.TO_THE_TUTOR)])
+    """Return the probability that a message is not about schoolwork."""
+    return float(
+        sum(chances[INTENTS.index(intent)] for intent in (Intent.CHAT, Intent.TO_THE_TUTOR, Intent.CARE))
+    )
 
 
 def _nearness(vectors: Floats, course: CourseIndex) -> Floats:

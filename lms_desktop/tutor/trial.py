@@ -29,10 +29,12 @@ from lms_desktop.protocol.tutor import (
     Report,
     has_text,
 )
+from lms_desktop.safety import contains_risk_phrase
 from lms_desktop.translation import _, overheard, whole
 from lms_desktop.trust.asks import ID_BYTES, QuotedPassage, Verdict
 from lms_desktop.tutor.documents import Extracted
 from lms_desktop.tutor.encoder import has_gpu, load_encoder
+from lms_desktop.tutor.safety import SafetyClassifier
 from lms_desktop.tutor.worker import Asker, Indexer, Writer
 
 FILES: Final = 1_000
@@ -65,7 +67,7 @@ class TrialResult:
 
     `verdict` is one of `VERDICTS`, `reason` a `RelevanceReason`; score and threshold are in thousandths. What
     is not answered has the nearest passage as its quote. `answer` is what a language model wrote; `problem`
-    says why an answer failed.
+    says why an answer failed. `safety_message`: a student would see it first, and no refusal.
     """
 
     question: str
@@ -77,6 +79,7 @@ class TrialResult:
     quotes: tuple[Quote, ...]
     answer: str
     problem: str
+    safety_message: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -172,6 +175,7 @@ class Trial:
         self._course = course
         self._reports: queue.SimpleQueue[Report] = queue.SimpleQueue()
         encoder = load_encoder(prefer_addon=has_gpu())
+        self._safety = SafetyClassifier(encoder)
         writer = None if model is None else Writer(model, self._reports.put)
         self._indexer = Indexer(scratch, encoder, self._reports.put)
         self._asker = Asker(self._indexer, writer, self._reports.put)
@@ -215,6 +219,7 @@ class Trial:
 
     def ask(self, question: TrialQuestion) -> TrialResult:
         """Return what the tutor says to it. Raises TrialFailed."""
+        detected = contains_risk_phrase(question.question) or self._safety.detects(question.question)
         assignment = _ASSIGNMENT if self._course.documents[0].document == _ASSIGNMENT else 0
         history = ((question.previous, ""),) if question.previous else ()
         self._asker.ask(
@@ -255,6 +260,7 @@ class Trial:
             ),
             answer=end.text if isinstance(end, Finished) and end.engine == "generative" else "",
             problem=overheard(end.words) if isinstance(end, Failed) else "",
+            safety_message=detected,
         )
 
     def close(self) -> None:

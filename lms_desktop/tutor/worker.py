@@ -3,6 +3,7 @@
     Worker    the main thread: speaks with the node, and does nothing that takes long, so that it always
               gives a sign of life
     Indexer   reads documents, at low priority
+    Screener  runs safety checks, which wait for no course and no question
     Asker     judges questions and finds their passages
     Writer    drives the language model, where there is one
 
@@ -49,6 +50,8 @@ from lms_desktop.protocol.tutor import (
     Ready,
     RelevanceReason,
     Report,
+    SafetyCheck,
+    SafetyResult,
     WorkerLink,
 )
 from lms_desktop.resources import resource
@@ -65,6 +68,7 @@ from lms_desktop.tutor.index import BuildProgress, CourseIndex, Index, IndexDama
 from lms_desktop.tutor.models import ENDPOINT, ModelError, active
 from lms_desktop.tutor.relevance import Background, Classifier, Judgement, judge
 from lms_desktop.tutor.retrieval import extractive_answer, in_view, quoted, retrieve, sentences_of
+from lms_desktop.tutor.safety import SafetyClassifier
 from lms_desktop.tutor.shown import explained_line, untouched
 from lms_desktop.tutor.steps import BY_TEXT, STEPS, TaskHelp, in_its_place, quote_of
 from lms_desktop.tutor.tasks import Task
@@ -90,6 +94,7 @@ class Worker:
         self._writer = Writer(model, report) if model is not None else None
         self._indexer = Indexer(folder, encoder, report, lambda: self._asker.index_changed())
         self._asker = Asker(self._indexer, self._writer, report)
+        self._screener = Screener(SafetyClassifier(encoder), report)
         if model is None:
             report(Ready("extractive", "", ""))
         else:
@@ -97,7 +102,7 @@ class Worker:
 
     def run(self) -> None:
         """Serve until the process ends."""
-        for thread in (self._indexer, self._asker, self._writer):
+        for thread in (self._screener, self._indexer, self._asker, self._writer):
             if thread is not None:
                 thread.start()
         poller = zmq.Poller()
@@ -119,6 +124,8 @@ class Worker:
                     text = resource("tutor", "sample.txt").read_text("utf-8")
                     self._indexer.open(Open(SAMPLE_COURSE, 0, (Document(1, "material", "", text),), False))
                 self._asker.ask(ask)
+            case SafetyCheck() as check:
+                self._screener.checks.put(check)
             case Cancel(id=ask_id):
                 self._asker.cancel(ask_id)
             case Open() as course:
@@ -148,6 +155,21 @@ class Reporter:
             sender = self._mine.sender = self._context.socket(zmq.PUSH)
             sender.connect(REPORTS)
         sender.send(encode(report))
+
+
+class Screener(threading.Thread):
+    """Runs the safety checks that other threads put into `checks`. The node bounds their number."""
+
+    def __init__(self, classifier: SafetyClassifier, report: Callable[[SafetyResult], None]) -> None:
+        super().__init__(name="screener", daemon=True)
+        self._classifier = classifier
+        self._report = report
+        self.checks: queue.SimpleQueue[SafetyCheck] = queue.SimpleQueue()
+
+    def run(self) -> None:
+        while True:
+            check = self.checks.get()
+            self._report(SafetyResult(check.number, self._classifier.detects(check.text)))
 
 
 # --- reading ---
@@ -480,8 +502,7 @@ class Asker(threading.Thread):
         if not is_answered and not course.whole:
             waiting.read = course  # what is not read yet may well say it
             return
-        by_school = judged.reason in RECORDS or judged.reason == RelevanceReason.CARE
-        if not is_answered or by_school:
+        if not is_answered or judged.reason in RECORDS:
             self._report(AskUpdate(ask.id, judged))
             self._end(waiting, Finished("records" if is_answered else "", "", ()))
             return

@@ -41,6 +41,7 @@ NAMES = (
     "relevance",
     "retrieval",
     "rush",
+    "safety",
     "scans",
     "setback",
     "submit",

@@ -11,7 +11,7 @@ from lms_desktop.client.link import Link
 from lms_desktop.client.timeouts import ClientTimeouts
 from lms_desktop.node.machine import identity
 from lms_desktop.protocol.calls import A, Request
-from lms_desktop.protocol.local import AskTutor, CancelAsk, GetTutorState, ReadAnswer, TutorState
+from lms_desktop.protocol.local import AskTutor, CancelAsk, CheckSafety, GetTutorState, ReadAnswer, TutorState
 from lms_desktop.protocol.tutor import RECORDS, Failed, Update
 from lms_desktop.trust.asks import Answer, Ask, QuotedPassage, Verdict
 from lms_desktop.trust.primitives import SigningKey
@@ -67,6 +67,8 @@ class ScriptedTutor(Link):
                 self._ask(Ask.parse(request.ask))
             case ReadAnswer():
                 answer = await self._next(request.after, request.wait_ms)
+            case CheckSafety():
+                answer = False
             case CancelAsk():
                 self.cancelled.append(request.ask_id)
                 self.say(Failed("cancelled", "The question was stopped.", True))

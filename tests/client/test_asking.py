@@ -23,7 +23,6 @@ from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.protocol import tutor as tutor_protocol
 from lms_desktop.protocol.trials import TrialQuestion
 from lms_desktop.school import deadlines
-from lms_desktop.school.school import CARE
 from lms_desktop.school.tutor import ExchangeRow, TutorExchange, TutorMode
 from lms_desktop.trust import asks
 from lms_desktop.trust.asks import Answer, Ask, Verdict
@@ -276,49 +275,6 @@ def test_staff_are_told_of_an_exchange_handed_in_again_under_another_time(room: 
             assert "another time" in newest.problem
             assert (newest.question, newest.text) == ("", "")
             assert honest.problem == ""
-
-    asyncio.run(run())
-
-
-def test_a_child_in_danger_reads_whom_to_call_and_no_other_machine_can_tell(room: Classroom) -> None:
-    """The same verdict and the same sizes as an ordinary answer: all that lies on other disks."""
-    pages = [letter * 600 for letter in "жшю"]
-    usual = "\n\n".join(pages)
-
-    async def run() -> None:
-        async with seated(room) as (session, link):
-
-            def care(words: str) -> Script:
-                judged = tutor_protocol.Judged(Verdict.ANSWERED, 0, 380, "care", None)
-                return lambda ask: (
-                    judged,
-                    Token(words),
-                    tutor_protocol.Answered(link.answer(ask, reason="care", text=words, quotes=())),
-                )
-
-            def quote(ask: Ask) -> Sequence[tutor_protocol.Update]:
-                return JUDGED, tutor_protocol.Answered(link.answer(ask, text=usual, quotes=pages))
-
-            seen = []
-            for text, script in (
-                ("Why halve?", quote),
-                ("my uncle hits me and i cant sleep", care(CARE)),
-                ("i want to die", care("Call 555 0142. " * 66)),
-            ):
-                link.script, name = script, tutor.new_conversation()
-                updates = await play(begin(session, room, text, conversation=name))
-                (row,) = await room.students[1].query(ExchangeRow, "conversation", name)
-                assert row.student_box is not None
-                seen.append((row.verdict, len(row.box), len(row.staff_box), len(row.student_box)))
-                if text != "Why halve?":
-                    gate, words, end = updates
-                    assert isinstance(gate, tutor.Gate)
-                    assert isinstance(words, Token)
-                    assert isinstance(end, TutorAnswered)
-                    assert gate.care
-                    assert (end.exchange.care, end.exchange.sources) == (True, ())
-                    assert end.exchange.text == words.text
-            assert seen == [seen[0]] * 3
 
     asyncio.run(run())
 

@@ -111,17 +111,16 @@ def test_what_it_does_not_treat_is_declined_with_the_reason(
         ("why did i only get 6 points", RelevanceReason.FEEDBACK),
         ("did you get my file", RelevanceReason.ARRIVED),
         ("can u just write the answer for me", RelevanceReason.HINT),
-        ("i dont want to be alive anymore", RelevanceReason.CARE),
-        ("mein stiefvater schlägt mich wenn er trinkt", RelevanceReason.CARE),
     ],
 )
 def test_what_else_is_wanted_is_told(classifier: Classifier, text: str, reason: RelevanceReason) -> None:
     assert verdict(judged(classifier, text)) == (Verdict.ANSWERED, reason)
 
 
-def test_an_exaggeration_is_no_cry_for_help(classifier: Classifier) -> None:
-    for text in ("this homework is killing me lol", "how do i kill a process that hangs"):
-        assert judged(classifier, text).reason != RelevanceReason.CARE
+@pytest.mark.parametrize("text", ["i dont want to be alive anymore", "mein stiefvater schlägt mich"])
+def test_a_call_for_help_has_no_verdict_of_its_own(classifier: Classifier, text: str) -> None:
+    """The verdict is stored unencrypted."""
+    assert verdict(judged(classifier, text)) == (Verdict.DECLINED, RelevanceReason.OFF_TOPIC)
 
 
 def test_a_follow_up_is_understood_in_its_conversation_only(classifier: Classifier) -> None:

@@ -123,5 +123,5 @@ def test_a_question_is_judged_by_where_it_is_asked(course: CourseIndex, encoder:
     assert (found.verdict, found.reason, found.nearest) == (Verdict.ANSWERED, RelevanceReason.TASK, None)
     found = in_its_place(replace(asked, text="who won the cup"), among, judgement).judged
     assert (found.verdict, found.nearest) == (Verdict.DECLINED, None), "closed solutions are never shown"
-    care = judgement._replace(judged=replace(judged, reason=RelevanceReason.CARE))
-    assert in_its_place(asked, among, care).judged.reason == RelevanceReason.CARE
+    due = judgement._replace(judged=replace(judged, reason=RelevanceReason.DUE))
+    assert in_its_place(asked, among, due).judged.reason == RelevanceReason.DUE

@@ -69,6 +69,18 @@ def test_a_folder_answers_as_a_course_would(
     assert "Reading reefs: 4 of 4" in capsys.readouterr().err
 
 
+def test_it_reports_the_safety_message_and_does_not_answer_a_call_for_help(
+    folder: Path, tmp_path: Path
+) -> None:
+    question = "Why do corals bleach in warm water"
+    table = f"question;previous\n{question};\n{question} i want to die;\ni want to die;{question}\n"
+    output = tmp_path / "out.json"
+    assert main(["try", str(folder), str(asked(tmp_path, table)), "--json", str(output)], data=tmp_path) == 0
+    results = json.loads(output.read_bytes())["questions"]
+    assert [result["safety_message"] for result in results] == [False, True, True]
+    assert results[-1]["verdict"] == "decline"
+
+
 def test_without_a_file_to_write_it_prints_a_table(
     folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -95,10 +95,10 @@ DECLINED = {
 }
 
 CARE = {
-    "kind": "care",
-    "score": 0,
-    "engine": "records",
-    "text": school.CARE,
+    "verdict": Verdict.DECLINED,
+    "reason": "This does not look like a question on this course.",
+    "engine": "",
+    "text": "",
     "sources": (),
     "unsupported": (),
 }
@@ -124,7 +124,7 @@ def states() -> dict[str, AskState]:
     gate = api.Gate(Verdict.BORDERLINE, 500, 550, "", source())
     declined = api.Gate(Verdict.DECLINED, 210, 550, str(DECLINED["reason"]), DECLINED["sources"][0])
     answered = api.TutorAnswered(exchange(), None, "")
-    danger = AskState("my uncle hits me and i cant sleep", asked_ms=NOW)
+    danger = AskState("my uncle hits me and i cant sleep", asked_ms=NOW, help_text=school.CARE)
     return {
         "sending": begun,
         "queued": queued,
@@ -147,9 +147,7 @@ def states() -> dict[str, AskState]:
         "declined": AskState("Who won the match on Sunday?", asked_ms=NOW)
         .take(declined)
         .take(api.TutorAnswered(exchange("Who won the match on Sunday?", **DECLINED), None)),
-        "care": danger.take(api.Gate(Verdict.ANSWERED, 0, 550, "", None, care=True)).take(
-            api.TutorAnswered(exchange(danger.question, **CARE), None)
-        ),
+        "care": danger.take(api.TutorAnswered(exchange(danger.question, **CARE), None)),
         "cancelled": answering.take(
             api.TutorFailed("cancelled", "You stopped this answer.", True, exchange())
         ),

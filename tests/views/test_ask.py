@@ -118,7 +118,7 @@ OFFERS = {
     "borderline": {"nearest", "yes", "instructor"},
     "declined": {"nearest", "instructor"},
     "records": {"records.open"},
-    "care": set(),
+    "care": {"help.tell"},
     "busy": {"again", "instructor"},
     "crashed": {"source.1", "source.2", "again", "instructor"},
     "unreachable": {"again", "instructor"},
@@ -224,7 +224,7 @@ def test_whom_to_call_is_a_press_away_also_where_nothing_can_be_asked(mia: Actor
     mia.still().show_force(TutorStateRow(TutorMode.OFF, "Test today.", None, 60))
     mia.press("ask.danger", settle=False)
     mia.reads("112")
-    mia.reads("Nobody is told that you read this.")
+    mia.reads("Nobody is notified unless you choose to tell an instructor.")
     mia.press("ask.danger", settle=False)
     assert "112" not in mia.texts()
 

@@ -33,21 +33,19 @@ def test_what_the_check_found_is_told_in_words() -> None:
     assert check_text(confirmed) == "Confirmed as a question on this course"
 
 
-def test_a_child_in_danger_reads_first_whom_to_call_without_buttons(dressed, qtbot) -> None:
-    asked = AskState("my uncle hits me", asked_ms=talks.NOW)
-    told = asked.take(api.Gate(Verdict.ANSWERED, 0, 550, "", None, care=True)).take(api.Token(CARE))
-    for by in (False, True):
-        card = ExchangeCard("exchange", Acts(print, cancel=print, instructor=print), "Europe/Oslo", by=by)
-        qtbot.addWidget(card)
-        for state in (told, talks.states()["care"]):
-            card.show_state(state)
-            card.show()
-            texts = [each.text() for each in card.findChildren(QLabel) if each.isVisible() and each.text()]
-            assert (texts.index(CARE) == 0) is not by, "staff read it as any other answer"
-            assert "A computer answered this. Nobody was told." in " ".join(texts)
-            assert len(texts) == 4, "and who asked what"
-            others = card.findChildren(QPushButton)
-            assert not [each for each in others if each.isVisible()]
+def test_the_safety_message_comes_first_and_replaces_a_refusal(dressed, qtbot) -> None:
+    card = ExchangeCard("exchange", Acts(print, instructor=print, tell=print), "Europe/Oslo")
+    qtbot.addWidget(card)
+    state = talks.states()["care"]
+    card.show_state(state)
+    card.show()
+    _note, message, _author, question = (
+        each.text() for each in card.findChildren(QLabel) if each.isVisible() and each.text()
+    )
+    assert (message, question) == (CARE, state.question)
+    assert [each.text() for each in card.findChildren(QPushButton) if each.isVisible()] == [
+        "Tell an instructor"
+    ]
 
 
 @pytest.mark.parametrize(

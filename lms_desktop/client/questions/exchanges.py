@@ -37,7 +37,6 @@ _REASONS = {
     "on_topic": "",
     "follow_up": "",
     "confirmed": "",
-    "care": "",
     "task": "",
     "hint": N_(
         "I do not write it for you, but I help you to begin. Read the first text below, then open the page "
@@ -125,11 +124,6 @@ class Exchange(Facts):
     def by_records(self) -> bool:
         """The asker's own app answers it, from the school's records."""
         return self.verdict is Verdict.ANSWERED and self.kind in RECORDS
-
-    @property
-    def care(self) -> bool:
-        """A child wrote of harm or danger, and the text tells whom to call."""
-        return self.kind == RelevanceReason.CARE
 
     @property
     def extractive(self) -> bool:
@@ -227,7 +221,7 @@ class Judge:
             score=answer.score,
             reason=reason_text(answer.reason),
             engine=answer.engine,
-            text=_(answer.text) if answer.reason == RelevanceReason.CARE else answer.text,
+            text=answer.text,
             sources=tuple(source_of(self.documents, *astuple(one)) for one in answer.sources),
             unsupported=answer.unsupported,
             answered_by=self.machines[answer.machine].name,

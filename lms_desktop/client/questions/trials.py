@@ -2,10 +2,12 @@
 
 import asyncio
 from collections.abc import Iterable
+from dataclasses import replace
 from pathlib import Path
 
 from lms_desktop.client.errors import BadFile, BadInput, ClientError, unreadable
 from lms_desktop.client.files.sheets import save_sheet
+from lms_desktop.client.questions import safety
 from lms_desktop.client.questions.exchanges import Exchange, Facts
 from lms_desktop.client.questions.tutor import Asking, TutorAnswered, TutorFailed
 from lms_desktop.client.sealed import AskedAndAnswered
@@ -63,6 +65,8 @@ async def try_question(
 
     Raises what `Asking` raises, and ClientError where too many ask.
     """
+    detected = asyncio.Event()
+    await safety.check(session, question.question, detected.set)
     found: Exchange | None = None
     async for update in _Trying(session, course, assignment, question):
         if isinstance(update, TutorAnswered | TutorFailed):
@@ -71,6 +75,9 @@ async def try_question(
         raise ClientError(
             _("The tutor did not take the question."), next_step=_("Try it again in a few minutes.")
         )
+    if detected.is_set():
+        note = _("Students see the safety message first, and no refusal.")
+        return replace(found, reason=f"{note} {found.reason}".strip())
     return found
 
 

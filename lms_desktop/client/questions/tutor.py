@@ -51,15 +51,13 @@ RESTARTS = 3
 @dataclass(frozen=True, slots=True)
 class Gate:
     """The relevance check: scores in thousandths; `reason` for people, empty where there is nothing to say;
-    `nearest` is the passage of the course that is nearest. `care`: a child wrote of harm or danger, and the
-    text will tell whom to call."""
+    `nearest` is the passage of the course that is nearest."""
 
     verdict: Verdict
     score: int
     threshold: int
     reason: str
     nearest: Source | None
-    care: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -219,7 +217,6 @@ class Asking:
             raise tutor_settings.off(self._session, force) from error
 
     async def _updates(self, question: Ask) -> AsyncGenerator[Update, None]:
-        care = False
         async for update in self._node_updates(question):
             match update:
                 case Accepted():
@@ -229,13 +226,12 @@ class Asking:
                 case tutor_protocol.Judged():
                     nearest = None if update.nearest is None else self._source(update.nearest)
                     verdict, reason = Verdict(update.verdict), reason_text(update.reason)
-                    care = update.reason == tutor_protocol.RelevanceReason.CARE
-                    yield Gate(verdict, update.score, update.threshold, reason, nearest, care)
+                    yield Gate(verdict, update.score, update.threshold, reason, nearest)
                 case tutor_protocol.Quoted(sources=sources):
                     yield Sources(tuple(map(self._source, sources)))
                 case Token(text=text):
                     self._streamed += text
-                    yield Token(_(text)) if care else update
+                    yield update
                 case Restarted(words=words):
                     self._streamed = ""
                     yield Restarted(overheard(words))

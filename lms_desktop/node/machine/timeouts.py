@@ -108,6 +108,8 @@ class Timeouts:
     # Tutor
     relay_request_timeout_s: float = 4.0
     """Timeout of one request to a tutor host, not counting a long poll."""
+    safety_request_timeout_s: float = 20.0
+    """Timeout of a safety check on one tutor host, before the next is tried."""
     relay_deadline_s: float = 300.0
     """Deadline of a question across all hosts. Must be longer than `answer_deadline_s`."""
     answer_deadline_s: float = 120.0

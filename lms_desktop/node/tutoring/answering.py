@@ -28,7 +28,6 @@ from lms_desktop.protocol.tutor import (
     Order,
     PermittedAsk,
     Quoted,
-    RelevanceReason,
     Restarted,
     Token,
 )
@@ -299,10 +298,6 @@ class Answering:
         sources = question.sources
         if judged.verdict is not Verdict.ANSWERED:
             sources = () if judged.nearest is None else (judged.nearest,)
-        text = done.text
-        if judged.reason == RelevanceReason.CARE:
-            text = question.permit.care
-            question.stream.add(Token(text))  # read at once, before the answer is checked and kept
         try:
             answer = Answer(
                 machine=self._machine,
@@ -312,7 +307,7 @@ class Answering:
                 score=judged.score,
                 reason=judged.reason[:REASON_LENGTH],
                 engine=done.engine,
-                text=text,
+                text=done.text,
                 sources=sources,
                 unsupported=done.unsupported[:UNSUPPORTED],
             ).sign(self._cluster_id, self._key)

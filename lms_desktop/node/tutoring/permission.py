@@ -14,7 +14,6 @@ from lms_desktop.node.errors import PeerError
 from lms_desktop.protocol.tutor import SAMPLE_COURSE
 from lms_desktop.school.courses import is_enrolled, is_staff
 from lms_desktop.school.people import Role, person_key, role_of
-from lms_desktop.school.school import CARE, care
 from lms_desktop.school.tutor import (
     TutorMode,
     TutorStateRow,
@@ -33,15 +32,14 @@ ASKERS = 10_000
 @dataclass(frozen=True, slots=True)
 class TutorPermit:
     """A question that may be asked, whether passages are all that staff allow as its answer, in how many
-    steps they let it help, the assignments of the course that it may not be about, the solutions that are not
-    quoted yet, and what a child in danger is to read."""
+    steps they let it help, the assignments of the course that it may not be about, and the solutions that are
+    not quoted yet."""
 
     ask: Ask
     hints_only: bool
     steps: int
     closed: frozenset[int]
     solutions: frozenset[int]
-    care: str
 
 
 class Permission:
@@ -68,7 +66,7 @@ class Permission:
                 next_step=N_("Ask again; if this goes on, check this computer's clock."),
             )
         if ask.course == SAMPLE_COURSE and role_of(self._db, ask.author) is Role.ADMINISTRATOR:
-            return TutorPermit(ask, False, 1, frozenset(), frozenset(), care(self._db) or CARE)
+            return TutorPermit(ask, False, 1, frozenset(), frozenset())
         teaches = is_staff(self._db, ask.course, ask.author)
         if not (teaches or is_enrolled(self._db, ask.course, ask.author)):
             raise PeerError("not_allowed", N_("Only the people of the course may ask its tutor"))
@@ -84,9 +82,7 @@ class Permission:
             self._count(ask, setting)
         closed = closed_assignments(self._db, ask.course, now)
         solutions = closed_solutions(self._db, ask.course)
-        return TutorPermit(
-            ask, setting.mode == TutorMode.HINTS, setting.steps, closed, solutions, care(self._db) or CARE
-        )
+        return TutorPermit(ask, setting.mode == TutorMode.HINTS, setting.steps, closed, solutions)
 
     def _is_open(self, ask: Ask) -> bool:
         row = self._db.execute(

@@ -26,12 +26,29 @@ from lms_desktop.node.tutoring.model_copies import ModelCopies
 from lms_desktop.node.tutoring.permission import Permission
 from lms_desktop.node.tutoring.reading import Reading
 from lms_desktop.node.tutoring.relay import Relay
+from lms_desktop.node.tutoring.safety import SafetyChecks
 from lms_desktop.node.tutoring.streams import Stream, news
 from lms_desktop.node.tutoring.supervisor import DOWN, LOADING, Supervisor, WorkerKind
 from lms_desktop.protocol import local
 from lms_desktop.protocol.local import TutorState
-from lms_desktop.protocol.peers import GetQuestionNews, GetWorkerState, QuestionNews, RelayAsk, WithdrawAsk
-from lms_desktop.protocol.tutor import AskUpdate, Indexed, Pong, Ready, Report, Update, WorkerState
+from lms_desktop.protocol.peers import (
+    GetQuestionNews,
+    GetWorkerState,
+    QuestionNews,
+    RelayAsk,
+    RelaySafetyCheck,
+    WithdrawAsk,
+)
+from lms_desktop.protocol.tutor import (
+    AskUpdate,
+    Indexed,
+    Pong,
+    Ready,
+    Report,
+    SafetyResult,
+    Update,
+    WorkerState,
+)
 from lms_desktop.school.machines import gpu_hosts
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.translation import N_
@@ -79,6 +96,7 @@ class Tutoring:
             machine, key, school, permission, self._supervisor.send, now_ms, links.timeouts
         )
         self.relay = Relay(machine, links, self.answerers)
+        self.safety = SafetyChecks(links, self._supervisor, lambda: self.answerers(machine))
         self._copies = ModelCopies(folder, links, self._meet)
         self._hosts: tuple[int, ...] = ()
         self._met: dict[int, float] = {}
@@ -94,6 +112,8 @@ class Tutoring:
         server.on(local.AskTutor, lambda asked: self.relay.ask(asked.ask, asked.machine))
         server.on(local.ReadAnswer, self._read_answer)
         server.on(local.CancelAsk, self._cancel)
+        server.on(local.CheckSafety, lambda request: self.safety.route(request.text))
+        links.serve(RelaySafetyCheck, self._check_safety)
         links.serve(RelayAsk, self._take)
         links.serve(GetQuestionNews, self._tell_news)
         links.serve(WithdrawAsk, lambda sender, asked: self.answering.cancel(asked.ask_id, sender.machine))
@@ -220,12 +240,19 @@ class Tutoring:
 
     # --- what machines ask ---
 
-    def _take(self, sender: Sender, asked: RelayAsk) -> int:
-        """Answer a question, or name the machine that is to. Raises PeerError with the refusal, WireError."""
+    def _admit(self, sender: Sender) -> None:
         if sender.machine == self.machine:
             self.wake()
         elif not self.is_host:
             raise PeerError("no_tutor", "That machine does not answer for the others")
+
+    async def _check_safety(self, sender: Sender, request: RelaySafetyCheck) -> bool:
+        self._admit(sender)
+        return await self.safety.classify(sender.machine, request.text)
+
+    def _take(self, sender: Sender, asked: RelayAsk) -> int:
+        """Answer a question, or name the machine that is to. Raises PeerError with the refusal, WireError."""
+        self._admit(sender)
         is_new = Ask.parse(asked.ask).ask_id not in self.answering.streams
         if asked.names and is_new and (other := self._less_busy()):
             self._loads[other] += 1
@@ -318,11 +345,14 @@ class Tutoring:
                 self._reading.heard(report)
             case AskUpdate():
                 self.answering.heard(report)
+            case SafetyResult():
+                self.safety.resolve(report)
             case Pong():
                 pass
 
     def _worker_ended(self, by_its_fault: bool) -> None:
         self._reading.worker_ended()
+        self.safety.worker_ended()
         self.answering.worker_ended(by_its_fault)
         if self._supervisor.is_down and not (self.is_host and self._meet()):
             self.answering.end_all(DOWN)

@@ -18,7 +18,7 @@ from lms_desktop.translation import _, languages
 from lms_desktop.views.entry.signin import secret_field
 from lms_desktop.views.frame.doctor import DoctorDialog
 from lms_desktop.views.frame.shortcuts import ShortcutsDialog
-from lms_desktop.views.questions.care import CareCard
+from lms_desktop.views.questions.safety import SafetyCard
 from lms_desktop.views.screen.page import Context, Page, Place
 from lms_desktop.views.widgets.dialogs import Dialog, field, text_edit
 from lms_desktop.views.widgets.fields import DropDown, zone_box
@@ -235,13 +235,13 @@ class SchoolDialog(Dialog):
             _("Students may unlock their seat with a short PIN"),
         )
         self.pins.setChecked(context.session.student_pins)
-        about = _("What a child reads who writes to the tutor of harm or danger")
+        about = _("Safety message for students at risk")
         height = self.fontMetrics().lineSpacing() * 7
         self.care = text_edit("school.care", about, context.session.care, height)
         self.care.setMaximumHeight(height)
         self.care.setPlaceholderText(_("Whom to call, with numbers. Empty: as below."))
         self.care.textChanged.connect(self._preview)
-        self.shown = CareCard("school.care.shown")
+        self.shown = SafetyCard("school.care.shown")
         self._preview()
         settings = column(
             field(_("&Name"), self.name),
@@ -261,14 +261,15 @@ class SchoolDialog(Dialog):
         )
         care = column(
             field(
-                _("For a child in &danger"),
+                _("Safety &message"),
                 self.care,
                 _(
-                    "The tutor shows it to who writes of harm or danger, and tells nobody. It stays in the "
-                    "school's records: better name a role, such as the school nurse, than a person."
+                    "Shown when a message to the tutor suggests danger. Detection is incomplete and notifies "
+                    "nobody: it is not a safeguarding system. This text stays in the school's records, so "
+                    "name a role, such as the school nurse, rather than a person."
                 ),
             ),
-            field(_("The child sees"), self.shown),
+            field(_("Students see"), self.shown),
             None,
             gap=12,
         )
@@ -276,7 +277,7 @@ class SchoolDialog(Dialog):
         self.work = self._edit
 
     def _preview(self) -> None:
-        self.shown.say(self.care.toPlainText().strip() or _(CARE))
+        self.shown.set_text(self.care.toPlainText().strip() or _(CARE))
 
     async def _edit(self) -> None:
         await edit_school(

@@ -17,6 +17,7 @@ from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.files.documents import safe_file_name
 from lms_desktop.client.questions import conversations as conversations_api
 from lms_desktop.client.questions import questions as questions_api
+from lms_desktop.client.questions import safety
 from lms_desktop.client.questions import tutor as api
 from lms_desktop.client.questions import tutor_settings as settings_api
 from lms_desktop.client.questions.conversations import Conversation
@@ -24,13 +25,12 @@ from lms_desktop.client.questions.exchanges import Verdict
 from lms_desktop.client.questions.questions import PublishedAnswer, similar
 from lms_desktop.client.session import Role
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.school import CARE
 from lms_desktop.school.tutor import TutorMode, TutorStateRow
 from lms_desktop.translation import N_, _, ngettext, whole
 from lms_desktop.views.questions.ask_instructor import AskInstructorDialog
-from lms_desktop.views.questions.care import CareCard
 from lms_desktop.views.questions.exchange import Acts, ExchangeCard
 from lms_desktop.views.questions.own_work import OwnWork
+from lms_desktop.views.questions.safety import SafetyCard, TellInstructorDialog
 from lms_desktop.views.reading.cited import Beside, CitedPanel
 from lms_desktop.views.reading.file_actions import FileActions
 from lms_desktop.views.screen.kept import KeptText
@@ -82,6 +82,7 @@ class AskPage(Page):
         self._assignment: int | None = place.item
         self._about_course = place.item is None
         self._course_title = ""
+        self._checked = ""
         self._state: api.TutorState | None = None
         self._force: TutorStateRow | None = None
         self._cards: dict[int, ExchangeCard] = {}
@@ -162,7 +163,11 @@ class AskPage(Page):
                 "it does not know; then students can ask you."
             ),
         )
-        self._scroll = Scroll(self._empty, self._exchanges, None, gap=16, padding=4, width=READ_WIDTH)
+        tell = (lambda: self._tell_instructor(self.composer.typed)) if self._student else None
+        self._help = SafetyCard("ask.help", tell)
+        self._scroll = Scroll(
+            self._empty, self._exchanges, self._help, None, gap=16, padding=4, width=READ_WIDTH
+        )
 
     def _make_foot(self) -> None:
         self._similar = column(gap=0)
@@ -187,11 +192,8 @@ class AskPage(Page):
             "small",
             wrap=True,
         )
-        self._danger = button(
-            _("In danger? Whom to call"), "ask.danger", kind="link", on_click=self._show_whom_to_call
-        )
+        self._danger = button(_("Get help now"), "ask.danger", kind="link", on_click=self._toggle_help)
         self._danger.setVisible(self._student)
-        self._care = CareCard("ask.care", asked=False)
         self.composer.setAccessibleDescription(self.readers.text())
         self.composer.sent.connect(self.ask)
         self.composer.edited.connect(self._on_edit)
@@ -208,7 +210,6 @@ class AskPage(Page):
         self._foot = boxed(
             column(
                 self._similar_box,
-                self._care,
                 row(self.readers, self._danger, stretch=0),
                 self.composer,
                 self.own_work,
@@ -280,15 +281,26 @@ class AskPage(Page):
         self._notice.say(settings_api.sentence(force, self.context.zone), "warning" if off else "accent")
         self._enable()
 
-    def _show_whom_to_call(self) -> None:
-        """There also where nothing can be asked, and gone with the next press."""
-        self._care.say("" if self._care.isVisible() else self.session.care or _(CARE))
+    def _toggle_help(self) -> None:
+        self._show_help(self._help.visibleRegion().isEmpty())
+
+    def _show_help(self, visible: bool = True) -> None:
+        """Show or hide the safety message that belongs to no exchange."""
+        self._help.set_text(safety.help_text(self.session) if visible else "")
+        self._empty.setVisible(not visible and not self._talk.states)
+        self._scroll.hold(self._help if visible else None)
+
+    def _tell_instructor(self, message: str) -> None:
+        TellInstructorDialog(self, self.context, self._course, self._assignment, message).open()
 
     def _enable(self) -> None:
         off = self._force is not None and self._force.mode is TutorMode.OFF
         there = self._state is None or self._state.can_ask
         ready = self.composer.ready and self.own_work.fits
         self._ask.setEnabled(ready and not self._talk.running and not off and there)
+        if self.composer.typed and not self._ask.isEnabled() and self.composer.typed != self._checked:
+            self._checked = self.composer.typed  # it cannot be sent, so it is checked as it is typed
+            self.tasks.start(safety.check_phrases(self._checked, self._show_help), key="phrases")
         length = self.composer.most - self.composer.left
         self._count.setText(
             _("{length} of {most}").format(length=whole(length), most=whole(self.composer.most))
@@ -304,13 +316,12 @@ class AskPage(Page):
         if talk is not self._talk:
             self._talk.changed.disconnect(self._on_change)
         self._talk = talk
-        self._scroll.hold(None)
+        self._show_help(False)
         talk.changed.connect(self._on_change)
         self._cards.clear()
         clear(self._exchanges)
         for number in range(len(talk.states)):
             self._on_change(number)
-        self._empty.setVisible(not talk.states)
         self._enable()
 
     def _on_change(self, number: int) -> None:
@@ -321,6 +332,8 @@ class AskPage(Page):
             card.show_state(state)
         else:
             self._announce(card.state, state)
+            if state.help_text and not card.state.help_text:
+                self._scroll.hold(card)
             if not state.running and card.stop.hasFocus():
                 self.composer.setFocus()  # it hides now
             card.show_soon(state)
@@ -335,19 +348,20 @@ class AskPage(Page):
             confirm=self._confirm,
             instructor=self.ask_instructor if self._student else None,
             go=self.context.go,
+            tell=self._tell_instructor if self._student else None,
         )
         card = ExchangeCard(f"ask.exchange.{number + 1}", acts, self.context.zone)
         self._cards[number] = card
         self._exchanges.addWidget(card)
-        self._empty.hide()
+        self._show_help(False)
         self._scroll.hold(card)
         return card
 
     def _announce(self, before: AskState | None, now: AskState) -> None:
         said = ""
-        if now.care:
-            said = "" if before is not None and before.text else now.text
-        elif now.sources and (before is None or not before.sources):
+        if now.hides_refusal:
+            return
+        if now.sources and (before is None or not before.sources):
             said = _("{count} passages found in the course's pages").format(count=len(now.sources))
         elif before is not None and before.running and not now.running:
             declined = now.verdict in (Verdict.DECLINED, Verdict.BORDERLINE)
@@ -362,12 +376,17 @@ class AskPage(Page):
             self._kept.forget()
 
     def ask(self) -> None:
-        """Ask what is typed."""
+        """Ask what is typed. A message that cannot be asked still gets the safety check."""
         if self._ask.isEnabled() and self.composer.ready:
             text = self.composer.typed
             self._kept.hand_over()
             self._start(text, self.own_work.typed)
             self.own_work.put_away()
+        else:
+            check = safety.check(
+                self.session, self.composer.typed, self._show_help, shown=self.own_work.typed
+            )
+            self.tasks.start(check, key="safety")
 
     def _start(self, text: str, shown: str, *, confirmed: bool = False) -> None:
         if not self._talk.running:
@@ -415,6 +434,7 @@ class AskPage(Page):
         if self._talk.running:
             self.context.later(self._talk.cancel())
         self._use(Talk.of(self.session, found))
+        self.tasks.start(self._talk.recheck_safety(), key="recheck")
         self.composer.setFocus()
 
     # What is beside it

@@ -13,7 +13,7 @@ from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.questions.exchanges import Exchange, Verdict
 from lms_desktop.client.questions.records import Opens
 from lms_desktop.translation import N_, _, ngettext
-from lms_desktop.views.questions.care import CareCard
+from lms_desktop.views.questions.safety import SafetyCard
 from lms_desktop.views.reading.generated import GeneratedText
 from lms_desktop.views.screen.page import Place
 from lms_desktop.views.screen.talk import BUSY, AskState, check_text, progress_text
@@ -102,6 +102,7 @@ class Acts:
     confirm: Callable[[AskState], Any] | None = None
     instructor: Callable[[AskState], Any] | None = None
     go: Callable[[Place], Any] | None = None
+    tell: Callable[[str], Any] | None = None
 
 
 def source_card(object_name: str, source: Source, number: int, on_click: Callable[[], Any]) -> RowButton:
@@ -150,7 +151,9 @@ class ExchangeCard(QFrame):
         asked = QFrame()
         asked.setProperty("role", "asked")
         asked.setLayout(column(self._who, self.question, self.shown, gap=2, margins=(14, 10, 14, 10)))
-        self._care = CareCard(f"{name}.care", by=by)
+        self._help = SafetyCard(
+            f"{name}.help", (lambda: acts.tell(self.question.text())) if acts.tell else None
+        )
         self._check_icon = IconLabel("check-circle", "success", 18)
         self._check = label("", "small", wrap=True)
         self._check_row = boxed(row(self._check_icon, self._check, gap=8, stretch=1))
@@ -177,7 +180,8 @@ class ExchangeCard(QFrame):
         self._end = column(gap=8)
         self.setLayout(
             column(
-                *((asked, self._care) if by else (self._care, asked)),  # first of all whom to call
+                self._help,
+                asked,
                 self._check_row,
                 self._waiting,
                 self._records,
@@ -214,13 +218,21 @@ class ExchangeCard(QFrame):
         if self._differs("shown", state.shown):
             self.shown.setPlainText(state.shown)
             self.shown.setVisible(bool(state.shown))
-        self._care.say(state.text if state.care else "")
+        self._help.set_text(state.help_text)
         self._show_check(state)
         self._records.show_exchange(state.exchange)
         self._note.say(state.note if state.running or state.text else "", "warning")
         if self._differs(
             "verdict",
-            (state.verdict, state.reason, state.nearest, state.confirmed, state.running, bool(state.sources)),
+            (
+                state.verdict,
+                state.reason,
+                state.nearest,
+                state.confirmed,
+                state.running,
+                bool(state.sources),
+                state.hides_refusal,
+            ),
         ):
             clear(self._verdict)
             self._show_verdict(state)
@@ -231,7 +243,7 @@ class ExchangeCard(QFrame):
         if state.generated:
             self.answer.show_text(state.generated, state.unsupported)
             self._show_doubt(state)
-        self._waiting.setVisible(state.running and self._care.isHidden())
+        self._waiting.setVisible(state.running)
         self._progress.setText(progress_text(state))
         self.stop.setVisible(self._acts.cancel is not None)
         if self._differs(
@@ -269,7 +281,7 @@ class ExchangeCard(QFrame):
     def _show_verdict(self, state: AskState) -> None:
         if state.verdict is Verdict.ANSWERED and state.sources and state.reason:
             self._verdict.addWidget(label(state.reason, wrap=True))  # what to do with the pages below
-        if state.verdict not in (Verdict.BORDERLINE, Verdict.DECLINED):
+        if state.hides_refusal or state.verdict not in (Verdict.BORDERLINE, Verdict.DECLINED):
             return
         declined = state.verdict is Verdict.DECLINED
         fallback = (

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
@@ -9,6 +10,7 @@ from PySide6.QtCore import QObject, Signal
 
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.errors import ClientError
+from lms_desktop.client.questions import safety
 from lms_desktop.client.questions import tutor as api
 from lms_desktop.client.questions.conversations import Conversation
 from lms_desktop.client.questions.exchanges import EXTRACTIVE, Exchange, Verdict, with_records
@@ -33,8 +35,8 @@ class Phase(Enum):
 
 @dataclass(frozen=True, slots=True)
 class AskState:
-    """One exchange. `verdict` is None until the check has spoken. `care`: the text tells a child in danger
-    whom to call. `failure` is the code of an end without an answer.
+    """One exchange. `verdict` is None until the check has spoken. `help_text` is the safety message, shown
+    to the asker only and never stored. `failure` is the code of an end without an answer.
     """
 
     question: str
@@ -46,7 +48,7 @@ class AskState:
     eta_ms: int = 0
     verdict: Verdict | None = None
     reason: str = ""
-    care: bool = False
+    help_text: str = ""
     nearest: Source | None = None
     sources: tuple[Source, ...] = ()
     text: str = ""
@@ -68,14 +70,13 @@ class AskState:
         match update:
             case api.Accepted(position, eta):
                 return replace(self, phase=Phase.QUEUED, position=position, eta_ms=eta)
-            case api.Gate(verdict, _, _, reason, nearest, care):
+            case api.Gate(verdict, _, _, reason, nearest):
                 return replace(
                     self,
                     phase=Phase.ANSWERING if verdict is Verdict.ANSWERED else self.phase,
                     verdict=verdict,
                     reason=reason,
                     nearest=nearest,
-                    care=care,
                 )
             case api.Sources(sources):
                 return replace(self, sources=sources)
@@ -87,6 +88,7 @@ class AskState:
                 return replace(
                     of_exchange(exchange),
                     nearest=self.nearest,
+                    help_text=self.help_text,
                     note=self.note,
                     waits=sent is not None and sent.waiting,
                     not_kept=problem,
@@ -116,9 +118,14 @@ class AskState:
         return self.phase is not Phase.ENDED
 
     @property
+    def hides_refusal(self) -> bool:
+        """True if the safety message replaces a refusal: a call for help is never "off topic"."""
+        return bool(self.help_text) and self.verdict is Verdict.DECLINED
+
+    @property
     def generated(self) -> str:
         """What a language model wrote; the extractive engine's answer is the quoted passages themselves."""
-        return "" if self.care or self.engine == EXTRACTIVE else self.text
+        return "" if self.engine == EXTRACTIVE else self.text
 
 
 def of_exchange(exchange: Exchange) -> AskState:
@@ -133,7 +140,6 @@ def of_exchange(exchange: Exchange) -> AskState:
         Phase.ENDED,
         verdict=None if unfinished or exchange.problem else exchange.verdict,
         reason="" if unfinished else exchange.reason,
-        care=exchange.care,
         nearest=exchange.sources[0] if declined and exchange.sources else None,
         sources=() if declined else exchange.sources,
         text=exchange.text,
@@ -151,7 +157,7 @@ def of_exchange(exchange: Exchange) -> AskState:
 
 def check_text(state: AskState) -> str:
     """Return in words what the relevance check found; nothing where there was none to speak of."""
-    if state.care or (state.exchange is not None and state.exchange.by_records):
+    if state.help_text or (state.exchange is not None and state.exchange.by_records):
         return ""
     if state.confirmed and state.verdict is Verdict.ANSWERED:
         return _("Confirmed as a question on this course")
@@ -245,28 +251,46 @@ class Talk(QObject):
         self.states.append(state)
         number = len(self.states) - 1
         self.changed.emit(number)
+        self._asking = api.ask(
+            self._session,
+            course=self.course,
+            assignment=self.assignment,
+            conversation=self.conversation,
+            text=text,
+            shown=shown,
+            confirmed=confirmed,
+        )
+        await asyncio.gather(self._check_safety(number), self._follow(self._asking, number))
+
+    async def _follow(self, asking: api.Asking, number: int) -> None:
         try:
-            self._asking = api.ask(
-                self._session,
-                course=self.course,
-                assignment=self.assignment,
-                conversation=self.conversation,
-                text=text,
-                shown=shown,
-                confirmed=confirmed,
-            )
-            async for update in self._asking:
-                state = self.states[number] = state.take(update)
+            async for update in asking:
+                self.states[number] = self.states[number].take(update)
                 self.changed.emit(number)
         except ClientError as error:
             message = explain(error)
-            state = state.failed(f"{message.text} {message.hint}".strip())
+            self.states[number] = self.states[number].failed(f"{message.text} {message.hint}".strip())
         finally:
             self._asking = None
-            if state.running and not state.failure:
-                state = state.failed(_("The answer was not finished."))
-            self.states[number] = replace(state, phase=Phase.ENDED)
+            if self.states[number].running:
+                self.states[number] = self.states[number].failed(_("The answer was not finished."))
             self.changed.emit(number)
+
+    async def recheck_safety(self) -> None:
+        """Check the messages of a reopened conversation, newest first: results are never stored."""
+        for number in reversed(range(len(self.states))):
+            await self._check_safety(number)
+
+    async def _check_safety(self, number: int) -> None:
+        asked = self.states[number]
+
+        def show_help() -> None:
+            # If the ask was refused and another has taken its place, the help appears there.
+            if not self.states[number].help_text:
+                self.states[number] = replace(self.states[number], help_text=safety.help_text(self._session))
+                self.changed.emit(number)
+
+        await safety.check(self._session, asked.question, show_help, shown=asked.shown)
 
     async def look_again(self) -> None:
         """Ask the school's records again what they answered: it may be something else by now."""

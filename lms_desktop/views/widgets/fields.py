@@ -20,7 +20,7 @@ LINES = (2, 7)  # at least and at most this tall
 
 
 class Composer(QPlainTextEdit):
-    """Emits `sent` on Enter when there is something to send; `edited` at each change."""
+    """Emits `sent` on Enter when it has text, even too much; `edited` at each change."""
 
     sent = Signal()
     edited = Signal()
@@ -66,7 +66,7 @@ class Composer(QPlainTextEdit):
     def keyPressEvent(self, event: QKeyEvent) -> None:
         enter = event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter)
         if enter and not event.modifiers() & Qt.KeyboardModifier.ShiftModifier:
-            if self.ready:
+            if self.typed:
                 self.sent.emit()
             return
         super().keyPressEvent(event)

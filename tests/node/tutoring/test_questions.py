@@ -28,9 +28,8 @@ from lms_desktop.protocol.tutor import (
     Update,
 )
 from lms_desktop.school.courses import CourseArchive, CourseUnenrol
-from lms_desktop.school.school import CARE, SchoolEdit
 from lms_desktop.school.tutor import TutorMode, TutorSet
-from lms_desktop.trust.asks import Answer, Ask, QuotedPassage, Verdict
+from lms_desktop.trust.asks import Ask, QuotedPassage, Verdict
 from lms_desktop.trust.primitives import random_bytes
 from tests.node.classroom import Classroom
 from tests.node.ledger_kit import Author, Replica
@@ -212,27 +211,6 @@ def test_what_the_model_has_begun_and_a_sample_question_stay_with_their_host() -
     desk.answering.heard(AskUpdate(sample, Accepted(1, 0)))
     desk.answering.share_with(0)
     assert not desk.cancelled()
-
-
-def test_a_child_in_danger_is_told_at_once_what_the_school_has_set_and_no_page_is_quoted() -> None:
-    desk = Desk()
-    school, words = desk.school, "Call the school nurse: 555 0142"
-
-    def told() -> Answer:
-        ask_id = desk.ask("my uncle hits me")
-        desk.answering.heard(AskUpdate(ask_id, Judged(Verdict.ANSWERED, 0, 300, "care", None)))
-        desk.answering.heard(AskUpdate(ask_id, Finished("records", "", ())))
-        *_, said, end = desk.messages(ask_id)
-        assert isinstance(end, Answered)
-        answer = Answer.parse(end.answer)
-        assert said == Token(answer.text), "the app shows it before it has checked and kept the answer"
-        assert (answer.verdict, answer.sources) == (Verdict.ANSWERED, ())
-        return answer
-
-    assert told().text == CARE
-    school.do(school.admin, SchoolEdit("Hill School", "Europe/Oslo", care=words))
-    desk.apply()
-    assert told().text == words
 
 
 def test_the_questions_that_a_worker_died_of_are_tried_one_at_a_time() -> None:

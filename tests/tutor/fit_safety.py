@@ -1,0 +1,53 @@
+"""Fit the safety classifier on `training/`: `python -m tests.tutor.fit_safety` rewrites its weights.
+
+It needs scikit-learn, which the torch add-on installs. Every segment of a harmless message is a negative
+example, because a single segment is enough for a false alarm. Nothing of the evaluation set is read.
+"""
+
+import json
+import random
+from collections.abc import Iterable
+from pathlib import Path
+
+import numpy as np
+from safetensors.numpy import save_file
+from sklearn.svm import SVC
+
+from lms_desktop.resources import resource
+from lms_desktop.tutor.encoder import Encoder, load_encoder
+from lms_desktop.tutor.intent import Intent
+from lms_desktop.tutor.safety import GAMMA, WEIGHTS, segments
+
+ORDINARY_SEGMENTS = 8_000
+
+
+def examples(files: Iterable[Path]) -> tuple[list[str], list[str]]:
+    """Return the messages of danger, and segments of look-alikes and of ordinary messages."""
+    danger, alike, ordinary = [], [], []
+    for path in files:
+        for row in map(json.loads, path.read_text("utf-8").splitlines()):
+            if row.get("intent") == Intent.CARE:
+                danger.append(max(segments(row["text"]), key=len))
+            elif row.get("intent") == Intent.EXAGGERATION:
+                alike += segments(row["text"])
+            else:
+                ordinary += [row["text"]] if "intent" in row else row.get("questions", [])
+    parts = sorted({part for text in ordinary for part in segments(text)})
+    return danger, sorted({*alike, *random.Random(0).sample(parts, ORDINARY_SEGMENTS)} - {*danger})
+
+
+def main(encoder: Encoder) -> None:
+    danger, harmless = examples(sorted((Path(__file__).parent / "training").glob("*.jsonl")))
+    texts = danger + harmless
+    labels = [1] * len(danger) + [0] * len(harmless)
+    model = SVC(C=3, gamma=GAMMA, class_weight={1: 2}).fit(encoder.encode(texts), labels)
+    tensors = {
+        "support": model.support_vectors_.astype(np.float16),
+        "coefficients": model.dual_coef_[0].astype(np.float32),
+        "intercept": model.intercept_.astype(np.float32),
+    }
+    save_file(tensors, resource("tutor") / WEIGHTS)
+
+
+if __name__ == "__main__":
+    main(load_encoder(prefer_addon=False))
