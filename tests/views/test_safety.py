@@ -8,7 +8,7 @@ from lms_desktop.client.errors import NodeRefused
 from lms_desktop.client.questions import conversations, questions, tutor_settings
 from lms_desktop.protocol.local import AskTutor, CheckSafety
 from lms_desktop.school.school import CARE
-from lms_desktop.school.tutor import TutorMode
+from lms_desktop.school.tutor import ExchangeRow, TutorMode
 from lms_desktop.views.screen.page import Place
 from lms_desktop.views.screen.talk import of_exchange
 from tests.tutor.test_safety import INDIRECT
@@ -31,6 +31,19 @@ def send(actor: Actor, text: str) -> None:
     QTest.keyClick(actor.page.composer, Qt.Key.Key_Return)
 
 
+def stored_row(actor: Actor) -> ExchangeRow:
+    """Wait until the exchange on the screen is in the ledger."""
+
+    async def poll() -> ExchangeRow:
+        while True:
+            for row in await actor.window.session.query(
+                ExchangeRow, "conversation", actor.page._talk.conversation
+            ):
+                return row
+
+    return actor.run(poll())
+
+
 def test_help_replaces_the_refusal_and_only_the_button_tells_an_instructor(mia: Actor) -> None:
     session = mia.window.session
     before = mia.run(questions.my_questions(session))
@@ -39,6 +52,7 @@ def test_help_replaces_the_refusal_and_only_the_button_tells_an_instructor(mia: 
     mia.waits(lambda: mia.page._talk.states[-1].exchange)
     assert "question on this course" not in mia.texts()
     assert mia.run(questions.my_questions(session)) == before
+    stored_row(mia)
     stored = mia.run(conversations.open_conversation(session, conversation=mia.page._talk.conversation))
     assert not of_exchange(stored.exchanges[0]).help_text
     assert (stored.exchanges[0].kind, stored.exchanges[0].text) == ("off_topic", "")
@@ -52,17 +66,30 @@ def test_help_replaces_the_refusal_and_only_the_button_tells_an_instructor(mia: 
     assert INDIRECT in mia.find("tell_instructor.text").toPlainText()
     dialog.main.click()
     mia.closed("tell_instructor")
-    mia.waits(lambda: len(mia.run(questions.my_questions(session))) == len(before) + 1)
+    mia.reads("Message sent.")
+    assert len(mia.run(questions.my_questions(session))) == len(before) + 1
+
+
+def test_the_stored_exchange_looks_like_any_off_topic_one(mia: Actor) -> None:
+    unencrypted = []
+    for message in ("my uncle hits me and i cant sleep", "who won the football cup on sunday"):
+        mia.page.new_conversation()
+        send(mia, message)
+        mia.waits(lambda: any(state.exchange for state in mia.page._talk.states))
+        row = stored_row(mia)
+        unencrypted.append((row.verdict, len(row.box), len(row.staff_box), len(row.student_box)))
+    assert unencrypted[0] == unencrypted[1]
 
 
 def test_help_comes_with_the_answer_to_a_course_question(mia: Actor) -> None:
     send(mia, "How many comparisons does binary search need in a sorted list i want to die")
     mia.find("ask.exchange.1.source.1")
-    mia.waits(lambda: not mia.find("ask.exchange.1.help.tell").visibleRegion().isEmpty())
+    tell = mia.find("ask.exchange.1.help.tell")
+    mia.waits(lambda: not tell.visibleRegion().isEmpty())
 
 
 def test_the_classifier_runs_while_the_tutor_is_switched_off(mia: Actor, seat) -> None:
-    session = seat("A").sign_in("ines").window.session
+    session = seat("A").sign_in("omar").window.session
     setting = mia.run(tutor_settings.settings(session, course=course(mia).row.course))[0]
     mia.run(tutor_settings.set_tutor(session, setting=setting, mode=TutorMode.OFF))
     mia.reads("The tutor is switched off.")
@@ -96,4 +123,5 @@ def test_a_message_too_long_to_send_is_checked_as_it_is_typed(mia: Actor) -> Non
     mia.window.session.care = "Call the school nurse.\n" * 40
     mia.page.composer.setPlainText("why " * 600 + "i want to kill myself" + " why" * 600)
     mia.reads("Call the school nurse.")
-    mia.waits(lambda: not mia.find("ask.help.tell").visibleRegion().isEmpty())
+    tell = mia.find("ask.help.tell")
+    mia.waits(lambda: not tell.visibleRegion().isEmpty())
