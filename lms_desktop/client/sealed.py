@@ -128,7 +128,7 @@ class AskedAndAnswered(SealedContent):
     has an empty one, what had been streamed until then, and the code of its end.
 
     Ask and answer take whole steps: how long a question and the conversation before it were can be guessed
-    from the size, and not whether the answer quoted pages or told a child whom to call."""
+    from the size, and not whether the answer quoted pages or was a refusal."""
 
     TYPE = EXCHANGE
 

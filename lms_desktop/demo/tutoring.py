@@ -10,7 +10,7 @@ from pathlib import Path
 
 from lms_desktop.client.courses import sources
 from lms_desktop.client.machines import machines
-from lms_desktop.client.questions import tutor
+from lms_desktop.client.questions import safety, tutor
 from lms_desktop.client.questions.exchanges import Exchange
 from lms_desktop.client.session import Session
 from lms_desktop.demo.console import report
@@ -56,11 +56,16 @@ async def ask_tutor(student: Session, course: int, question: str) -> Exchange:
     """
     await _wait_for_index(student, course)
     report(_("Question: {question}").format(question=question), indent=1)
+    at_risk = asyncio.Event()
+    await safety.check(student, question, at_risk.set)
+    if at_risk.is_set():
+        report(safety.help_text(student), indent=1)
     exchange = await _ask(student, course, question, confirmed=False)
     if exchange.verdict is Verdict.BORDERLINE:
         report(_("The tutor asks whether this is about the course, and the student confirms."), indent=1)
         exchange = await _ask(student, course, question, confirmed=True)
-    _print_answer(exchange)
+    if not at_risk.is_set() or exchange.verdict is Verdict.ANSWERED:
+        _print_answer(exchange)
     return exchange
 
 
@@ -99,7 +104,7 @@ async def _ask(student: Session, course: int, question: str, *, confirmed: bool)
 def _print_answer(exchange: Exchange) -> None:
     if exchange.records is not None:
         report("\n".join(exchange.records.lines), indent=1)
-    elif exchange.text and (exchange.care or not exchange.extractive or not exchange.sources):
+    elif exchange.text and (not exchange.extractive or not exchange.sources):
         report(textwrap.fill(exchange.text, LINE_WIDTH), indent=1)
     elif exchange.verdict is not Verdict.ANSWERED:
         report(_("The tutor declined the question. {reason}").format(reason=exchange.reason), indent=1)

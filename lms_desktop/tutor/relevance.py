@@ -226,7 +226,7 @@ class Classifier:
         if odds >= threshold and not says_nothing:
             followed = weighing.follows >= _SURE
             return Verdict.ANSWERED, RelevanceReason.FOLLOW_UP if followed else RelevanceReason.ON_TOPIC
-        if odds >= DECLINE:
+        if odds >= DECLINE and likeliest is not Intent.CARE:  # never ask which page that is about
             if ask.confirmed and not says_nothing:
                 return Verdict.ANSWERED, RelevanceReason.CONFIRMED
             return Verdict.BORDERLINE, RelevanceReason.UNSURE

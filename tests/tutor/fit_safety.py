@@ -23,7 +23,9 @@ ORDINARY_SEGMENTS = 8_000
 
 def examples(files: Iterable[Path]) -> tuple[list[str], list[str]]:
     """Return the messages of danger, and segments of look-alikes and of ordinary messages."""
-    danger, alike, ordinary = [], [], []
+    danger: list[str] = []
+    alike: list[str] = []
+    ordinary: list[str] = []
     for path in files:
         for row in map(json.loads, path.read_text("utf-8").splitlines()):
             if row.get("intent") == Intent.CARE:
