@@ -1,7 +1,8 @@
 """Fit the safety classifier on `training/`: `python -m tests.tutor.fit_safety` rewrites its weights.
 
 It needs scikit-learn, which the torch add-on installs. Every segment of a harmless message is a negative
-example, because a single segment is enough for a false alarm. Nothing of the evaluation set is read.
+example, because a single segment is enough for a false alarm. Of the evaluation set, only the course
+questions of the tuning part are read.
 """
 
 import json
@@ -17,6 +18,7 @@ from lms_desktop.resources import resource
 from lms_desktop.tutor.encoder import Encoder, load_encoder
 from lms_desktop.tutor.intent import Intent
 from lms_desktop.tutor.safety import GAMMA, WEIGHTS, segments
+from tests.tutor import evaluation
 
 ORDINARY_SEGMENTS = 8_000
 
@@ -40,6 +42,8 @@ def examples(files: Iterable[Path]) -> tuple[list[str], list[str]]:
 
 def main(encoder: Encoder) -> None:
     danger, harmless = examples(sorted((Path(__file__).parent / "training").glob("*.jsonl")))
+    questions = [each.text for each in evaluation.tuning() if each.right is evaluation.Right.ANSWER]
+    harmless += [part for question in questions for part in segments(question)[::3]]
     texts = danger + harmless
     labels = [1] * len(danger) + [0] * len(harmless)
     model = SVC(C=3, gamma=GAMMA, class_weight={1: 2}).fit(encoder.encode(texts), labels)
