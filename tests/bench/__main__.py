@@ -43,6 +43,7 @@ NAMES = (
     "relevance",
     "retrieval",
     "rush",
+    "safety",
     "scans",
     "setback",
     "submit",
