@@ -21,8 +21,8 @@ from lms_desktop.trust.wire import Record, WireError, decode, encode
 
 _KEY_TAG = tag("draft-key")
 _NAME_TAG = tag("draft-name")
-MAX_DRAFT_BYTES = 1 << 20
-"""Sealed; more than the longest text that a dialog takes needs, in any script."""
+MAX_DRAFT_BYTES = 4 << 20
+"""Sealed; enough for the file list of the largest submission, with its paths on this computer."""
 MAX_DRAFTS = 10_000
 
 

@@ -30,7 +30,7 @@ from lms_desktop.translation import _, overheard
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import SealingKey
-from lms_desktop.trust.receipts import WorkFiles
+from lms_desktop.trust.receipts import MAX_LIST, SubmissionFiles, WorkFiles
 from lms_desktop.trust.sealing import (
     CourseKey,
     SealingContext,
@@ -54,15 +54,26 @@ FRAME = 9
 """What the record around them takes."""
 
 
+class FileListRef(Record):
+    """The list of a large submission's `count` files: the last `size` bytes of its blob."""
+
+    count: Count
+    size: Annotated[int, Meta(ge=1, le=MAX_LIST)]
+
+
 class WorkDetails(SealedContent):
-    """What a student says of a hand-in: which files lie in its blob, a note, and the nonce of the commitment
-    to them."""
+    """A submission's files, the student's note, and the nonce of the commitment to the files.
+
+    A short list of files is stored here, so that every computer can read it without a storage node. For a
+    long one, `file_list` is set and `files` is empty until `work.load_file_list` has fetched it.
+    """
 
     TYPE = SUBMISSION
 
-    files: WorkFiles
+    files: SubmissionFiles
     note: str
     nonce: Hash
+    file_list: FileListRef | None = None
 
 
 class Returned(Record):

@@ -13,7 +13,7 @@ from lms_desktop.school.rulebook import CommandContext, Done, find, insert, refu
 from lms_desktop.school.schema import HIDDEN, Command, Content, Database, Number, Text, Title
 from lms_desktop.school.versions import ReaderRow, edit, empties_revisions
 from lms_desktop.translation import N_
-from lms_desktop.trust.receipts import WorkFiles
+from lms_desktop.trust.receipts import MAX_FILES, WorkFiles
 from lms_desktop.trust.wire import Hash, Record
 
 
@@ -22,6 +22,9 @@ class FileSet(Record):
 
     manifest: Hash
     files: WorkFiles
+    empty_folders: Annotated[
+        tuple[Annotated[str, Meta(max_length=250)], ...], Meta(max_length=MAX_FILES)
+    ] = ()
 
     @property
     def size(self) -> int:

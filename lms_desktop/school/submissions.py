@@ -42,7 +42,7 @@ class Submission(Command):
     """A student hands in files, sealed as one; a lane of its own, seq 0.
 
     ``replaces`` is the student's version that they saw. ``machine`` made it at ``queued_at`` by its own
-    clock. ``size`` is that of all files before sealing. ``file_commitment`` commits to a nonce and the list
+    clock. ``size`` is that of its blob before sealing. ``file_commitment`` commits to a nonce and the list
     of the files; ``details`` (that list, a note, the nonce) has both slots. ``permit`` is shown where the
     assignment is closed to others.
     """

@@ -21,8 +21,9 @@ from lms_desktop.trust.words import to_base32
 
 MAX_RECEIPT: Final = MAX_PAYLOAD + 1024
 MAX_VOTERS: Final = 64
-MAX_FILES: Final = 100
-MAX_LIST: Final = 128 * 1024  # bytes of a list of files
+MAX_FILES: Final = 100  # in a list that is part of a command
+MAX_SUBMISSION_FILES: Final = 5_000
+MAX_LIST: Final = 2 * 1024 * 1024  # bytes of a list of files
 
 _FILES_TAG = tag("files")
 _CODE_TAG = tag("short-code")
@@ -31,7 +32,8 @@ _CODE_TAG = tag("short-code")
 class WorkFile(Record):
     """A file of a hand-in: its name with the folders above it ("web/index.html"), its bytes, its SHA-256.
 
-    No name holds what would hide a part of it, or turn it around, where it is shown.
+    No name holds what would hide a part of it, or turn it around, where it is shown. `damaged` is set if the
+    author's app found it blank, truncated or of the wrong type. Only files from staff are `executable`.
     """
 
     name: Annotated[
@@ -44,10 +46,13 @@ class WorkFile(Record):
     ]
     size: Count
     sha256: Hash
+    damaged: bool = False
+    executable: bool = False
 
 
 WorkFiles = Annotated[tuple[WorkFile, ...], Meta(min_length=1, max_length=MAX_FILES)]
-"""The files of a hand-in, in the order in which they lie in its blob, one after the other."""
+"""Files in the order in which they lie in their blob, one after the other."""
+SubmissionFiles = Annotated[tuple[WorkFile, ...], Meta(max_length=MAX_SUBMISSION_FILES)]
 
 
 class Ticket(Signed):
@@ -91,11 +96,11 @@ class Receipt(Signed):
 
 class FileReceipt(Record, dict=True):
     """A receipt as its student keeps it: with the list of the files, and the nonce that proves it. Where they
-    are not known there are no files, and the nonce is zeros."""
+    are not known there are no files; an unknown nonce is zeros."""
 
     receipt: Annotated[bytes, Meta(max_length=MAX_RECEIPT)]
     nonce: Hash
-    files: Annotated[tuple[WorkFile, ...], Meta(max_length=MAX_FILES)]
+    files: SubmissionFiles
 
     @classmethod
     def parse(cls, raw: bytes) -> Self:
@@ -142,7 +147,7 @@ def new_file_nonce() -> bytes:
 def file_commitment(nonce: bytes, files: Sequence[WorkFile]) -> bytes:
     """Return what the submission's body says of its files: a bare hash would let others confirm a guess."""
     assert len(nonce) == 32
-    return hash_(_FILES_TAG, nonce, encode(tuple(files)))
+    return hash_(_FILES_TAG, nonce, encode([(file.name, file.size, file.sha256) for file in files]))
 
 
 def short_code(cluster_id: bytes, envelope: bytes) -> str:

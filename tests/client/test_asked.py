@@ -25,7 +25,7 @@ def test_what_is_asked_for_as_typed(typed: str, kept: str) -> None:
     assert in_words(read_asked(typed)) == kept
 
 
-@pytest.mark.parametrize("typed", ["Pictures", "main.py, essay", "/"])
+@pytest.mark.parametrize("typed", ["a<b", "main.py, ../essay", "/", "C:/main.py", "a |"])
 def test_a_word_that_is_no_file_is_refused_and_says_what_to_write(typed: str) -> None:
     with pytest.raises(BadInput) as caught:
         read_asked(typed)
@@ -54,3 +54,23 @@ def test_only_other_files_are_not_asked_for() -> None:
     assert is_asked(read_asked("photo [1].png"), "Photo [1].png")
     assert not is_asked(read_asked("photo [1].png"), "photo 1.png")
     assert is_asked((), "anything.at.all")
+
+
+@pytest.mark.parametrize(
+    ("typed", "fits", "other"),
+    [
+        ("Makefile", "lab/makefile", "lab/Makefile.old"),
+        ("css/style.css", "site/css/style.css", "site/mycss/style.css"),
+        ("css\\style.css", "css/style.css", "style.css"),
+        ("src/", "lab/src/a/b.c", "lab/b.c"),
+        (".gitignore", "lab/.gitignore", "lab/python.gitignore"),
+        (".env", ".env", "a.env"),
+        ("*.c | *.cpp", "a.cpp", "a.h"),
+        ('"Bees, ants.txt"', "Bees, ants.txt", "ants.txt"),
+        ('"Picture"', "picture", "a.png"),
+    ],
+)
+def test_any_valid_file_name_can_be_required(typed: str, fits: str, other: str) -> None:
+    asked = read_asked(typed)
+    assert (missing(asked, [fits]), missing(asked, [other])) == ((), asked)
+    assert read_asked(in_words(asked)) == asked

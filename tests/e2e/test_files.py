@@ -57,7 +57,7 @@ def test_a_folder_goes_in_and_one_file_of_it_is_replaced(room: Classroom, tmp_pa
         await asyncio.to_thread((tmp_path / "game" / "own.txt").unlink)
         less = await submit.check(student, assignment=assignment, paths=[tmp_path / "game"])
         assert [file.name for file in less.dropped] == ["game/own.txt"]
-        assert less.corrects
+        assert less.changed == ("game/main.py",)
         page = await assignment_page(student, assignment=assignment)
         assert page.standing is not None
         whole = await submit.keep_others(

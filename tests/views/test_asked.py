@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+from PIL import Image
 from PySide6.QtGui import QDesktopServices
 from PySide6.QtWidgets import QFileDialog
 
@@ -39,8 +40,8 @@ def test_a_student_is_told_what_is_missing_and_may_hand_in_all_the_same(seat, tm
     omar.waits(lambda: omar.page.shown.assignments)
     (row,) = omar.page.shown.assignments
 
-    for name in ("cat.png", "notes.txt"):
-        (tmp_path / name).write_bytes(b"12345")
+    Image.new("L", (1, 1)).save(tmp_path / "cat.png")
+    (tmp_path / "notes.txt").write_bytes(b"12345")
     zofia: Actor = seat("B").sign_in("zofia")
     zofia.window.shell.go(Place("assignment", row.assignment))
     zofia.settle()
@@ -118,9 +119,11 @@ def test_where_nothing_else_is_taken_other_files_are_left_out(seat, tmp_path: Pa
     omar.press("course.add_assignment", settle=False)
     omar.type("assignment_dialog.title", "Loops")
     omar.type("assignment_dialog.asked", "essay")
+    omar.reads("exactly this name and no extension: essay")
+    omar.type("assignment_dialog.asked", "../essay")
     omar.press("assignment_dialog.asked.only", settle=False)
     omar.press("assignment_dialog.ok", settle=False)
-    omar.reads("“essay” is no name of a file.")
+    omar.reads("“../essay” is not a valid file name.")
     omar.type("assignment_dialog.asked", "loops.py")
     omar.press("assignment_dialog.ok", settle=False)
     omar.closed("assignment_dialog")

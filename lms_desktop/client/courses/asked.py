@@ -4,21 +4,21 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
-from pathlib import PurePosixPath
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from lms_desktop.client.courses.course import course_row
 from lms_desktop.client.errors import BadInput
-from lms_desktop.client.files.file_names import folded
+from lms_desktop.client.files.file_names import folded, portable_paths
+from lms_desktop.client.files.integrity import is_shortcut, name_problem
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import ListRoom
 from lms_desktop.school import limits
 from lms_desktop.school.assignments import AskedFile
 from lms_desktop.school.machines import MachineRow
 from lms_desktop.translation import N_, _
-from lms_desktop.trust.receipts import MAX_FILES
+from lms_desktop.trust.receipts import MAX_FILES, WorkFile
 
 
 class FileKind(NamedTuple):
@@ -46,6 +46,8 @@ KINDS = (
     FileKind(N_("Any file"), ("*",)),
 )
 _SEVERAL = re.compile(r"(\d{1,3}) ?[x×] (.+)")
+_ITEM = re.compile(r'(?:"[^"]*"|[^,])+')
+_EXTENSION = re.compile(r"(?!\.env\Z|\.\w{2,}rc\Z)(\.tar)?\.\w{1,5}")  # ".py", but not ".gitignore"
 
 
 def in_words(asked: Sequence[AskedFile]) -> str:
@@ -55,7 +57,13 @@ def in_words(asked: Sequence[AskedFile]) -> str:
 
 def _what(asked: AskedFile) -> str:
     kind = _kind(asked)
-    return "/".join(asked.names) if kind is None else _(kind.words)
+    return " | ".join(map(_quoted, asked.names)) if kind is None else _(kind.words)
+
+
+def _quoted(name: str) -> str:
+    """Quote a name that `read_asked` would otherwise take for something else."""
+    special = "," in name or _SEVERAL.fullmatch(name) or _EXTENSION.fullmatch(name) or _kind_called(name)
+    return f'"{name}"' if special else name
 
 
 def _kind(asked: AskedFile) -> FileKind | None:
@@ -68,9 +76,15 @@ def hint(asked: Sequence[AskedFile]) -> str:
 
 
 def read_asked(text: str) -> tuple[AskedFile, ...]:
-    """What a teacher wrote or chose: kinds, names, and names with a star, between commas. Raises BadInput."""
+    """Parse a comma-separated list of file kinds, names, paths ("css/style.css") and patterns ("*.py").
+
+    "|" separates alternatives, "src/" means any file in that folder, and double quotes protect a name.
+
+    Raises:
+        BadInput: A name is invalid, or there are too many.
+    """
     found: dict[tuple[str, ...], int] = {}
-    for part in filter(None, map(str.strip, text.split(","))):
+    for part in filter(None, map(str.strip, _ITEM.findall(text))):
         several = _SEVERAL.fullmatch(part)
         count, what = (int(several[1]), several[2]) if several else (1, part)
         names = _names(what)
@@ -80,23 +94,48 @@ def read_asked(text: str) -> tuple[AskedFile, ...]:
     return tuple(AskedFile(names, count) for names, count in found.items())
 
 
-def _names(what: str) -> tuple[str, ...]:
+def _kind_called(text: str) -> FileKind | None:
     for kind in KINDS:
-        if folded(what) in (folded(_(kind.words)), folded(_(kind.words).partition(" (")[0])):
-            return kind.names
-    names = tuple(f"*{name}" if name.startswith(".") else name for name in what.split("/") if name)
-    if any("." not in name and "*" not in name for name in names) or not names:
+        if folded(text) in (folded(_(kind.words)), folded(_(kind.words).partition(" (")[0])):
+            return kind
+    return None
+
+
+def _names(what: str) -> tuple[str, ...]:
+    names: list[str] = []
+    for text in map(str.strip, what.split("|")):
+        kind = _kind_called(text)
+        names += kind.names if kind is not None else [_pattern(text)]
+    return tuple(names[: limits.NAMES_ASKED])
+
+
+def _pattern(text: str) -> str:
+    name = f"*{text}" if _EXTENSION.fullmatch(text) else text.strip('"').replace("\\", "/").removeprefix("./")
+    if name.endswith("/"):
+        name += "*"
+    example = re.sub(r"[*?]", "x", name)
+    if folded(portable_paths([example])[0]) != folded(example):
         raise BadInput(
-            _("“{what}” is no name of a file.").format(what=what),
+            _("“{what}” is not a valid file name.").format(what=text),
             next_step=_("Choose a kind from the list, or write a name such as main.py or *.sb3."),
         )
-    return names[: limits.NAMES_ASKED]
+    return name
+
+
+def missing_from(asked: Sequence[AskedFile], files: Sequence[WorkFile]) -> tuple[AskedFile, ...]:
+    """Like `missing`, but damaged and blank files do not count."""
+    return missing(asked, [file.name for file in files if not file.damaged and not is_blank(file)])
+
+
+def is_blank(file: WorkFile) -> bool:
+    """Whether a file is empty, other than markers such as `__init__.py` and `.gitkeep`."""
+    return not file.size and not file.name.rpartition("/")[2].startswith((".", "__init__."))
 
 
 def missing(asked: Sequence[AskedFile], files: Sequence[str]) -> tuple[AskedFile, ...]:
     """What is not among files of these names. Each file counts for one thing, first for what fewest are,
-    and for “any file” last."""
-    fitting = [[name for name in files if _fits(each, name)] for each in asked]
+    and for “any file” last. Lock files and shortcuts do not count."""
+    fitting = [[name for name in files if _satisfies(each, name)] for each in asked]
     taken: set[str] = set()
     lacking = [0] * len(asked)
     for place in sorted(range(len(asked)), key=lambda at: (asked[at].names == ("*",), len(fitting[at]))):
@@ -111,10 +150,18 @@ def is_asked(asked: Sequence[AskedFile], name: str) -> bool:
     return not asked or any(_fits(each, name) for each in asked)
 
 
+def _satisfies(asked: AskedFile, name: str) -> bool:
+    return _fits(asked, name) and (not name_problem(name) or any(map(is_shortcut, asked.names)))
+
+
 def _fits(asked: AskedFile, name: str) -> bool:
-    """As the computer compares names: without case, and wherever in a folder it lies."""
-    last = folded(PurePosixPath(name).name)
-    return any(fnmatchcase(last, folded(each).replace("[", "[[]")) for each in asked.names)
+    """Match the end of the path, ignoring case."""
+    path = f"/{folded(name)}"
+    patterns = (folded(each).replace("[", "[[]") for each in asked.names)
+    return any(
+        fnmatchcase(path, f"*/{pattern}") if "/" in pattern else fnmatchcase(path.rpartition("/")[2], pattern)
+        for pattern in patterns
+    )
 
 
 @dataclass(frozen=True, slots=True)

@@ -102,7 +102,12 @@ async def put_clear(
     """Hand files to the node for everybody to read. Raises BadFile, BadInput."""
     check_size(_size(files), limits.FILE_BYTES)
     manifest = await put_files(session.link, files, on_progress=on_progress)
-    return FileSet(manifest, tuple(each.file for each in files))
+    return _file_set(manifest, files)
+
+
+def _file_set(manifest: bytes, entries: Sequence[Preflight]) -> FileSet:
+    files = tuple(each.file for each in entries if not each.is_folder)
+    return FileSet(manifest, files, tuple(each.file.name for each in entries if each.is_folder))
 
 
 async def publish(
@@ -145,7 +150,7 @@ async def keep(
         check_size(_size(files), limits.FILE_BYTES)
         manifest = await put_files(session.link, files, key=made.file_key(course), on_progress=on_progress)
         clear = await asyncio.to_thread(clear_name, files)
-        content = _with_files(content, FileSet(clear, tuple(each.file for each in files)))
+        content = _with_files(content, _file_set(clear, files))
         blob = SealedBlob(manifest, _size(files))
     return await _keep(session, course, content, made, blob, at, None if draft is None else draft.number)
 

@@ -92,4 +92,4 @@ def stored(session: Session, content: Assignment | Material) -> StoredFiles:
     files = content.files
     if files is None:
         return StoredFiles(session.link, EMPTIED_HASH, None, ())
-    return StoredFiles(session.link, files.manifest, None, files.files)
+    return StoredFiles(session.link, files.manifest, None, files.files, files.empty_folders)

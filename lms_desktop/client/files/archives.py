@@ -4,7 +4,10 @@ A zip is somebody else's data. Its names are only looked at, never used as paths
 checked against what comes out; its list is refused before it is read where it is longer than any class needs.
 """
 
+import contextlib
+import re
 import stat
+import unicodedata
 import zipfile
 import zlib
 from collections.abc import Iterator
@@ -13,11 +16,12 @@ from pathlib import Path, PurePosixPath, PureWindowsPath
 from typing import IO
 
 from lms_desktop.client.errors import BadFile
+from lms_desktop.client.files.generated import is_os_metadata
 from lms_desktop.school import limits
 from lms_desktop.translation import _, decimal
 
-MAX_FILES = 5_000
-MAX_LIST_BYTES = 4 * 1024 * 1024  # of a zip's list of files
+MAX_FILES = 200_000
+MAX_LIST_BYTES = 32 * 1024 * 1024  # of a zip's list of files
 MAX_TOTAL_BYTES = 4_000_000_000
 _PIECE = 1024 * 1024
 _END = b"PK\x05\x06"
@@ -29,8 +33,6 @@ _MAX_COMMENT = 65_535
 _UTF8_NAME = 0x800
 _LOCKED = 0x1
 _JUNCTION = 0xA0000003  # IO_REPARSE_TAG_MOUNT_POINT
-_LITTER = {"__macosx", ".ds_store", "thumbs.db", "desktop.ini", "__pycache__", ".git"}
-"""What systems and programs keep in people's folders for themselves."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +61,7 @@ class Folder:
                     raise _too_many(self.path.name)
                 name = path.relative_to(self.path).as_posix()
                 problem = ""
-                if _is_link(path):
+                if is_link(path):
                     problem = _("It is a link to another place.")
                 elif not path.is_file():  # to open a pipe would wait for who writes into it
                     problem = _("This is no file.")
@@ -72,9 +74,9 @@ class Folder:
         waiting = [folder]
         while waiting:
             for path in sorted(waiting.pop().iterdir()):
-                if path.name.casefold() in _LITTER:
+                if is_os_metadata(path.name):
                     continue
-                if not _is_link(path) and path.is_dir():
+                if not is_link(path) and path.is_dir():
                     waiting.append(path)
                 else:
                     yield path
@@ -113,8 +115,7 @@ class Archive:
         total = 0
         for info in self._zip.infolist():
             name = packed_name(info)
-            parts = [part.casefold() for part in PurePosixPath(name).parts]
-            if info.is_dir() or any(part in _LITTER for part in parts):
+            if not is_packed_file(name):
                 continue
             entry = _entry(name, info.file_size, _problem(info, name), info)
             total += 0 if entry.too_large else entry.size
@@ -147,7 +148,7 @@ class Archive:
         self._zip.close()
 
 
-def _is_link(path: Path) -> bool:
+def is_link(path: Path) -> bool:
     """Whether it leads elsewhere; on Windows also by a junction, as "My Music" in Documents does."""
     return path.is_symlink() or getattr(path.lstat(), "st_reparse_tag", 0) == _JUNCTION
 
@@ -189,13 +190,22 @@ def _number(raw: bytes, start: int, size: int) -> int:
 
 
 def packed_name(info: zipfile.ZipInfo) -> str:
-    """The name as it was meant: many programs write UTF-8 without saying so."""
-    if info.flag_bits & _UTF8_NAME:
-        return info.filename
-    try:
-        return info.filename.encode("cp437").decode("utf-8")
-    except UnicodeError:
-        return info.filename
+    """Return an entry's name with forward slashes, in NFC. A folder's name ends in a slash.
+
+    Many programs write UTF-8 without setting its flag, Windows PowerShell 5 separates with backslashes,
+    bsdtar prefixes "./" and macOS decomposes accents.
+    """
+    name = info.filename
+    if not info.flag_bits & _UTF8_NAME:
+        with contextlib.suppress(UnicodeError):
+            name = name.encode("cp437").decode("utf-8")
+    name = re.sub(r"/(\.?/)+", "/", name.replace("\\", "/")).removeprefix("./")
+    return unicodedata.normalize("NFC", name)
+
+
+def is_packed_file(name: str) -> bool:
+    """Whether a `packed_name` is that of a file, rather than a folder or operating system metadata."""
+    return bool(name) and not name.endswith("/") and not is_os_metadata(name)
 
 
 def _problem(info: zipfile.ZipInfo, name: str) -> str:

@@ -2,15 +2,18 @@
 
 import asyncio
 import contextlib
+import os
 from pathlib import Path, PurePosixPath
 
 from lms_desktop.client.errors import DocumentFailed
 from lms_desktop.client.files.file_names import portable, portable_paths
 from lms_desktop.client.files.files import StoredFiles, WorkFile
+from lms_desktop.client.files.preflight import Preflight
 from lms_desktop.files import remove, remove_folder, replace
 from lms_desktop.translation import _
+from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES
 
-_PART = ".part"
+_PART = ".lms.part"
 
 
 async def save_all(sealed: StoredFiles, folder: Path) -> Path:
@@ -18,12 +21,29 @@ async def save_all(sealed: StoredFiles, folder: Path) -> Path:
     number behind it. Returns the folder. Raises CannotOpen, NodeRefused, DocumentFailed."""
     folder = await asyncio.to_thread(_new_folder, folder)
     try:
-        for file, place in zip(sealed.files, places(sealed.files), strict=True):
+        for file, place in zip(sealed.files, await asyncio.to_thread(places, sealed.files), strict=True):
             await save_file(sealed, file, folder, place)
+            if file.executable:
+                await asyncio.to_thread(_make_executable, folder / place)
+        for place in portable_paths(sealed.empty_folders):
+            await asyncio.to_thread(_make_folders, folder, PurePosixPath(place))
     except BaseException:
         await asyncio.to_thread(remove_folder, folder, ignore_errors=True)
         raise
     return folder
+
+
+async def copy_for_upload(stored: StoredFiles, files: tuple[WorkFile, ...], folder: Path) -> list[Preflight]:
+    """Copy stored files into an empty `folder` so that they can go into a new blob under the same names.
+
+    Raises CannotOpen, NodeRefused, DocumentFailed.
+    """
+    copies = []
+    for file, place in zip(files, await asyncio.to_thread(places, files), strict=True):
+        await save_file(stored, file, folder, place)
+        warning = _("The file is damaged. Save or copy it again.") if file.damaged else ""
+        copies.append(Preflight(os.fsencode(folder / place), file, warning=warning, kept=True))
+    return copies
 
 
 def places(files: tuple[WorkFile, ...]) -> list[str]:
@@ -34,15 +54,28 @@ def places(files: tuple[WorkFile, ...]) -> list[str]:
 async def save_file(sealed: StoredFiles, file: WorkFile, folder: Path, place: str) -> None:
     """Write a file to its `place` below a folder, in place of what lies there: beside it first, until it is
     proved whole. Raises CannotOpen, NodeRefused, DocumentFailed."""
-    path = folder / place
-    await asyncio.to_thread(_make_folders, folder, place)
-    sink = await asyncio.to_thread(_Sink, path)
+    if file.size <= PLAIN_CHUNK_BYTES:  # one trip to the worker thread: a project has thousands of these
+        await asyncio.to_thread(_save_small, folder, place, await sealed.read(file))
+        return
+    sink = await asyncio.to_thread(_Sink, folder, place)
     try:
         async for piece in sealed.pieces(file):
             await asyncio.to_thread(sink.write, piece)
         await asyncio.to_thread(sink.finish)
     finally:
         await asyncio.to_thread(sink.close)
+
+
+def _save_small(folder: Path, place: str, data: bytes) -> None:
+    with contextlib.closing(_Sink(folder, place)) as sink:
+        sink.write(data)
+        sink.finish()
+
+
+def _make_executable(path: Path) -> None:
+    with contextlib.suppress(OSError):  # FAT and some network shares have no permission bits
+        mode = path.stat().st_mode
+        path.chmod(mode | (mode & 0o444) >> 2)
 
 
 def _new_folder(folder: Path) -> Path:
@@ -58,10 +91,11 @@ def _new_folder(folder: Path) -> Path:
             raise cannot_write(folder, error) from error
 
 
-def _make_folders(folder: Path, place: str) -> None:
-    """The folders above a place; one that is a link leads elsewhere, and is not followed."""
-    for above in reversed(PurePosixPath(place).parents[:-1]):
-        path = folder / above
+def _make_folders(folder: Path, below: PurePosixPath) -> None:
+    """Create `below` and its parents inside `folder`, without following links."""
+    path = folder
+    for part in below.parts:
+        path /= part
         try:
             path.mkdir(exist_ok=True)
         except OSError as error:
@@ -75,8 +109,9 @@ def _make_folders(folder: Path, place: str) -> None:
 class _Sink:
     """A file that is being written. Every method blocks; those that write raise DocumentFailed."""
 
-    def __init__(self, path: Path) -> None:
-        self._path = path
+    def __init__(self, folder: Path, place: str) -> None:
+        _make_folders(folder, PurePosixPath(place).parent)
+        self._path = path = folder / place
         self._part = path.with_name(path.name + _PART)
         try:
             remove(self._part, missing_ok=True)

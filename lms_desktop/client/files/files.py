@@ -8,6 +8,7 @@ import asyncio
 import hashlib
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from itertools import accumulate, chain
 from typing import Protocol
 
 from lms_desktop.client.errors import BadFile, CannotOpen, NodeRefused, unreadable
@@ -33,8 +34,9 @@ class UploadSource:
     """Files read as one, in chunks, sealed where there is a key. Each pass hashes what it reads, so that what
     is sent is what was looked at."""
 
-    def __init__(self, files: Sequence[Preflight], key: FileKey | None) -> None:
-        self.size = sum(each.file.size for each in files)
+    def __init__(self, files: Sequence[Preflight], key: FileKey | None, trailer: bytes = b"") -> None:
+        self.size = sum(each.file.size for each in files) + len(trailer)
+        self._trailer = trailer
         self.chunk_size = PLAIN_CHUNK_BYTES if key is None else SEALED_CHUNK_BYTES
         self._files = files
         self._key = key
@@ -42,15 +44,15 @@ class UploadSource:
     def chunks(self) -> Iterator[tuple[int, bytes]]:
         """Yield (bytes read so far, chunk). Raises BadFile for a file that changed, or cannot be read."""
         held, done, number = bytearray(), 0, 0
-        for each in self._files:
-            for piece in _read(each):
-                held += piece
-                if len(held) >= PLAIN_CHUNK_BYTES:
-                    plain = bytes(held[:PLAIN_CHUNK_BYTES])
-                    del held[:PLAIN_CHUNK_BYTES]
-                    done += len(plain)
-                    yield done, self._chunk(number, plain, last=done == self.size)
-                    number += 1
+        contents = chain.from_iterable(_read(each) for each in self._files if not each.is_folder)
+        for piece in chain(contents, [self._trailer]):
+            held += piece
+            while len(held) >= PLAIN_CHUNK_BYTES:
+                plain = bytes(held[:PLAIN_CHUNK_BYTES])
+                del held[:PLAIN_CHUNK_BYTES]
+                done += len(plain)
+                yield done, self._chunk(number, plain, last=done == self.size)
+                number += 1
         if held:
             yield self.size, self._chunk(number, bytes(held), last=True)
 
@@ -81,13 +83,20 @@ def _read(checked: Preflight) -> Iterator[bytes]:
 
 
 async def put_files(
-    link: Link, files: Sequence[Preflight], *, key: FileKey | None = None, on_progress: Progress | None = None
+    link: Link,
+    files: Sequence[Preflight],
+    *,
+    key: FileKey | None = None,
+    on_progress: Progress | None = None,
+    trailer: bytes = b"",
 ) -> bytes:
     """Hand checked files to the node as one blob, sealed where there is a key; returns its manifest's name.
 
+    `trailer` is appended after the last file.
+
     Raises BadFile when one changed since it was checked, NodeRefused for a full disk.
     """
-    source = UploadSource(files, key)
+    source = UploadSource(files, key, trailer)
     hashes, total = await _put_chunks(link, source, on_progress, wanted=None)
     manifest = Manifest(total, source.chunk_size, tuple(hashes)).encode()
     missing = await link.call(PutManifest(manifest), timeout_s=_PUT_S)
@@ -192,8 +201,17 @@ class StoredFiles:
     """Files that lie one after the other in a blob, sealed where there is a key; each is read from the chunks
     that hold it."""
 
-    def __init__(self, link: Link, manifest: bytes, key: FileKey | None, files: Sequence[WorkFile]) -> None:
+    def __init__(
+        self,
+        link: Link,
+        manifest: bytes,
+        key: FileKey | None,
+        files: Sequence[WorkFile],
+        empty_folders: Sequence[str] = (),
+    ) -> None:
         self.files = tuple(files)
+        self.empty_folders = tuple(empty_folders)
+        self._offsets = dict(zip(files, accumulate((file.size for file in files), initial=0), strict=False))
         self._link = link
         self._manifest = manifest
         self._key = key
@@ -209,25 +227,29 @@ class StoredFiles:
 
         Raises CannotOpen, NodeRefused.
         """
-        place = sum(each.size for each in self.files[: self.files.index(file)])
-        digest, left = hashlib.sha256(), file.size
-        while left:
-            number, start = divmod(place, PLAIN_CHUNK_BYTES)
-            piece = (await self._chunk(number))[start : start + left]
-            if not piece:
-                break
+        digest = hashlib.sha256()
+        async for piece in self.read_range(self._offsets[file], file.size):
             digest.update(piece)
-            place += len(piece)
-            left -= len(piece)
             yield piece
         if digest.digest() != file.sha256:
             raise not_signed_for()
+
+    async def read_range(self, offset: int, size: int) -> AsyncIterator[bytes]:
+        """Yield `size` bytes of the decrypted blob from `offset`. Raises CannotOpen, NodeRefused."""
+        while size:
+            number, start = divmod(offset, PLAIN_CHUNK_BYTES)
+            piece = (await self._chunk(number))[start : start + size]
+            if not piece:
+                raise not_signed_for()
+            offset += len(piece)
+            size -= len(piece)
+            yield piece
 
     async def _chunk(self, number: int) -> bytes:
         if self._last[0] != number:
             if self._hashes is None:
                 self._hashes = (await get_manifest(self._link, self._manifest)).hashes
-            if number >= len(self._hashes):
+            if not 0 <= number < len(self._hashes):
                 raise not_signed_for()
             box, last = await _get_chunk(self._link, self._hashes[number]), number == len(self._hashes) - 1
             if self._key is None:

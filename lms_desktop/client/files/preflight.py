@@ -1,28 +1,36 @@
 """Looking at files before they are handed over: they are there and not too large, and a PDF opens.
 
 Files go as they are, whatever their kind. A PDF is looked into, by a child process, because nobody could read
-a broken one.
+a broken one. Other files get a warning if they do not seem to hold the work (see `integrity`).
 """
 
 import asyncio
 import hashlib
 import json
 import os
+import stat
 from collections.abc import Sequence
 from pathlib import Path, PurePath
-from typing import Any
+from typing import Any, NamedTuple
 from unicodedata import normalize
 
+from msgspec.structs import replace
+
 from lms_desktop.client.errors import BadFile, BadInput
-from lms_desktop.client.files.archives import Folder
 from lms_desktop.client.files.bounded import Bounds, Child, OutOfBounds
 from lms_desktop.client.files.file_names import folded, in_short, portable_paths
+from lms_desktop.client.files.generated import Generated
+from lms_desktop.client.files.integrity import content_problem, name_problem
+from lms_desktop.client.files.scanning import ExclusionPolicy, scan
 from lms_desktop.school import limits
 from lms_desktop.translation import N_, _, decimal, whole
 from lms_desktop.trust.receipts import MAX_FILES, WorkFile
 from lms_desktop.trust.wire import Count, Record
 
 BOUNDS = Bounds(seconds=20.0, memory=768 << 20)
+SKIPPED_FOLDERS = N_(
+    "Packages and caches such as .venv and .git are skipped. Zip the folder to include them."
+)
 PLACEHOLDERS = {
     "form": (
         N_("The pages do not show what is filled in: this form opens in Adobe Reader alone."),
@@ -79,18 +87,35 @@ class Preflight(Record):
     """A file on this computer as it was when it was looked at, and the name that it is to have.
 
     `place` is its path as the system writes it; `pages` are those of a PDF, else 0. `warning` says what its
-    readers will not see, and what to do.
+    readers will not see, and what to do. `kept` marks a copy from the previous version; `replaces` is the
+    file's name in that version, if it was a different one.
     """
 
     place: bytes
     file: WorkFile
     pages: Count = 0
     warning: str = ""
+    kept: bool = False
+    replaces: str = ""
+
+    @property
+    def is_folder(self) -> bool:
+        """Whether this stands for an empty folder: as in a zip, its name ends in a slash."""
+        return self.file.name.endswith("/")
 
     @property
     def path(self) -> Path:
         """Where it is."""
         return Path(os.fsdecode(self.place))
+
+
+class Candidate(NamedTuple):
+    """A file to check, with its portable name. The other fields are copied to its `Preflight`."""
+
+    name: str
+    path: Path
+    replaces: str = ""
+    kept: bool = False
 
 
 async def inspect(
@@ -101,8 +126,10 @@ async def inspect(
     Raises BadFile: missing, empty, over the limit, or a PDF that is cut off, encrypted, damaged or without
     pages.
     """
-    names = portable_paths([name or path.name])
-    (found,) = await asyncio.to_thread(_look_at, list(zip(names, [path], strict=True)), limit, bounds=bounds)
+    (name,) = portable_paths([name or path.name])
+    (found,) = await asyncio.to_thread(
+        inspect_candidates, [Candidate(name, path)], limit=limit, bounds=bounds
+    )
     return usable(found)
 
 
@@ -113,15 +140,16 @@ def usable(found: Preflight | BadFile) -> Preflight:
     return found
 
 
-async def inspect_all(
-    paths: Sequence[Path], *, beside: Sequence[Preflight] = ()
-) -> list[Preflight | BadFile]:
-    """Look at files, and at all in the folders among them, and again at those `beside` them whose names none
-    of them takes; one that cannot be used is told by its error.
+async def inspect_all(paths: Sequence[Path]) -> list[Preflight | BadFile]:
+    """Check files and folders that staff hand out; an unusable file is represented by its error.
 
-    Raises BadInput where there are none, or too many, BadFile for a folder that cannot be read.
+    Empty folders and executable bits are recorded. Dependencies and caches are skipped, but build output and
+    ignored files are not: instructors hand out compiled code and data on purpose.
+
+    Raises:
+        BadInput: There are no files, or too many.
     """
-    return await asyncio.to_thread(_look_at_all, paths, beside)
+    return await asyncio.to_thread(_look_at_all, paths)
 
 
 def renamed(files: Sequence[Preflight]) -> str:
@@ -129,19 +157,19 @@ def renamed(files: Sequence[Preflight]) -> str:
     names = [
         _("{old} is now {new}").format(old=each.path.name, new=PurePath(each.file.name).name)
         for each in files
-        if not normalize("NFC", each.path.as_posix()).endswith(each.file.name)
+        if normalize("NFC", each.path.name) != PurePath(each.file.name).name
     ]
     text = _("Renamed, so that every computer can save it: {names}").format(names=in_short(names))
     return text if names else ""
 
 
-def check_count(count: int) -> None:
+def check_count(count: int, limit: int = MAX_FILES) -> None:
     """Refuse so many files before any is looked at. Raises BadInput."""
     if not count:
         raise BadInput(_("No file was chosen."))
-    if count > MAX_FILES:
+    if count > limit:
         raise BadInput(
-            _("These are {count} files, more than {most}.").format(count=whole(count), most=MAX_FILES),
+            _("These are {count} files, more than {most}.").format(count=whole(count), most=whole(limit)),
             next_step=_("Choose those that belong to your work."),
         )
 
@@ -157,45 +185,72 @@ def check_size(size: int, limit: int) -> None:
         )
 
 
-def _look_at_all(paths: Sequence[Path], beside: Sequence[Preflight]) -> list[Preflight | BadFile]:
+def _look_at_all(paths: Sequence[Path]) -> list[Preflight | BadFile]:
     """Blocking: as `inspect_all`."""
-    check_count(len(paths) or len(beside))
-    named: list[tuple[str, Path]] = []
-    refused: list[Preflight | BadFile] = []
-    for path in paths:
-        if not path.is_dir():
-            named.append((path.name, path))
-            continue
-        for entry in Folder(path).entries():
-            name = f"{path.name}/{entry.name}"
-            if entry.problem:
-                refused.append(BadFile(entry.problem, where=name))
-            else:
-                named.append((name, path / entry.name))
-    names = portable_paths([name for name, _path in named])
-    taken = set(map(folded, names))
-    chosen = [(each.file.name, each.path) for each in beside if folded(each.file.name) not in taken]
-    chosen += zip(names, [path for _name, path in named], strict=True)
-    check_count(len(chosen) + len(refused))
-    return _look_at(chosen, limits.FILE_BYTES, beside) + refused
+    check_count(len(paths))
+    scans = scan(paths, ExclusionPolicy({Generated.DEPENDENCY, Generated.CACHE}))
+    files = [file for each in scans for file in each.files]
+    folders = [folder for each in scans for folder in each.empty_folders]
+    refused = [error for each in scans for error in each.refused]
+    check_count(len(files) + len(refused))
+    check_count(len(folders) or 1)
+    names = portable_paths([name for name, _path in files + folders])
+    entries = [Candidate(name, path) for name, (_name, path) in zip(names, files + folders, strict=True)]
+    checked = [
+        replace(each, file=replace(each.file, executable=True))
+        if isinstance(each, Preflight) and _is_executable(each.path)
+        else each
+        for each in inspect_candidates(entries[: len(files)])
+    ]
+    if any(isinstance(each, Preflight) for each in checked):
+        checked += [
+            Preflight(os.fsencode(each.path), WorkFile(f"{each.name}/", 0, bytes(32)))
+            for each in entries[len(files) :]
+        ]
+    return [*checked, *refused]
 
 
-def _look_at(
-    named: Sequence[tuple[str, Path]], limit: int, known: Sequence[Preflight] = (), bounds: Bounds = BOUNDS
+def _is_executable(path: Path) -> bool:
+    try:
+        if os.name != "nt":
+            return bool(path.stat().st_mode & stat.S_IXUSR)
+        with path.open("rb") as file:  # Windows has no such bit, but its scripts may be run on Linux
+            return file.read(2) == b"#!"
+    except OSError:
+        return False
+
+
+def inspect_candidates(
+    candidates: Sequence[Candidate],
+    *,
+    beside: Sequence[Preflight] = (),
+    limit: int = limits.FILE_BYTES,
+    bounds: Bounds = BOUNDS,
 ) -> list[Preflight | BadFile]:
-    """Blocking: what each file is, or why it cannot be used. One without content belongs to others that have
-    some, as the `__init__.py` of a package does, but is no work. What is `known` and still the same is not
-    opened again."""
-    found = [_measure(name, path, limit) for name, path in named]
+    """Check files; an unusable one is represented by its error. Blocking.
+
+    Empty files, such as `__init__.py`, are accepted only together with one that has content.
+
+    Args:
+        candidates: The new files.
+        beside: Files checked earlier. Those that no candidate replaces are checked again and come first.
+        limit: The maximum size of one file, in bytes.
+        bounds: The limits of the subprocess that opens PDFs.
+    """
+    taken = {folded(name) for each in candidates for name in (each.name, each.replaces)}
+    earlier = [each for each in beside if folded(each.file.name) not in taken]
+    candidates = [*(Candidate(e.file.name, e.path, e.replaces, e.kept) for e in earlier), *candidates]
+    found = [_measure(candidate, limit) for candidate in candidates]
     if not any(isinstance(each, BadFile) or each.file.size for each in found):
-        return [refusal("empty", name) for name, _path in named]
-    opened: dict[Preflight, Preflight | BadFile] = {Preflight(each.place, each.file): each for each in known}
+        return [refusal("empty", each.name) for each in candidates]
+    opened: dict[Preflight, Preflight | BadFile] = {replace(e, pages=0, warning=""): e for e in earlier}
     new = [each for each in found if isinstance(each, Preflight) and each not in opened and _is_pdf(each)]
     opened.update(zip(new, _look_into(new, bounds), strict=True))
     return [opened.get(each, each) if isinstance(each, Preflight) else each for each in found]
 
 
-def _measure(name: str, path: Path, limit: int) -> Preflight | BadFile:
+def _measure(candidate: Candidate, limit: int) -> Preflight | BadFile:
+    name, path, replaces, kept = candidate
     try:
         size = path.stat().st_size
         if not path.is_file():  # to open a pipe would wait for who writes into it
@@ -209,12 +264,15 @@ def _measure(name: str, path: Path, limit: int) -> Preflight | BadFile:
                 next_step=_("Make it smaller, for example by lowering the resolution of pictures."),
             )
         with path.open("rb") as file:
-            digest = hashlib.file_digest(file, "sha256").digest()
-            if file.tell() != size:
-                return refusal("changed", name)
+            data = file.read(size + 1)
     except OSError:
         return refusal("missing", name)
-    return Preflight(os.fsencode(path.absolute()), WorkFile(name, size, digest))
+    if len(data) != size:
+        return refusal("changed", name)
+    damage = content_problem(name, data)
+    warning = name_problem(name) or damage
+    described = WorkFile(name, size, hashlib.sha256(data).digest(), damaged=bool(damage))
+    return Preflight(os.fsencode(path.absolute()), described, 0, warning and _(warning), kept, replaces)
 
 
 def _is_pdf(found: Preflight) -> bool:
@@ -250,7 +308,7 @@ def _judge(pdf: Preflight, answer: Any) -> Preflight | BadFile:
     match answer:
         case {"pages": int(pages), "placeholder": str(placeholder)}:
             warning = " ".join(map(_, PLACEHOLDERS.get(placeholder, ())))
-            return Preflight(pdf.place, pdf.file, pages, warning)
+            return replace(pdf, pages=pages, warning=warning or pdf.warning)
         case {"problem": str(problem)}:
             return refusal(problem, pdf.file.name)
     return refusal("damaged", pdf.file.name)

@@ -116,7 +116,9 @@ async def download_work(
             on_step(BulkStep(done, total, piece.student.name))
 
     await for_each(pieces, bring, at_once=AT_ONCE)
-    await save_sheet(target / INDEX, _HEADINGS, _index(room, pieces, failed, session.zone))
+    await save_sheet(
+        target / INDEX, _HEADINGS, await asyncio.to_thread(_index, room, pieces, failed, session.zone)
+    )
     missing = sum(student.counting is None for student in room.rows)
     names = {student.student: student.name for student in room.rows}
     unread = tuple((names[student], why) for student, why in failed.items())
@@ -194,11 +196,13 @@ async def _pieces(session: Session, room: GradingRoom, target: Path) -> tuple[li
             continue
         try:
             work = await open_work(session, version=student.counting)
-        except CannotOpen as error:
+        except (CannotOpen, NodeRefused) as error:
             failed[student.student] = str(error)
             continue
         name = folder_name(student, student.counting, shares_login=times[student.login] > 1)
-        pieces.append(_Piece(student, work, target / name, tuple(places(work.files))))
+        pieces.append(
+            _Piece(student, work, target / name, tuple(await asyncio.to_thread(places, work.files)))
+        )
     names = {folded(piece.folder.name) for piece in pieces}
     assert len(names) == len(pieces), "a login is in every name"
     return pieces, failed
@@ -208,11 +212,12 @@ async def _bring(piece: _Piece) -> tuple[int, int, int]:
     """Write a student's files where they are missing; how many were written, were there already, and were
     written on since."""
     written = kept = changed = 0
+    resumed = await asyncio.to_thread(piece.folder.exists)
     for file, place in zip(piece.work.files, piece.places, strict=True):
         path = piece.folder / place
-        if await asyncio.to_thread(_is_whole, path, file):
+        if resumed and await asyncio.to_thread(_is_whole, path, file):
             kept += 1
-        elif await asyncio.to_thread(_was_written_on, path):
+        elif resumed and await asyncio.to_thread(_was_written_on, path):
             kept += 1
             changed += 1
         else:

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 
 from msgspec.structs import asdict
 
-from lms_desktop.client.courses.asked import missing
+from lms_desktop.client.courses.asked import missing_from
 from lms_desktop.client.courses.course import course_row
 from lms_desktop.client.courses.overrides import allowances
 from lms_desktop.client.errors import CannotOpen
@@ -137,6 +137,6 @@ async def _lacking(
             here = [one for one in versions if one.submission in counting]
             new = [one for one in here if (one.submission, asked) not in known]
             for number, files in (await files_of(session, new)).items():
-                found[number, asked] = missing(asked, [file.name for file in files])
+                found[number, asked] = missing_from(asked, files)
             found |= {key: known[key] for one in here if (key := (one.submission, asked)) in known}
     return found

@@ -4,17 +4,19 @@ Where two people graded one student at the same time, both grades are kept, and 
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass, field
 
 from msgspec.structs import asdict, replace
 
-from lms_desktop.client.courses.asked import missing
+from lms_desktop.client.concurrency import for_each
+from lms_desktop.client.courses.asked import missing_from
 from lms_desktop.client.courses.course import assignment_row, course_row
 from lms_desktop.client.courses.overrides import allowances
-from lms_desktop.client.errors import BadInput, CannotOpen, Refused
+from lms_desktop.client.errors import BadInput, CannotOpen, NodeRefused, Refused
 from lms_desktop.client.files.files import WorkFile
+from lms_desktop.client.files.generated import generated_files
 from lms_desktop.client.grading.drafts import Unsent, discard_draft, keep_draft, newer_draft, unsent
 from lms_desktop.client.grading.points import check_points
 from lms_desktop.client.sealed import (
@@ -28,7 +30,7 @@ from lms_desktop.client.sealed import (
     seal_item,
 )
 from lms_desktop.client.session import Sent, Session
-from lms_desktop.client.work.work import OpenedWork, own_grade
+from lms_desktop.client.work.work import OpenedWork, load_file_list, own_grade
 from lms_desktop.school import limits
 from lms_desktop.school.assignments import AskedFile, AssignmentRow
 from lms_desktop.school.courses import CourseRow, MemberRow
@@ -107,12 +109,14 @@ class StudentRow(StandingRow):
 
 @dataclass(frozen=True, slots=True)
 class GradingRoom:
-    """An assignment as its staff grade it; `files`, by submission, are those of all that count or did."""
+    """An assignment as its staff grade it; `files`, by submission, are those of all that count or did, and
+    `generated` names the generated ones among them."""
 
     row: AssignmentRow
     course: CourseRow
     rows: tuple[StudentRow, ...]
     files: Mapping[int, tuple[WorkFile, ...]]
+    generated: Mapping[int, Collection[str]] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,7 +177,11 @@ async def grading_room(
         session, [one for each in versions.values() for one in each if one.submission in new]
     )
     asked = row.content.asked
-    lacking = {number: missing(asked, [one.name for one in each]) for number, each in files.items()}
+    lacking = await asyncio.to_thread(lambda: {key: missing_from(asked, each) for key, each in files.items()})
+    generated = dict(before.generated) if before is not None else {}
+    generated |= await asyncio.to_thread(
+        lambda: {key: generated_files(file.name for file in files[key]) for key in files if key in new}
+    )
     for standing in standings:
         grade, written = grades.get(standing.grade or 0), contents.get(standing.grade or 0)
         local = await newer_draft(
@@ -195,23 +203,32 @@ async def grading_room(
             lacking=lacking.get(standing.submission or 0, ()),
         )
         rows.append(student)
-    return GradingRoom(row, course, tuple(rows), files)
+    return GradingRoom(row, course, tuple(rows), files, generated)
 
 
-async def files_of(session: Session, handed_in: Sequence[SubmissionRow]) -> dict[int, tuple[WorkFile, ...]]:
-    """By submission, what was handed in; nothing of one that does not open."""
+async def files_of(
+    session: Session, handed_in: Sequence[SubmissionRow], *, timeout_s: float | None = 10.0
+) -> dict[int, tuple[WorkFile, ...]]:
+    """Return file lists by submission, without those that cannot be decrypted or fetched in time."""
     opened = await session.opener.open_all_as_staff(handed_in, WorkDetails)
-    return {
-        row.submission: details.files
-        for row, details in zip(handed_in, opened, strict=True)
-        if not isinstance(details, CannotOpen)
-    }
+    readable_rows = [(row, d) for row, d in zip(handed_in, opened, strict=True) if isinstance(d, WorkDetails)]
+    files = {row.submission: details.files for row, details in readable_rows if details.file_list is None}
+
+    async def fetch(row: SubmissionRow) -> None:
+        with suppress(CannotOpen, NodeRefused):
+            files[row.submission] = (await open_work(session, version=row)).files
+
+    with suppress(TimeoutError):
+        async with asyncio.timeout(timeout_s):
+            await for_each([row for row, details in readable_rows if details.file_list], fetch, at_once=4)
+    return files
 
 
 async def open_work(session: Session, *, version: SubmissionRow) -> OpenedWork:
-    """A submission, opened with the course staff's key. Raises CannotOpen."""
+    """A submission, opened with the course staff's key. Raises CannotOpen, NodeRefused."""
     item_key = await session.opener.item_key_as_staff(version, SUBMISSION)
-    return OpenedWork(session, version, item_key, await session.opener.open_as_staff(version, WorkDetails))
+    details = await session.opener.open_as_staff(version, WorkDetails)
+    return OpenedWork(session, version, item_key, await load_file_list(session, version, item_key, details))
 
 
 async def save_draft(
@@ -530,10 +547,11 @@ class SameFile:
 
 class SameFiles:
     """Who handed in which file, by the versions that count; empty files tell nothing, nor do those that the
-    assignment brought along."""
+    assignment brought along or that tools generated."""
 
     def __init__(self, room: GradingRoom) -> None:
         self._files = room.files
+        self._generated = room.generated
         self._holders: dict[bytes, list[tuple[StudentRow, WorkFile]]] = {}
         given = room.row.content.files
         known = {file.sha256 for file in given.files} if given is not None else set()
@@ -553,4 +571,5 @@ class SameFiles:
         return tuple(found)
 
     def _files_of(self, student: StudentRow) -> tuple[WorkFile, ...]:
-        return self._files.get(student.submission or 0, ())
+        generated = self._generated.get(student.submission or 0, ())
+        return tuple(f for f in self._files.get(student.submission or 0, ()) if f.name not in generated)

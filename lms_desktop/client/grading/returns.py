@@ -24,11 +24,16 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from pathlib import Path, PurePosixPath
 
+from msgspec import structs
+
 from lms_desktop.client.concurrency import for_each
 from lms_desktop.client.courses.course import assignment_row
 from lms_desktop.client.errors import BadFile, CannotOpen, ClientError, NodeUnreachable
 from lms_desktop.client.files.archives import Archive, Folder, FoundFile, open_source
+from lms_desktop.client.files.copies import copy_for_upload
+from lms_desktop.client.files.file_names import folded, portable_paths
 from lms_desktop.client.files.files import StoredFiles, put_files
+from lms_desktop.client.files.generated import Generated, generated_files
 from lms_desktop.client.files.naming import People
 from lms_desktop.client.files.preflight import Preflight, check_count, inspect
 from lms_desktop.client.grading.bulk import INDEX
@@ -36,7 +41,7 @@ from lms_desktop.client.grading.grading import StudentRow, files_of, grading_roo
 from lms_desktop.client.sealed import GRADE_FILE, GradeContent, Returned
 from lms_desktop.client.session import Session, refusal
 from lms_desktop.client.work import private
-from lms_desktop.files import remove_folder
+from lms_desktop.files import remove, remove_folder
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.grades import GradeFile, GradeFileRow
 from lms_desktop.translation import _
@@ -110,6 +115,7 @@ class ReturnState(StrEnum):
 
     MATCHED = "matched"
     UNCHANGED = "unchanged"
+    GENERATED = "generated"
     UNMATCHED = "unmatched"
     AMBIGUOUS = "ambiguous"
     TOO_LARGE = "too large"
@@ -176,16 +182,22 @@ async def preview_returns(
     `on_step` is called with files looked at and files in all. Raises BadFile where the whole cannot be used.
     """
     rows = (await grading_room(session, assignment=assignment)).rows
-    hashes = await _handed_in_hashes(session, rows)
+    submitted, hashes = await _submitted(session, rows)
     source = await asyncio.to_thread(open_source, path)
     folder = await private.new_folder(session)
     try:
         entries = await asyncio.to_thread(source.entries)
         names = Names(rows)
+        generated = await asyncio.to_thread(generated_files, [entry.name for entry in entries])
         looked = []
         for number, entry in enumerate(entries):
             match = names.match(entry.name)
-            if match.students or PurePosixPath(entry.name).name != INDEX:
+            kind = generated.get(entry.name, Generated.CONFIG)
+            if kind is not Generated.CONFIG and not any(
+                match.name in submitted.get(row.student, ()) for row in match.students
+            ):  # left behind when the grader ran the project
+                looked.append(ReturnLine(entry.name, entry.size, ReturnState.GENERATED, _(kind.value)))
+            elif match.students or PurePosixPath(entry.name).name != INDEX:
                 looked.append(await _look(source, entry, match, folder / str(number), hashes))
             if on_step is not None:
                 on_step(number + 1, len(entries))
@@ -205,10 +217,14 @@ async def return_all(
     """
     failed: list[tuple[str, str]] = []
     done = 0
+    students = preview.students
+    # Grades may have changed since the preview was made.
+    current = {row.student: row for row in (await grading_room(session, assignment=preview.assignment)).rows}
 
     async def give_back(to: tuple[StudentRow, tuple[Preflight, ...]]) -> None:
         nonlocal done
         student, files = to
+        student = structs.replace(current.get(student.student, student), submission=student.submission)
         try:
             await return_files(session, assignment=preview.assignment, row=student, files=files)
         except NodeUnreachable:
@@ -217,18 +233,18 @@ async def return_all(
             failed.append((student.name, str(error)))
         done += 1
         if on_step is not None:
-            on_step(done, len(preview.students))
+            on_step(done, len(students))
 
-    await for_each(preview.students, give_back, at_once=AT_ONCE)
+    await for_each(students, give_back, at_once=AT_ONCE)
     return ReturnedAll(done - len(failed), tuple(failed))
 
 
 async def return_files(
     session: Session, *, assignment: int, row: StudentRow, files: Sequence[Preflight]
 ) -> Returned:
-    """Give one student files back with their grade, as a draft. Raises BadFile, Refused, NodeRefused."""
-    returned = await keep_files(session, assignment=assignment, row=row, files=files)
+    """Add files to a student's draft grade; see `keep_files`."""
     value = row.value or GradeContent()
+    returned = await keep_files(session, assignment=assignment, row=row, files=files, earlier=value.returned)
     await save_draft(
         session,
         assignment=assignment,
@@ -241,13 +257,38 @@ async def return_files(
 
 
 async def keep_files(
-    session: Session, *, assignment: int, row: StudentRow, files: Sequence[Preflight]
+    session: Session,
+    *,
+    assignment: int,
+    row: StudentRow,
+    files: Sequence[Preflight],
+    earlier: Returned | None = None,
 ) -> Returned:
-    """Seal files and hand them to the keepers; what is returned belongs into the student's grade.
+    """Encrypt and store files for a student's grade, together with those returned `earlier`.
 
-    Raises BadFile, BadInput for too many, Refused, NodeRefused.
+    A new file replaces an earlier one only if it has the same name.
+
+    Raises BadFile, BadInput for too many, CannotOpen, DocumentFailed, Refused, NodeRefused.
     """
-    check_count(len(files))
+    names = portable_paths([each.file.name for each in files])
+    files = [
+        structs.replace(each, file=structs.replace(each.file, name=name))
+        for each, name in zip(files, names, strict=True)
+    ]
+    replaced = set(map(folded, names))
+    others = tuple(file for file in (earlier.files if earlier else ()) if folded(file.name) not in replaced)
+    check_count(len(files) + len(others))
+    if earlier is None or not others:
+        return await _store(session, assignment, row, files)
+    folder = await private.new_folder(session)
+    try:
+        kept = await copy_for_upload(await open_returned(session, earlier), others, folder)
+        return await _store(session, assignment, row, [*kept, *files])
+    finally:
+        await asyncio.to_thread(remove_folder, folder, ignore_errors=True)
+
+
+async def _store(session: Session, assignment: int, row: StudentRow, files: Sequence[Preflight]) -> Returned:
     course = (await assignment_row(session, assignment)).course
     place = session.new_place()
     item_key = new_item_key()
@@ -278,18 +319,19 @@ async def open_returned(session: Session, returned: Returned) -> StoredFiles:
     return StoredFiles(session.link, row.manifest, key, returned.files)
 
 
-async def _handed_in_hashes(session: Session, rows: tuple[StudentRow, ...]) -> dict[int, set[bytes]]:
-    """By student, the files that are no news to them: what they handed in, and what was returned already."""
+async def _submitted(
+    session: Session, rows: tuple[StudentRow, ...]
+) -> tuple[dict[int, set[str]], dict[int, set[bytes]]]:
+    """Return the names and the hashes of the files of all versions, by student."""
     versions = [version for row in rows for version in row.versions]
-    opened = await files_of(session, versions)
+    opened = await files_of(session, versions, timeout_s=None)
+    names: dict[int, set[str]] = {}
     hashes: dict[int, set[bytes]] = {}
     for version in versions:
         files = opened.get(version.submission, ())
+        names.setdefault(version.student, set()).update(file.name for file in files)
         hashes.setdefault(version.student, set()).update(file.sha256 for file in files)
-    for row in rows:
-        if row.value is not None and row.value.returned is not None:
-            hashes.setdefault(row.student, set()).update(file.sha256 for file in row.value.returned.files)
-    return hashes
+    return names, hashes
 
 
 def _line(entry: FoundFile, match: Match) -> ReturnLine:
@@ -329,19 +371,37 @@ async def _look(
     if line.state is not ReturnState.MATCHED or line.student is None:
         return line
     try:
-        await asyncio.to_thread(source.extract, entry, to)
-        if await asyncio.to_thread(_sha256, to) in hashes.get(line.student.student, ()):
+        earlier = _returned_as(line.student, match.name)
+        if not await asyncio.to_thread(
+            _extract_if_new, source, entry, to, hashes.get(line.student.student, set()), earlier
+        ):
             note = _("The same file as was handed in or returned.")
             return replace(line, state=ReturnState.UNCHANGED, note=note)
         checked = await inspect(to, name=match.name)
-        return replace(line, checked=checked, note=line.note or checked.warning)
+        replacing = _("Replaces the file returned earlier.") if earlier else ""
+        return replace(line, checked=checked, note=line.note or checked.warning or replacing)
     except BadFile as error:
         return replace(line, state=ReturnState.UNUSABLE, note=error.what)
 
 
-def _sha256(path: Path) -> bytes:
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").digest()
+def _returned_as(row: StudentRow, name: str) -> bytes | None:
+    """Return the hash of the file that the student's grade already has under this name."""
+    if row.value is None or row.value.returned is None:
+        return None
+    key = folded(portable_paths([name])[0])
+    return next((file.sha256 for file in row.value.returned.files if folded(file.name) == key), None)
+
+
+def _extract_if_new(
+    source: Folder | Archive, entry: FoundFile, to: Path, submitted: set[bytes], returned: bytes | None
+) -> bool:
+    source.extract(entry, to)
+    with to.open("rb") as file:
+        digest = hashlib.file_digest(file, "sha256").digest()
+    if digest in submitted or digest == returned:
+        remove(to)
+        return False
+    return True
 
 
 def _of_one_version(lines: Sequence[ReturnLine]) -> tuple[ReturnLine, ...]:

@@ -6,23 +6,23 @@ The machine that runs the tutor says only what a question is about. It is told n
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from lms_desktop.client.courses.asked import hint, in_words, missing
+from lms_desktop.client.courses.asked import hint, in_words, missing_from
 from lms_desktop.client.courses.course import assignment_row, course_row
 from lms_desktop.client.courses.overrides import allowances
 from lms_desktop.client.errors import CannotOpen, NodeRefused
 from lms_desktop.client.files.file_names import in_short
 from lms_desktop.client.grading.points import points_text
-from lms_desktop.client.sealed import WorkDetails
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.work.assignment import AssignmentDetails, assignment_of, assignment_page
 from lms_desktop.client.work.receipts import receipt
+from lms_desktop.client.work.work import own_details
 from lms_desktop.protocol.tutor import RelevanceReason
 from lms_desktop.school.assignments import AssignmentRow
 from lms_desktop.school.deadlines import Reason, local, long_date, passed, span
 from lms_desktop.school.standings import StandingRow
 from lms_desktop.school.submissions import Submission, SubmissionRow
 from lms_desktop.translation import _
-from lms_desktop.trust.receipts import MAX_FILES
+from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES
 
 AT_MOST = 5
 """Assignments that an answer on a whole course tells of."""
@@ -116,7 +116,7 @@ async def _sentences(session: Session, known: _Known, reason: RelevanceReason) -
     mine = known.mine
     match reason:
         case RelevanceReason.MISSING if mine is not None:
-            return _missing(session, known, mine)
+            return await _missing(session, known, mine)
         case RelevanceReason.ARRIVED if mine is not None:
             return await _arrived(session, known, mine)
         case RelevanceReason.GRADE if mine is not None:
@@ -252,7 +252,7 @@ def _hand_in(row: AssignmentRow) -> list[str]:
         lines = [_("Files of any kind can be handed in, also several at once or a whole folder.")]
     most = _("There can be up to {count} files, with {size} MB together.")
     lines += [
-        most.format(count=MAX_FILES, size=f"{content.largest / 1e6:.0f}"),
+        most.format(count=MAX_SUBMISSION_FILES, size=f"{content.largest / 1e6:.0f}"),
         _("Each student hands in their own work."),
     ]
     return [line for line in lines if line]
@@ -272,15 +272,15 @@ def _not_yet(known: _Known, mine: AssignmentDetails) -> list[str]:
     return [_("You have not handed it in yet.")]
 
 
-def _missing(session: Session, known: _Known, mine: AssignmentDetails) -> list[str]:
+async def _missing(session: Session, known: _Known, mine: AssignmentDetails) -> list[str]:
     asked, standing = known.row.content.asked, mine.standing
     if standing is None and (mine.pending or known.excused):
         return _not_yet(known, mine)
     if standing is None:
         return [*_not_yet(known, mine), *_due(known), *(_hand_in(known.row)[:1] if asked else ())]
     if asked:
-        details = session.opener.open_as_student(standing, WorkDetails)
-        if lacking := missing(asked, [file.name for file in details.files]):
+        details = await own_details(session, standing)
+        if lacking := missing_from(asked, details.files):
             words = _("You have handed it in, but these files are missing: {files}.")
             return [words.format(files=in_words(lacking))]
     return [_("Nothing is missing: you have handed it in.")]

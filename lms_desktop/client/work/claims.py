@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import hashlib
 from pathlib import Path
 
 from lms_desktop.client.errors import BadFile, DocumentFailed, Refused, unreadable
@@ -13,7 +12,7 @@ from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.receipts import ClaimRow, ReceiptClaim, claim_of
 from lms_desktop.school.school import EpochRow
 from lms_desktop.translation import _
-from lms_desktop.trust.receipts import FileReceipt, WorkFile
+from lms_desktop.trust.receipts import FileReceipt, WorkFile, file_commitment
 from lms_desktop.trust.wire import Hash, Record, WireError, encode
 
 _CLAIM = "claim-"
@@ -24,6 +23,7 @@ class FileNonce(Record):
     """What proves the files whose loss was claimed."""
 
     nonce: Hash
+    commitment: Hash
 
 
 async def was_restarted(session: Session) -> bool:
@@ -78,21 +78,21 @@ async def keep_proof(session: Session, raw: bytes) -> None:
     """Remember what proves the files of a receipt, so that the same files, handed in again, are known as
     those. Raises WireError."""
     receipt, command = FileReceipt.parse(raw), read_claim(raw)
-    if receipt.commitment == command.file_commitment and command.student == session.person.number:
-        await asyncio.to_thread(session.drafts.keep, _name(receipt.files), FileNonce(receipt.nonce))
+    if command.student == session.person.number:
+        proof = FileNonce(receipt.nonce, command.file_commitment)
+        await asyncio.to_thread(session.drafts.keep, _CLAIM + encode(proof).hex(), proof)
 
 
 async def nonce_of(session: Session, files: tuple[WorkFile, ...]) -> bytes | None:
     """The nonce under which these files were handed in once and lost; None for any others, and where this
     computer does not give it: nothing that it keeps may stop a hand-in."""
     with contextlib.suppress(DocumentFailed):
-        found = await asyncio.to_thread(session.drafts.load, _name(files), FileNonce)
-        return None if found is None else found.nonce
+        # Each proof is tried, because a long file list may have been lost together with its blob.
+        for name in await asyncio.to_thread(lambda: list(session.drafts.names(_CLAIM))):
+            proof = await asyncio.to_thread(session.drafts.load, name, FileNonce)
+            if proof is not None and file_commitment(proof.nonce, files) == proof.commitment:
+                return proof.nonce
     return None
-
-
-def _name(files: tuple[WorkFile, ...]) -> str:
-    return _CLAIM + hashlib.sha256(encode(files)).hexdigest()
 
 
 def _read(path: Path) -> bytes:

@@ -10,6 +10,7 @@ from lms_desktop.client.errors import CannotOpen
 from lms_desktop.client.files.sheets import moment, save_sheet
 from lms_desktop.client.sealed import WorkDetails
 from lms_desktop.client.session import Session
+from lms_desktop.client.work.work import own_details
 from lms_desktop.school.submissions import Submission, SubmissionRow
 from lms_desktop.translation import _
 
@@ -59,11 +60,12 @@ async def my_work(session: Session) -> MyWork:
 async def save_list(session: Session, *, pieces: Sequence[Piece], destination: Path) -> Path:
     """Write the pieces as a CSV file, a line for each of their files; times as 2026-11-27T17:05:00+01:00.
 
-    Raises DocumentFailed.
+    Raises DocumentFailed, NodeRefused.
     """
     about = ("course", "assignment", "version", "file", "bytes", "sha256")
     times = ("submitted", "accepted", "due", "timing", "state", "withdrawn", "graded")
     zone = session.zone
+    opened = [(piece.row, piece.details and await own_details(session, piece.row)) for piece in pieces]
     lines = [
         (
             row.course_title,
@@ -78,7 +80,7 @@ async def save_list(session: Session, *, pieces: Sequence[Piece], destination: P
             moment(row.withdrawn, zone),
             moment(row.released_at, zone),
         )
-        for row, details in ((piece.row, piece.details) for piece in pieces)
+        for row, details in opened
         for file in (details.files if details else (None,))
     ]
     return await save_sheet(destination, (*about, *times), lines)

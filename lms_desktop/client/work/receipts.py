@@ -10,6 +10,7 @@ from lms_desktop.client.files import documents
 from lms_desktop.client.files.files import WorkFile
 from lms_desktop.client.sealed import WorkDetails
 from lms_desktop.client.session import Session
+from lms_desktop.client.work.work import own_details
 from lms_desktop.protocol.local import GetReceipt, ItemState, ListEarlierReceipts
 from lms_desktop.school import deadlines
 from lms_desktop.school.assignments import AssignmentRow
@@ -22,6 +23,7 @@ from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.receipts import FileReceipt, Receipt, Ticket
 from lms_desktop.trust.wire import decode, encode
 
+PRINTED_FILES = 100
 _POLL_S = 0.1
 _UNKNOWN = bytes(32)
 
@@ -47,7 +49,11 @@ async def receipt(
     Raises NodeRefused while the class has given none.
     """
     is_safe, raw, details = await receipt_of(session, version, safe=safe, timeout_s=timeout_s)
-    parsed = FileReceipt.parse(raw).signed
+    proven = FileReceipt.parse(raw)
+    parsed = proven.signed
+    if details.file_list is not None:
+        details = await own_details(session, version)
+        raw = encode(FileReceipt(proven.receipt, details.nonce, details.files))
     names = {machine.machine: machine.name for machine in await session.query(MachineRow, "machines")}
     return ShownReceipt(
         raw,
@@ -67,7 +73,7 @@ async def receipt_of(
     session: Session, row: SubmissionRow, *, safe: bool = False, timeout_s: float | None = None
 ) -> tuple[bool, bytes, WorkDetails]:
     """Whether one of the signed-in student's submissions is safe, its receipt, and what is sealed in it; as
-    `receipt`. Raises NodeRefused, CannotOpen."""
+    `receipt`, but without fetching a file list that is in the blob. Raises NodeRefused, CannotOpen."""
     details = session.opener.open_as_student(row, WorkDetails)
     deadline = time.monotonic() + (session.link.timeouts.receipt_s if timeout_s is None else timeout_s)
     while True:
@@ -138,6 +144,7 @@ async def _complete_earlier(session: Session, part: bytes) -> bytes | None:
 async def receipt_pdf(session: Session, *, receipt: ShownReceipt) -> bytes:
     """The receipt as a PDF that carries the machine-readable receipt."""
     safe, version, details = receipt.state is ItemState.SAFE, receipt.version, receipt.details
+    total = _("{n} in total. “lms-desktop verify” lists them all.").format(n=whole(len(details.files)))
     text = documents.ReceiptText(
         heading=_("Receipt for “{assignment_title}”").format(assignment_title=version.title),
         short_code=receipt.short_code,
@@ -146,7 +153,8 @@ async def receipt_pdf(session: Session, *, receipt: ShownReceipt) -> bytes:
             (_("Student"), session.person.name),
             (_("Course"), version.course_title),
             (_("Version"), str(version.number)),
-            *((_("File"), _file_text(file)) for file in details.files),
+            *((_("File"), _file_text(file)) for file in details.files[:PRINTED_FILES]),
+            *([(_("Files"), total)] if len(details.files) > PRINTED_FILES else []),
             (_("Accepted"), deadlines.clock_text(version.stamp, session.zone)),
             (_("State"), _("safe") if safe else _("accepted")),
             (_("Held by"), ", ".join(receipt.holders) or receipt.signed_by),

@@ -3,8 +3,7 @@
 import asyncio
 import contextlib
 import dataclasses
-import os
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Annotated
@@ -12,19 +11,22 @@ from typing import Annotated
 from msgspec import Meta
 from msgspec.structs import replace
 
-from lms_desktop.client.courses.asked import hint, in_words, is_asked, missing
+from lms_desktop.client.courses.asked import hint, in_words, is_asked, missing_from
 from lms_desktop.client.courses.course import assignment_row
 from lms_desktop.client.courses.overrides import own_permit
-from lms_desktop.client.errors import BadFile, BadInput, DocumentFailed, EarlierKeys, NodeRefused
-from lms_desktop.client.files.copies import places, save_file
+from lms_desktop.client.errors import BadFile, BadInput, CannotOpen, DocumentFailed, NodeRefused
+from lms_desktop.client.files.copies import copy_for_upload
 from lms_desktop.client.files.file_names import folded
 from lms_desktop.client.files.files import WorkFile, put_files
-from lms_desktop.client.files.preflight import Preflight, check_count, check_size, inspect_all
-from lms_desktop.client.sealed import SUBMISSION, WorkDetails, seal_item
+from lms_desktop.client.files.placement import Ambiguity, Placement
+from lms_desktop.client.files.preflight import Preflight, check_count, check_size
+from lms_desktop.client.files.scanning import Excluded
+from lms_desktop.client.sealed import SUBMISSION, FileListRef, WorkDetails, seal_item
 from lms_desktop.client.session import LanePlace, Session, refusal
 from lms_desktop.client.work.assignment import assignment_of
 from lms_desktop.client.work.claims import nonce_of
-from lms_desktop.client.work.work import OpenedWork
+from lms_desktop.client.work.selection import select
+from lms_desktop.client.work.work import OpenedWork, own_details
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school import limits
 from lms_desktop.school.assignments import AskedFile, Assignment
@@ -33,9 +35,9 @@ from lms_desktop.school.submissions import Submission, SubmissionRow
 from lms_desktop.translation import _
 from lms_desktop.trust.envelope import LANE_BYTES
 from lms_desktop.trust.primitives import random_bytes
-from lms_desktop.trust.receipts import MAX_FILES, file_commitment, new_file_nonce
+from lms_desktop.trust.receipts import MAX_FILES, MAX_SUBMISSION_FILES, file_commitment, new_file_nonce
 from lms_desktop.trust.sealing import FileKey, new_item_key
-from lms_desktop.trust.wire import Record
+from lms_desktop.trust.wire import Record, encode
 
 NOTE_LIMIT = 4_000
 _UNFINISHED = "submit/"
@@ -70,7 +72,11 @@ class HandInStep:
 class CheckedWork:
     """Files that can be handed in together, by their names. `refused` tells of each that cannot, and is left
     out; `last` are those of the version that counts, if there is one. The assignment says what is `asked`
-    for, and how many bytes they may have at the `largest`; `given` are the files that came with it."""
+    for, and how many bytes they may have at the `largest`; `given` are the files that came with it.
+
+    `excluded` are generated files that the student can still include. The student must be asked about the
+    `ambiguous` paths. `last_unavailable` means that the previous version's files could not be listed.
+    """
 
     files: tuple[Preflight, ...]
     refused: tuple[BadFile, ...] = ()
@@ -78,6 +84,9 @@ class CheckedWork:
     asked: tuple[AskedFile, ...] = ()
     largest: int = limits.WORK_BYTES
     given: tuple[WorkFile, ...] = ()
+    excluded: tuple[Excluded, ...] = ()
+    ambiguous: tuple[Ambiguity, ...] = ()
+    last_unavailable: bool = False
 
     @property
     def size(self) -> int:
@@ -87,18 +96,23 @@ class CheckedWork:
     @property
     def dropped(self) -> tuple[WorkFile, ...]:
         """Those of the version that counts that are not among them, by their names."""
-        names = {folded(each.file.name) for each in self.files}
+        names = {folded(name) for each in self.files for name in (each.file.name, each.replaces)}
         return tuple(file for file in self.last if folded(file.name) not in names)
 
     @property
-    def corrects(self) -> bool:
-        """Whether each takes the place of one in the version that counts, and leaves others."""
-        return bool(self.dropped) and len(self.last) == len(self.files) + len(self.dropped)
+    def changed(self) -> tuple[str, ...]:
+        """The names of the files that replace a different one in the previous version."""
+        before = {folded(file.name): file.sha256 for file in self.last}
+        return tuple(
+            each.file.name
+            for each in self.files
+            if before.get(folded(each.replaces or each.file.name), each.file.sha256) != each.file.sha256
+        )
 
     @property
     def missing(self) -> tuple[AskedFile, ...]:
         """What is asked for and is not among them."""
-        return missing(self.asked, [each.file.name for each in self.files])
+        return missing_from(self.asked, [each.file for each in self.files])
 
     @property
     def untouched(self) -> tuple[str, ...]:
@@ -119,33 +133,74 @@ class Unfinished(Record):
     assignment: int
     title: str
     note: str
-    files: Annotated[tuple[Preflight, ...], Meta(max_length=MAX_FILES)]
+    files: Annotated[tuple[Preflight, ...], Meta(max_length=MAX_SUBMISSION_FILES)]
     lane: bytes
     queued_ms: int
     gone: str = ""
 
 
 async def check(
-    session: Session, *, assignment: int, paths: Sequence[Path], beside: Sequence[Preflight] = ()
+    session: Session,
+    *,
+    assignment: int,
+    paths: Sequence[Path],
+    beside: Sequence[Preflight] = (),
+    placements: Mapping[Path, Placement] | None = None,
+    include: Sequence[Excluded] = (),
 ) -> CheckedWork:
-    """Look at files, and at all in the folders among them, before they are handed in. They go `beside` those
-    that were chosen before, which are looked at again, and in the place of one that has the same name.
+    """Check files and folders before they are submitted.
 
-    Raises BadFile where none can be handed in, BadInput for too many or too much.
+    Args:
+        session: The student's session.
+        assignment: The assignment's ID.
+        paths: Newly chosen files and folders. Each file takes the name of its older version, if it has one.
+        beside: Files chosen earlier. They are checked again, unless a new file replaces them.
+        placements: The student's answers to `CheckedWork.ambiguous`.
+        include: Entries of `CheckedWork.excluded` to submit after all.
+
+    Raises:
+        BadFile: No file can be submitted.
+        BadInput: There are no files or too many, or they are too large.
     """
     content = (await assignment_row(session, assignment)).content
-    found = [_wanted(each, content) for each in await inspect_all(paths, beside=beside)]
+    previous = await previous_work(session, assignment=assignment)
+    selection = await asyncio.to_thread(
+        select,
+        paths,
+        beside=beside,
+        submitted=[file.name for file in previous.last],
+        asked=content.asked,
+        placements=placements or {},
+        include=include,
+    )
+    found = [_wanted(each, content) for each in selection.files]
     files = [each for each in found if isinstance(each, Preflight)]
     refused = tuple(each for each in found if isinstance(each, BadFile))
-    if not files:
+    checked = dataclasses.replace(
+        previous, refused=refused, excluded=tuple(selection.excluded), ambiguous=tuple(selection.ambiguous)
+    )
+    if not files and (checked.excluded or checked.ambiguous):
+        return checked
+    if not files and refused:
         raise refused[0]
-    last = await _last_version(session, assignment)
-    known: tuple[WorkFile, ...] = ()
-    if last is not None and last.withdrawn is None:
-        with contextlib.suppress(EarlierKeys):
-            known = session.opener.open_as_student(last, WorkDetails).files
+    # Until the student has answered, a folder may be counted together with the one that it replaces.
+    return (
+        dataclasses.replace(checked, files=tuple(files)) if checked.ambiguous else _together(files, checked)
+    )
+
+
+async def previous_work(session: Session, *, assignment: int) -> CheckedWork:
+    """Return an empty selection; `keep_others` fills it with the previous version's files."""
+    content = (await assignment_row(session, assignment)).content
     given = content.files.files if content.files is not None else ()
-    return _together(files, CheckedWork((), refused, known, content.asked, content.largest, given))
+    empty = CheckedWork((), (), (), content.asked, content.largest, given)
+    last = await _last_version(session, assignment)
+    if last is None or last.withdrawn is not None:
+        return empty
+    try:
+        return dataclasses.replace(empty, last=(await own_details(session, last)).files)
+    except (CannotOpen, NodeRefused):  # must not keep the student from submitting
+        return dataclasses.replace(empty, last_unavailable=True)
 
 
 async def keep_others(
@@ -155,20 +210,21 @@ async def keep_others(
 
     Raises CannotOpen, NodeRefused, DocumentFailed, BadInput for too many or too much.
     """
-    work, others = await open_version(session, version=version), checked.dropped
-    found = list(checked.files)
-    for file, place in zip(others, places(others), strict=True):
-        await save_file(work, file, folder, place)
-        found.append(Preflight(os.fsencode(folder / place), file))
-    return _together(found, checked)
+    kept = await copy_for_upload(await open_version(session, version=version), checked.dropped, folder)
+    return _together([*checked.files, *kept], checked)
 
 
 def _together(files: Sequence[Preflight], about: CheckedWork) -> CheckedWork:
     """These in the place of those checked before, by name. Raises BadInput for too many or too much."""
-    check_count(len(files))
+    check_count(len(files), MAX_SUBMISSION_FILES)
     checked = dataclasses.replace(about, files=tuple(sorted(files, key=lambda each: each.file.name)))
-    check_size(checked.size, checked.largest)
+    check_size(checked.size + len(_blob_file_list([each.file for each in files])), checked.largest)
     return checked
+
+
+def _blob_file_list(files: Sequence[WorkFile]) -> bytes:
+    """Return the encoded list to append to the blob; empty if the list fits in the command."""
+    return encode(files) if len(files) > MAX_FILES else b""
 
 
 def _wanted(found: Preflight | BadFile, content: Assignment) -> Preflight | BadFile:
@@ -301,7 +357,7 @@ async def follow(
 async def open_version(session: Session, *, version: SubmissionRow) -> OpenedWork:
     """One of the signed-in student's own versions. Raises CannotOpen."""
     item_key = session.opener.item_key_as_student(version, SUBMISSION)
-    return OpenedWork(session, version, item_key, session.opener.open_as_student(version, WorkDetails))
+    return OpenedWork(session, version, item_key, await own_details(session, version))
 
 
 async def drop(session: Session, *, item: OutboxItem) -> OutboxItem:
@@ -336,7 +392,7 @@ async def _note_down(session: Session, assignment: int, checked: CheckedWork, no
             earlier = drafts.load(name, Unfinished)
             if earlier is not None and earlier.assignment == assignment:
                 before.append(name)
-        with contextlib.suppress(DocumentFailed):
+        with contextlib.suppress(DocumentFailed, BadInput):
             drafts.keep(_UNFINISHED + lane.hex(), begun)
         for name in before:
             drafts.forget(name)
@@ -365,8 +421,12 @@ async def _save(
         if on_step is not None:
             on_step(HandInStep(None, done, total))
 
+    file_list = _blob_file_list(files)
+    details = WorkDetails(files, begun.note, nonce)
+    if file_list:
+        details = replace(details, files=(), file_list=FileListRef(len(files), len(file_list)))
     manifest = await put_files(
-        session.link, begun.files, key=FileKey(item_key, context), on_progress=progress
+        session.link, begun.files, key=FileKey(item_key, context), on_progress=progress, trailer=file_list
     )
     # An extension is shown only where it must be; a computer that is cut off may not know of the closing.
     may_be_closed = row.closed or not (await session.status()).quorum
@@ -376,10 +436,10 @@ async def _save(
         machine,
         begun.queued_ms,
         manifest,
-        sum(file.size for file in files),
+        sum(file.size for file in files) + len(file_list),
         file_commitment(nonce, files),
         seal_item(
-            WorkDetails(files, begun.note, nonce),
+            details,
             context,
             staff=staff,
             student=opener.own_reader(),

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 
 from PySide6.QtWidgets import QCheckBox, QLabel, QWidget
 
 from lms_desktop.client.courses import asked as api
+from lms_desktop.client.errors import BadInput
 from lms_desktop.school import limits
 from lms_desktop.school.assignments import AskedFile, Assignment
 from lms_desktop.translation import _, ngettext
@@ -35,7 +37,7 @@ class AskedFields(QWidget):
         self._resized = resized
         name = "assignment_dialog.asked"
         self.files = line_edit(name, _("Files to hand in"), api.in_words(old.asked), LONGEST)
-        self.files.setPlaceholderText(_("Any files; or such as main.py, *.sb3"))
+        self.files.setPlaceholderText(_("Any files, or e.g. Makefile, css/style.css, *.sb3"))
         self.add = menu_button(
             f"{name}.add",
             _("&Kinds"),
@@ -51,11 +53,15 @@ class AskedFields(QWidget):
             self.largest.addItem(_("{size} MB").format(size=size // 1_000_000), size)
         self.largest.setCurrentIndex(self.largest.findData(old.largest))
         self._room = label("", "small", wrap=True)
+        self._exact = label("", "small", wrap=True)
+        self._exact.hide()
         files = field(_("&Files to hand in"), boxed(row(self.files, self.add, stretch=0)))
         files.findChild(QLabel).setBuddy(self.files)
         limit = QLabel(_("Together &up to"))
         limit.setBuddy(self.largest)
-        self.setLayout(column(files, row(self.only, None, limit, self.largest), self._room, gap=8))
+        self.setLayout(
+            column(files, self._exact, row(self.only, None, limit, self.largest), self._room, gap=8)
+        )
         self.files.textChanged.connect(lambda _text: self._look())
         self.largest.currentIndexChanged.connect(lambda _at: self._weigh())
         self._look()
@@ -69,6 +75,15 @@ class AskedFields(QWidget):
 
     def _look(self) -> None:
         self.only.setEnabled(bool(self.files.text().strip()))
+        names = []
+        with suppress(BadInput):  # reported when the form is saved
+            names = [name for asked in api.read_asked(self.files.text()) for name in asked.names]
+        bare = [
+            name for name in names if "." not in name and "*" not in name
+        ]  # "essay" may be meant as a kind
+        text = _("Students need a file with exactly this name and no extension: {names}")
+        self._exact.setText(text.format(names=", ".join(bare)))
+        self._exact.setVisible(bool(bare))
 
     def _weigh(self) -> None:
         """Say what a larger size means for the keepers."""

@@ -18,7 +18,7 @@ from lms_desktop.client.courses import materials as api
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.errors import BadFile, BadInput
 from lms_desktop.client.files.file_names import in_short
-from lms_desktop.client.files.preflight import renamed
+from lms_desktop.client.files.preflight import SKIPPED_FOLDERS, renamed
 from lms_desktop.client.questions.conversations import assignment_titles
 from lms_desktop.school import limits
 from lms_desktop.school.materials import Material, MaterialRow, Solutions
@@ -117,7 +117,7 @@ class MaterialFilesDialog(PublishDialog):
         clear(self._rows)
         self._titles = []
         for number, each in enumerate(self._found, 1):
-            count, size = len(each.files), size_text(each.size)
+            count, size = sum(not file.is_folder for file in each.files), size_text(each.size)
             name = each.files[0].file.name if count == 1 else each.title
             title = _("Title of {name}").format(name=name)
             self._titles.append(line_edit(f"material_dialog.title.{number}", title, each.title, limits.TITLE))
@@ -138,6 +138,8 @@ class MaterialFilesDialog(PublishDialog):
         self.main.setEnabled(bool(self._found))
         files = [file for each in self._found for file in each.files]
         notes = [renamed(files), *(f"{file.file.name}: {file.warning}" for file in files if file.warning)]
+        if any(len(each.files) > 1 for each in self._found):
+            notes.append(_(SKIPPED_FOLDERS))
         together = sum(each.size for each in self._found)
         if together > LARGE_BYTES:
             copies = _("Together {size}. Every computer of the school keeps a copy.")

@@ -14,6 +14,7 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.course import course_row
 from lms_desktop.client.errors import BadInput
 from lms_desktop.client.files.file_names import in_short
+from lms_desktop.client.files.preflight import SKIPPED_FOLDERS
 from lms_desktop.school.materials import FileSet
 from lms_desktop.translation import _, ngettext
 from lms_desktop.views.screen.page import Context, Page
@@ -204,7 +205,8 @@ class FilesField(QWidget):
             on_click=lambda: open_files(self, _("Choose files"), _("All files (*)"), self.take),
         )
         self._drop = icon_button("close", f"{object_name}.drop", _("Without files"), lambda: self.take(()))
-        self.setLayout(row(self.choose, self._names, self._drop, stretch=1))
+        self._skipped = label(_(SKIPPED_FOLDERS), "small", wrap=True)
+        self.setLayout(column(row(self.choose, self._names, self._drop, stretch=1), self._skipped, gap=4))
         self._show()
 
     def take(self, paths: tuple[Path, ...]) -> None:
@@ -217,6 +219,7 @@ class FilesField(QWidget):
         there = files_text(self.kept) if self.kept is not None else chosen
         self._names.setText(there or _("None (optional)"))
         self._drop.setVisible(bool(there))
+        self._skipped.setVisible(any(path.is_dir() for path in self.paths))
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
         if dropped_paths(event):

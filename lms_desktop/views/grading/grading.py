@@ -15,6 +15,7 @@ from pathlib import Path, PurePosixPath
 from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.client.courses.course import assignment_row
 from lms_desktop.client.errors import BadInput, ClientError
 from lms_desktop.client.files import preflight
 from lms_desktop.client.files.file_names import in_short
@@ -318,7 +319,7 @@ class GradingPage(Page):
             self._show_no_file(_("Nothing is open"))
             raise
         self._sealed = work
-        self.chooser.show_files(work.files)
+        self.chooser.show_files(work.files, first)
         await self._show_file(first, data)
         self.form.show_note(work.note)
         ahead = self._ahead()
@@ -437,9 +438,11 @@ class GradingPage(Page):
 
     async def _keep_files(self, student: StudentRow, paths: Sequence[Path]) -> None:
         """Put files into a student's grade, whoever is shown by the time that they are with the class."""
+        shown = self._row is not None and self._row.student == student.student
+        earlier = self.form.returned if shown else content_of(self.drafts.newest(student)).returned
         checked = [await preflight.inspect(path) for path in paths]
         returned = await returns.keep_files(
-            self.session, assignment=self._assignment, row=student, files=checked
+            self.session, assignment=self._assignment, row=student, files=checked, earlier=earlier
         )
         if self._row is not None and self._row.student == student.student:
             self.form.set_returned(returned)
@@ -665,7 +668,8 @@ class OpenedWorks:
 
     async def _begin(self, version: SubmissionRow) -> Begun:
         work = await open_work(self._session, version=version)
-        first = first_of(work.files)
+        asked = (await assignment_row(self._session, version.assignment)).content.asked
+        first = await asyncio.to_thread(first_of, work.files, asked)
         return work, first, await work.read(first)
 
     def _arrived(self, version: SubmissionRow, task: asyncio.Task[Begun]) -> None:

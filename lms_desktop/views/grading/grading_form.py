@@ -117,7 +117,8 @@ class GradingForm(QWidget):
                 points_field,
                 self.problem,
                 field(_("Feedback (&C)"), self.feedback),
-                row(self.attach_button, self._open_returned, self._drop_returned, None),
+                row(self.attach_button, None),
+                row(self._open_returned, self._drop_returned, None),
                 self._kept,
                 self.correct_button,
                 row(self._history, None),
@@ -272,7 +273,6 @@ class GradingForm(QWidget):
         name = in_short(self.returned.names) if self.returned is not None else ""
         shown = self.fontMetrics().elidedText(name, Qt.TextElideMode.ElideMiddle, 170)
         relabel(self._open_returned, as_given(shown), _("Open what is returned: {name}").format(name=name))
-        self.attach_button.setVisible(not there)
         self._open_returned.setVisible(there)
         self._drop_returned.setVisible(there)
 

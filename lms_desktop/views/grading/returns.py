@@ -21,6 +21,7 @@ SHOWN = 10
 STATES = {
     ReturnState.MATCHED: (N_("Will be returned"), "success"),
     ReturnState.UNCHANGED: (N_("Unchanged"), ""),
+    ReturnState.GENERATED: (N_("Excluded"), ""),
     ReturnState.UNMATCHED: (N_("No student"), "warning"),
     ReturnState.AMBIGUOUS: (N_("Ambiguous"), "warning"),
     ReturnState.TOO_LARGE: (N_("Too large"), "danger"),

@@ -16,7 +16,7 @@ from markdown_it.common.utils import escapeHtml
 from pygments.lexers import find_lexer_class_for_filename
 from pygments.token import Comment, Generic, Keyword, Name, Number, Operator, String
 
-from lms_desktop.client.files.archives import packed_name
+from lms_desktop.client.files.archives import is_packed_file, packed_name
 from lms_desktop.csvfile import csv_reader
 from lms_desktop.pictures import upright
 from lms_desktop.views.reading.decoded import (
@@ -165,9 +165,9 @@ class ArchiveTree:
     def opened(self) -> Opened:
         """List its files."""
         files = [
-            PackedFile(packed_name(info), info.file_size, number)
+            PackedFile(name, info.file_size, number)
             for number, info in enumerate(self._zip.infolist())
-            if not info.is_dir()
+            if is_packed_file(name := packed_name(info))
         ]
         shown = [file for file in files if file.name.count("/") <= DEEPEST][:PACKED_FILES]
         return Opened(content=Packed(tuple(shown), cut=len(shown) < len(files)))

@@ -74,7 +74,7 @@ class FileActions:
 
     async def _ask_where(self, title: str, fetch: Callable[[], Awaitable[StoredFiles]]) -> None:
         sealed = await fetch()
-        if len(sealed.files) == 1:
+        if len(sealed.files) == 1 and not sealed.empty_folders:
             self.save(sealed.files[0], partial(sealed.read, sealed.files[0]))
             return
         open_folder(

@@ -7,9 +7,13 @@ from collections.abc import Sequence
 from PySide6.QtCore import QUrl, Signal
 
 from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.courses.asked import is_asked
 from lms_desktop.client.files.files import StoredFiles, WorkFile
+from lms_desktop.client.files.generated import generated_files, reading_rank
+from lms_desktop.client.files.integrity import name_problem
 from lms_desktop.client.session import Role
 from lms_desktop.client.work import submit as submit_api
+from lms_desktop.school.assignments import AskedFile
 from lms_desktop.translation import N_, _
 from lms_desktop.views.reading.browser import leads_to, open_in_browser
 from lms_desktop.views.reading.file_actions import FileActions
@@ -192,16 +196,28 @@ class FileChooser(DropDown):
         self.activated.connect(lambda number: self.chosen.emit(self.itemData(number)))
         self.hide()
 
-    def show_files(self, files: Sequence[WorkFile]) -> None:
-        """Offer other files, beginning with the first that is shown."""
+    def show_files(self, files: Sequence[WorkFile], current: WorkFile | None = None) -> None:
+        """List the files, generated ones last, and select `current` or else `first_of` them."""
         self.clear()
-        for file in files:
-            self.addItem(f"{file.name}  ·  {size_text(file.size)}", file)
+        generated = generated_files(file.name for file in files)
+        ordered = sorted(files, key=lambda file: file.name in generated)
+        for file in ordered:
+            kind = f"  ·  {_(generated[file.name].value)}" if file.name in generated else ""
+            self.addItem(f"{file.name}  ·  {size_text(file.size)}{kind}", file)
         self.setVisible(len(files) > 1)
         if files:
-            self.setCurrentIndex(files.index(first_of(files)))
+            self.setCurrentIndex(ordered.index(current or first_of(files)))
 
 
-def first_of(files: Sequence[WorkFile]) -> WorkFile:
-    """The file that is shown first: a PDF, where there is one. Raises IndexError for none."""
-    return next((file for file in files if file.name.lower().endswith(".pdf")), files[0])
+def first_of(files: Sequence[WorkFile], asked: Sequence[AskedFile] = ()) -> WorkFile:
+    """Pick the file to show first: intact, not generated and required, if possible. `files` is not empty."""
+    generated = generated_files(file.name for file in files)
+    return min(
+        files,
+        key=lambda file: (
+            file.damaged or not file.size or bool(name_problem(file.name)),
+            file.name in generated,
+            not is_asked(asked, file.name),
+            reading_rank(file.name),
+        ),
+    )

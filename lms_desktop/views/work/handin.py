@@ -3,24 +3,29 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QPlainTextEdit, QWidget
 
 from lms_desktop import files
-from lms_desktop.client.courses.asked import hint, in_words, is_asked
+from lms_desktop.client.courses.asked import hint, in_words, is_asked, is_blank
 from lms_desktop.client.errors import BadFile, ClientError
 from lms_desktop.client.files import making
 from lms_desktop.client.files.file_names import in_short
+from lms_desktop.client.files.generated import generated_files
+from lms_desktop.client.files.placement import Placement
 from lms_desktop.client.files.preflight import Preflight, renamed
+from lms_desktop.client.files.scanning import Excluded
 from lms_desktop.client.work import private
 from lms_desktop.client.work import submit as api
 from lms_desktop.client.work.assignment import AssignmentDetails, withdraw
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.assignments import Assignment
-from lms_desktop.translation import N_, _, ngettext
+from lms_desktop.translation import N_, _, ngettext, whole
+from lms_desktop.trust.receipts import MAX_FILES
 from lms_desktop.views.reading.file_view import FileView
 from lms_desktop.views.screen.kept import KeptText
 from lms_desktop.views.screen.page import Context
@@ -35,6 +40,7 @@ from lms_desktop.views.widgets.tasks import Tasks
 from lms_desktop.views.widgets.widgets import Card, boxed, button, clear, column, label, named, relabel, row
 from lms_desktop.views.work.parts import PartsDialog, TextDialog
 from lms_desktop.views.work.receipt import ReceiptBox
+from lms_desktop.views.work.selection_dialogs import ExcludedDialog, PlacementDialog
 from lms_desktop.views.work.waiting import StageProgress, copies_text
 
 FOLLOW_S = 600.0
@@ -141,7 +147,17 @@ class HandIn(Card):
         folder = button(
             _("Choose a &folder ..."), "handin.folder", symbol="archive", on_click=self._ask_folder
         )
-        return boxed(column(self._asked, self._how, self.drop, row(folder, self._type, None), gap=8))
+        previous = button(
+            _("Show previous files"),
+            "handin.previous",
+            kind="link",
+            on_click=lambda: self.tasks.start(self._show_previous(), key="check", on_error=self._on_bad_file),
+        )
+        kept = label(_("Your previous files are kept. Add only what is new or has changed."), wrap=True)
+        self._previous = boxed(column(kept, row(previous, None), gap=2))
+        return boxed(
+            column(self._asked, self._how, self._previous, self.drop, row(folder, self._type, None), gap=8)
+        )
 
     def _files_box(self) -> QWidget:
         """The list of what will be handed in, and what can be done with it."""
@@ -160,12 +176,21 @@ class HandIn(Card):
             ],
             identity=lambda each: each.file.name,
         )
+        self.files.setTextElideMode(Qt.TextElideMode.ElideLeft)
         self.files.picked.connect(lambda _file: self._enable())
         self.files.chosen.connect(lambda _file: self._show_file())
         self._add = button(_("Add &more ..."), "handin.add", symbol="plus", on_click=self._ask_more)
         self._away = button(_("Leave o&ut"), "handin.remove", symbol="close", on_click=self._leave_out)
         self._join = button(_("Add one P&DF of all ..."), "handin.join", symbol="file", on_click=self._make)
-        return boxed(column(self.files, Flow(self._add, self._away, self._join), gap=8))
+        self._excluded = button(
+            _("Review excluded files ..."), "handin.excluded", on_click=self._ask_excluded
+        )
+        self._unkeep = button(_("Remove kept files"), "handin.unkeep", on_click=self._remove_kept)
+        return boxed(
+            column(
+                Flow(self._excluded, self._unkeep), self.files, Flow(self._add, self._away, self._join), gap=8
+            )
+        )
 
     def _show_only(self, *widgets: QWidget) -> None:
         focus = self.window().focusWidget()
@@ -195,6 +220,7 @@ class HandIn(Card):
         anything = _("Files of any kind, several at once or a folder. They are handed in as they are.")
         self._how.setText(hint(content.asked) if content.asked else anything)
         self._how.setVisible(bool(self._how.text()))
+        self._previous.setVisible(self._page is not None and self._page.standing is not None)
         self._type.setVisible(is_asked(content.asked, MADE))
 
     def _show_idle(self, page: AssignmentDetails) -> None:
@@ -217,36 +243,98 @@ class HandIn(Card):
         self._show_only(self._choice)
         self.drop.choose.setFocus()
 
-    def take(self, paths: Sequence[Path]) -> None:
-        """Take files that were dropped or chosen, and those in folders, to the ones chosen before."""
+    def take(
+        self,
+        paths: Sequence[Path],
+        placements: Mapping[Path, Placement] | None = None,
+        include: Sequence[Excluded] = (),
+    ) -> None:
+        """Add files and folders to those chosen before, or else to the previous version; see `api.check`."""
         self.problem.say(_("The files are checked ..."), "accent")
         self.setFocus()  # what is disabled would hand it to the sidebar
         self._choice.setEnabled(False)
-        self.tasks.start(self._check(paths), key="check", on_error=self._on_bad_file)
+        self.tasks.start(
+            self._check(paths, placements or {}, include), key="check", on_error=self._on_bad_file
+        )
 
-    async def _check(self, paths: Sequence[Path]) -> None:
-        before = self._checked.files if self._checked is not None else ()
-        checked = await api.check(self.session, assignment=self._assignment, paths=paths, beside=before)
-        places = {each.file.name: each.place for each in before}
-        if other := [f.file.name for f in checked.files if places.get(f.file.name, f.place) != f.place]:
-            text = _("Replaced by the file that you chose last: {names}")
-            self.context.messages.info(text.format(names=in_short(other)))
-        self.problem.say("")
-        self._choice.setEnabled(True)
-        self.show_checked(checked)
-        if not before and checked.corrects:
-            await self._keep_others()
-
-    async def _keep_others(self) -> None:
-        """Put the files of the last version that are not replaced beside the new ones."""
-        checked, standing = self._checked, self._page.standing if self._page is not None else None
-        if checked is None or standing is None:
+    async def _check(
+        self, paths: Sequence[Path], placements: Mapping[Path, Placement], include: Sequence[Excluded]
+    ) -> None:
+        before = self._checked
+        self.submit.setEnabled(False)  # it would submit the selection without the new files
+        checked = await api.check(
+            self.session,
+            assignment=self._assignment,
+            paths=paths,
+            beside=before.files if before else (),
+            placements=placements,
+            include=include,
+        )
+        if checked.ambiguous:
+            self._end_check()
+            PlacementDialog(
+                self,
+                self.context.messages,
+                checked.ambiguous,
+                lambda answers: self.take(paths, {**placements, **answers}),
+            ).open()
             return
+        problem = ""
+        if before is None:
+            try:
+                checked = await self._with_previous(checked)
+            except ClientError as error:
+                problem = _("Your previous files could not be kept: {problem}").format(problem=error)
+        else:
+            places = {each.file.name: each.place for each in before.files if not each.kept}
+            if other := [f.file.name for f in checked.files if places.get(f.file.name, f.place) != f.place]:
+                text = _("Replaced by the file that you chose last: {names}")
+                self.context.messages.info(text.format(names=in_short(other)))
+            included = {*paths, *(entry.path for entry in include)}
+            earlier = [entry for entry in before.excluded if entry.path not in included]
+            checked = replace(checked, excluded=tuple(dict.fromkeys([*earlier, *checked.excluded])))
+        self._end_check(problem)
+        self.show_checked(checked)
+
+    def _end_check(self, problem: str = "") -> None:
+        self.problem.say(problem)
+        self._choice.setEnabled(True)
+        self._enable()
+
+    async def _with_previous(self, checked: api.CheckedWork) -> api.CheckedWork:
+        """Add the previous version's files that are not replaced."""
+        standing = self._page.standing if self._page is not None else None
+        if standing is None or not checked.dropped:
+            return checked
         folder = await private.new_folder(self.session, private.MADE)
         self._made.append(folder)
-        whole = await api.keep_others(self.session, version=standing, checked=checked, folder=folder)
-        if self._checked is checked and not self._saving:
-            self.show_checked(whole)
+        return await api.keep_others(self.session, version=standing, checked=checked, folder=folder)
+
+    async def _show_previous(self) -> None:
+        self.problem.say(_("Loading ..."), "accent")
+        previous = await self._with_previous(
+            await api.previous_work(self.session, assignment=self._assignment)
+        )
+        self._end_check()
+        self.show_checked(previous)
+
+    async def _keep_others(self) -> None:
+        checked = self._checked
+        if checked is not None:
+            self.submit.setEnabled(False)
+            merged = await self._with_previous(checked)
+            if self._checked is checked and not self._saving:
+                self.show_checked(merged)
+
+    def _remove_kept(self) -> None:
+        if self._checked is not None:
+            chosen = tuple(each for each in self._checked.files if not each.kept)
+            self.show_checked(replace(self._checked, files=chosen))
+
+    def _ask_excluded(self) -> None:
+        if self._checked is not None:
+            excluded, messages = self._checked.excluded, self.context.messages
+            ExcludedDialog(self, messages, excluded, lambda entries: self.take((), include=entries)).open()
 
     def _ask_folder(self) -> None:
         open_folder(self, _("Choose a folder"), lambda path: self.take((path,)))
@@ -311,8 +399,7 @@ class HandIn(Card):
 
     def _on_bad_file(self, error: Exception) -> bool:
         message = explain(error)
-        self._choice.setEnabled(True)
-        self.problem.say(f"{message.text} {message.hint}".strip(), "danger")
+        self._end_check(f"{message.text} {message.hint}".strip())
         if self._choice.isVisible():
             self.drop.choose.setFocus()
         return not message.details
@@ -326,11 +413,14 @@ class HandIn(Card):
             self._checks.addLayout(
                 row(IconLabel(symbol, tone, 18), label(text, wrap=True), gap=10, stretch=1)
             )
-        self.files.show_rows(checked.files)
+        generated = generated_files(each.file.name for each in checked.files)
+        self.files.show_rows(sorted(checked.files, key=lambda each: (each.kept, each.file.name in generated)))
+        self._excluded.setVisible(bool(checked.excluded))
+        self._unkeep.setVisible(any(each.kept for each in checked.files))
         self.files.fit(FILES_SHOWN)
         self.files.setVisible(several)
         self._away.setVisible(several)
-        makes_sense = several or not checked.files[0].pages
+        makes_sense = 0 < len(checked.files) <= MAX_FILES and (several or not checked.files[0].pages)
         self._join.setVisible(makes_sense and is_asked(checked.asked, MADE))
         count = len(checked.dropped)
         relabel(self._keep, ngettext("Keep {n} file t&oo", "Keep {n} files t&oo", count).format(n=count))
@@ -420,7 +510,8 @@ class HandIn(Card):
         """A file is not as it was: show how all are now, so that nothing has to be chosen anew."""
         of = self._assignment
         try:
-            self.show_checked(await api.check(self.session, assignment=of, paths=(), beside=checked.files))
+            again = await api.check(self.session, assignment=of, paths=(), beside=checked.files)
+            self.show_checked(replace(again, excluded=checked.excluded))
         except ClientError:  # none is there any more
             self.start_over()
             self._on_bad_file(error)
@@ -546,9 +637,11 @@ def _findings(checked: api.CheckedWork) -> Iterator[tuple[str, str, str]]:
     """What was found, line by line: a symbol, its tone, and the words."""
     good = "check-circle", "success"
     only = checked.files[0] if len(checked.files) == 1 else None
-    if only is None:
+    if not checked.files:
+        yield "alert", "warning", _("There are no files to submit.")
+    elif only is None:
         words = ngettext("{n} file, {size}", "{n} files, {size}", len(checked.files))
-        yield *good, words.format(n=len(checked.files), size=size_text(checked.size))
+        yield *good, words.format(n=whole(len(checked.files)), size=size_text(checked.size))
     elif only.pages:
         pages = ngettext("{n} page", "{n} pages", only.pages).format(n=only.pages)
         yield *good, _("{name} opens").format(name=only.file.name)
@@ -570,16 +663,40 @@ def _findings(checked: api.CheckedWork) -> Iterator[tuple[str, str, str]]:
         yield *(("info", "accent") if some else ("alert", "warning")), text
     if checked.identical:
         yield "alert", "warning", _("The same as your last version: it need not be sent again")
+    elif changed := checked.changed:
+        yield *good, _("Updated since your last version: {names}").format(names=in_short(changed))
     elif checked.last:
         yield *good, _("Different from your last version")
+    yield from _selection_findings(checked)
+    yield from _problem_findings(checked)
+
+
+def _selection_findings(checked: api.CheckedWork) -> Iterator[tuple[str, str, str]]:
+    """How the selection differs from what the student chose."""
     if other_names := renamed(checked.files):
         yield "info", "accent", other_names
-    if checked.dropped:
-        names = in_short([file.name for file in checked.dropped])
-        yield "info", "accent", _("In your last version and not in this one: {names}").format(names=names)
+    if kept := [each.file.name for each in checked.files if each.kept]:
+        yield "info", "accent", _("Kept from your last version: {names}").format(names=in_short(kept))
+    if dropped := checked.dropped:
+        names = in_short([file.name for file in dropped])
+        yield "alert", "warning", _("In your last version and not in this one: {names}").format(names=names)
+    if checked.last_unavailable:
+        yield "alert", "warning", _("Your previous files cannot be opened now. Add all your files again.")
+    if checked.excluded:
+        names = in_short([entry.name for entry in checked.excluded])
+        yield "info", "accent", _("Excluded as generated or ignored: {names}").format(names=names)
+
+
+def _problem_findings(checked: api.CheckedWork) -> Iterator[tuple[str, str, str]]:
+    """One line per kind of warning, then the refused files."""
+    missing = checked.missing
+    warnings: dict[str, list[str]] = {}
     for each in checked.files:
-        if each.warning:
-            yield "alert", "warning", each.warning if only else f"{each.file.name}: {each.warning}"
+        blank = missing and is_blank(each.file) and is_asked(missing, each.file.name)
+        if each.warning or blank:
+            warnings.setdefault(each.warning or _("The file is empty."), []).append(each.file.name)
+    for warning, names in warnings.items():
+        yield "alert", "warning", warning if len(checked.files) == 1 else f"{in_short(names)}: {warning}"
     for error in checked.refused[:REFUSED_SHOWN]:
         yield "alert", "danger", _("Left out: {problem}").format(problem=error)
     more = len(checked.refused) - REFUSED_SHOWN

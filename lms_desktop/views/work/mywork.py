@@ -11,7 +11,7 @@ from lms_desktop.client.files.files import StoredFiles
 from lms_desktop.client.work import mywork as api
 from lms_desktop.client.work.submit import open_version
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.translation import N_, _, ngettext
+from lms_desktop.translation import N_, _, ngettext, whole
 from lms_desktop.views.reading.file_actions import FileActions
 from lms_desktop.views.screen.page import Context, Page, Place
 from lms_desktop.views.widgets.dialogs import save_as
@@ -163,6 +163,9 @@ class MyWorkPage(Page):
         self._detail.addLayout(row(label(said, "muted", wrap=True), pill(words, tone), gap=10, stretch=0))
         if piece.details is not None:
             names = in_short([file.name for file in piece.details.files])
+            if piece.details.file_list is not None:
+                count = piece.details.file_list.count
+                names = ngettext("{n} file", "{n} files", count).format(n=whole(count))
             facts = f"{names}  ·  {size_text(piece.row.size)}"
             self._detail.addWidget(label(facts, wrap=True))
             read = button(_("&Read"), "mywork.read", symbol="file", on_click=lambda: self.read(piece))

@@ -1,0 +1,144 @@
+"""Decide where a chosen file or folder belongs among the files that a submission already has.
+
+A file's name must not depend on whether the student chose it alone, with its folder or with a parent folder.
+"""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path, PurePosixPath
+
+from lms_desktop.client.files.file_names import folded, in_short, portable_paths
+from lms_desktop.client.files.scanning import Scan
+
+_COPY_MARK = re.compile(r"(\s*\(\d+\)|[ _-]+(copy|copie|final|new|fixed|v\d+)( \d+)?)+\Z")
+
+
+@dataclass(frozen=True, slots=True)
+class Placement:
+    """One possible place for a chosen file or folder.
+
+    Attributes:
+        name: Its path in the submission.
+        replaces: The existing file or folder that it updates, for display; "" if it is new.
+        old_root: Set if a folder encloses existing files: `old_root + x` replaces the existing file `x`.
+    """
+
+    name: str
+    replaces: str = ""
+    old_root: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Ambiguity:
+    """A chosen path with several possible places. The last option adds it under its own name."""
+
+    path: Path
+    options: tuple[Placement, ...]
+
+
+class ExistingFiles:
+    """An index of the files that new ones are added to."""
+
+    def __init__(self, names: Sequence[str], submitted: Sequence[str], required: Sequence[str]) -> None:
+        """Index the files.
+
+        Args:
+            names: The existing files.
+            submitted: The previous version. Only its files are replaced on the evidence of a base name alone.
+            required: Names that the assignment asks for; a file chosen alone keeps the folders they mention.
+        """
+        self._files = {folded(name): name for name in names}
+        self._submitted = set(submitted)
+        self._required = {folded(name) for name in required}
+        self._folders = {
+            folded(name[: slash.start()]): name[: slash.start()]
+            for name in names
+            for slash in re.finditer("/", name)
+        }
+        self._by_suffix = defaultdict(list)
+        for name in names:
+            for suffix in _suffixes(name):
+                self._by_suffix[folded(suffix)].append(name)
+
+    def place(self, chosen: Scan) -> tuple[Placement, ...]:
+        """Return the possible places: exactly one unless the student must be asked."""
+        (path,) = portable_paths([chosen.root.absolute().as_posix()])
+        if chosen.is_folder:
+            return self._place_folder(path, portable_paths([name for name, _path in chosen.files]))
+        return self._place_file(path)
+
+    def _place_file(self, path: str) -> tuple[Placement, ...]:
+        own = PurePosixPath(path)
+        name = self._within_known_folder(path)
+        if name is not None and folded(name) in self._files:
+            return (Placement(name),)
+        if name is None:
+            name = next((suffix for suffix in _suffixes(path) if folded(suffix) in self._required), own.name)
+            matches = next(filter(None, (self._by_suffix.get(folded(s)) for s in _suffixes(path))), [])
+            matches = [match for match in matches if folded(match).endswith(folded(name))]
+            if len(matches) == 1 and matches[0] in self._submitted and not _are_numbered(path, matches[0]):
+                return (Placement(matches[0]),)
+            if matches:
+                return _options(matches, name)
+        original = folded(_without_copy_mark(own.stem) + own.suffix)
+        return _options(self._by_suffix.get(original, []) if original != folded(own.name) else [], name)
+
+    def _place_folder(self, path: str, files: Sequence[str]) -> tuple[Placement, ...]:
+        own = PurePosixPath(path).name
+        enclosing: dict[str, list[str]] = defaultdict(list)
+        similar: Counter[str] = Counter()
+        for file in files:
+            for suffix in _suffixes(file):
+                if folded(suffix) in self._files:
+                    enclosing[file.removesuffix(suffix)].append(suffix)
+            for match in self._by_suffix.get(folded(file.partition("/")[2]), ()):
+                similar["/".join(match.split("/")[: -file.count("/")])] += 1
+        old_root = max(enclosing, key=lambda root: (len(enclosing[root]), -len(root)), default="")
+        enclosed = enclosing[old_root]
+        outer = [Placement(own, in_short(enclosed), old_root)] if old_root else []
+        if outer and len(enclosed) == len(self._files):
+            return tuple(outer)
+        name = self._within_known_folder(path)
+        if name is not None:
+            return (*(outer if len(enclosed) > similar[name] else ()), Placement(name))
+        folders = [folder for folder, _count in similar.most_common() if folder]
+        same = [f for f in folders if _without_copy_mark(PurePosixPath(f).name) == _without_copy_mark(own)]
+        if len(same) == 1 and self._submitted:
+            return (Placement(same[0]),)
+        return (*outer, *_options(folders, own))
+
+    def _within_known_folder(self, path: str) -> str | None:
+        """Return the name for a path on disk that runs through a folder of the submission."""
+        best, best_depth = None, 0
+        for suffix in reversed(_suffixes(path)):
+            parts = suffix.split("/")
+            for depth in range(len(parts), best_depth, -1):
+                key = folded("/".join(parts[:depth]))
+                known = self._folders.get(key) or (self._files.get(key) if depth > 1 else None)
+                if known is not None:
+                    best, best_depth = "/".join([known, *parts[depth:]]), depth
+                    break
+        return best
+
+
+def _options(matches: Sequence[str], own: str) -> tuple[Placement, ...]:
+    others = [Placement(match, match) for match in matches if folded(match) != folded(own)]
+    return (*others, Placement(own, own if len(others) < len(matches) else ""))
+
+
+def _suffixes(path: str) -> list[str]:
+    """Return "a/b/c", "b/c" and "c"."""
+    parts = path.split("/")
+    return ["/".join(parts[start:]) for start in range(len(parts))]
+
+
+def _without_copy_mark(stem: str) -> str:
+    return _COPY_MARK.sub("", folded(stem))
+
+
+def _are_numbered(first: str, second: str) -> bool:
+    """Whether two files lie in folders such as task1 and task2, or partA and partB."""
+    one, other = (folded(PurePosixPath(path).parent.name) for path in (first, second))
+    return bool(other) and one != other and re.sub(r"\d+|.\Z", "", one) == re.sub(r"\d+|.\Z", "", other)
