@@ -102,12 +102,13 @@ def test_folders_within_folders_end_nothing_however_deep(tmp_path: Path) -> None
 def test_too_many_files_are_refused_before_they_are_listed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(archives, "MAX_FILES", 20)
     path = tmp_path / "many.zip"
     with zipfile.ZipFile(path, "w") as archive:
-        for number in range(5_001):
+        for number in range(21):
             archive.writestr(f"{number}.pdf", b"")
     monkeypatch.setattr(zipfile.ZipFile, "_RealGetContents", lambda self: pytest.fail("it was listed"))
-    with pytest.raises(BadFile, match="5000"):
+    with pytest.raises(BadFile, match=str(archives.MAX_FILES)):
         Archive(path)
 
 
@@ -129,7 +130,7 @@ def test_a_list_that_only_the_larger_numbers_tell_is_refused(tmp_path: Path) -> 
     end64 = struct.pack("<4sQ2H2L4Q", b"PK\x06\x06", 44, 45, 45, 0, 0, 10**9, 10**9, 46 * 10**9, 0)
     locator = struct.pack("<4sLQL", b"PK\x06\x07", 0, end, 1)
     path.write_bytes(raw[:end] + end64 + locator + raw[end:])
-    with pytest.raises(BadFile, match="5000"):
+    with pytest.raises(BadFile, match=str(archives.MAX_FILES)):
         Archive(path)
 
 
@@ -188,12 +189,12 @@ def test_names_that_are_not_utf8_or_do_not_say_so(tmp_path: Path) -> None:
     assert any(name.endswith("rk(mia.pdf") for name in names), "another code page: still a name"
 
 
-def test_what_programs_leave_behind_is_not_listed(tmp_path: Path) -> None:
+def test_system_metadata_is_not_listed(tmp_path: Path) -> None:
     archive = zipped(
         tmp_path / "a.zip",
         ("__MACOSX/._mia.pdf", b""),
         ("x/.DS_Store", b""),
-        ("game/__pycache__/main.pyc", b""),
+        ("game\\Thumbs.db", b""),
         ("mia.pdf", b"1"),
     )
     assert only(archive).name == "mia.pdf"

@@ -1,5 +1,6 @@
 """Which chosen files go into a submission, and under which names."""
 
+import os
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -103,6 +104,7 @@ def test_a_file_takes_its_place_in_the_previous_version(
     [
         ("game/a/x.py game/b/x.py", "usb/x.py", "usb/x.py", "game/a/x.py game/b/x.py x.py"),
         ("task1/x.py", "task2/x.py", "task2/x.py", "task1/x.py x.py"),
+        ("x.py game/y.py", "game/x.py", "game/x.py", "x.py game/x.py"),
         ("task1/x.py", "task2/x.py", "task2", "task1 task2"),
         ("essay.txt", "essay_final.txt", "essay_final.txt", "essay.txt essay_final.txt"),
     ],
@@ -117,3 +119,9 @@ def test_an_unclear_replacement_is_asked_about(
 def test_a_file_chosen_alone_keeps_the_folder_that_the_assignment_names(tmp_path: Path) -> None:
     path = write_tree(tmp_path, "site/css/style.css") / "site/css/style.css"
     assert names(choose(path, asked="css/style.css")) == {"css/style.css"}
+
+
+@pytest.mark.skipif(os.name == "nt", reason="the path exceeds MAX_PATH")
+def test_deeply_nested_packages_keep_their_folders(tmp_path: Path) -> None:
+    name = "package/" * 25 + "Main.java"
+    assert names(choose(write_tree(tmp_path / "p", name))) == {name}

@@ -76,7 +76,11 @@ def test_returned_files_are_added_and_replace_only_by_name(room: Classroom, tmp_
     async def run() -> None:
         await hand_in(room.students[0], assignment, write_tree(tmp_path / "work", "a.py b.py"))
         login = room.students[0].person.login
-        batches = ({"a.py": "one", "b.py": "two"}, {"c.py": "two", "A.class": "built"}, {"a.py": "three"})
+        batches = (
+            {"a.py": "one", "b.py": "two"},
+            {"c.py": "two", "__pycache__/a.pyc": "x"},
+            {"a.py": "three"},
+        )
         for number, files in enumerate(batches):
             write_tree(tmp_path / str(number) / f"Student ({login})", files)
         previews = [

@@ -39,6 +39,18 @@ def test_an_excluded_folder_can_be_included(student: Actor, tmp_path: Path) -> N
     assert list(listed(student)) == ["p/package.json", "p/dist/a.js"]
 
 
+def test_cancelling_a_check_keeps_the_earlier_selection(student: Actor, tmp_path: Path) -> None:
+    panel = student.page.hand_in
+    panel.take([write_tree(tmp_path, "a.py b.py") / "a.py"])
+    student.waits(panel.submit.isVisible)
+    panel.take([tmp_path / "b.py"])
+    assert not panel.submit.isEnabled()
+    panel._cancel.click()
+    student.settle()
+    assert panel.submit.isEnabled()
+    assert list(listed(student)) == ["a.py"]
+
+
 def test_a_resubmission_starts_from_the_previous_files(student: Actor, tmp_path: Path) -> None:
     panel, first = student.page.hand_in, {"p/a/x.py": "a", "p/b/x.py": "b"}
     panel.take([write_tree(tmp_path, first) / "p"])

@@ -6,8 +6,8 @@ import os
 from pathlib import Path, PurePosixPath
 
 from lms_desktop.client.errors import DocumentFailed
-from lms_desktop.client.files.file_names import portable, portable_paths
-from lms_desktop.client.files.files import StoredFiles, WorkFile
+from lms_desktop.client.files.file_names import SAVED_PATH_BYTES, portable, portable_paths
+from lms_desktop.client.files.files import Progress, StoredFiles, WorkFile
 from lms_desktop.client.files.preflight import Preflight
 from lms_desktop.files import remove, remove_folder, replace
 from lms_desktop.translation import _
@@ -33,22 +33,28 @@ async def save_all(sealed: StoredFiles, folder: Path) -> Path:
     return folder
 
 
-async def copy_for_upload(stored: StoredFiles, files: tuple[WorkFile, ...], folder: Path) -> list[Preflight]:
+async def copy_for_upload(
+    stored: StoredFiles, files: tuple[WorkFile, ...], folder: Path, on_progress: Progress | None = None
+) -> list[Preflight]:
     """Copy stored files into an empty `folder` so that they can go into a new blob under the same names.
 
     Raises CannotOpen, NodeRefused, DocumentFailed.
     """
     copies = []
+    done, total = 0, sum(file.size for file in files)
     for file, place in zip(files, await asyncio.to_thread(places, files), strict=True):
         await save_file(stored, file, folder, place)
         warning = _("The file is damaged. Save or copy it again.") if file.damaged else ""
         copies.append(Preflight(os.fsencode(folder / place), file, warning=warning, kept=True))
+        done += file.size
+        if on_progress is not None and (len(copies) % 50 == 0 or file.size > PLAIN_CHUNK_BYTES):
+            on_progress(done, total)
     return copies
 
 
 def places(files: tuple[WorkFile, ...]) -> list[str]:
     """Where files that somebody named lie in a folder of their own."""
-    return portable_paths([file.name for file in files])
+    return portable_paths([file.name for file in files], SAVED_PATH_BYTES)
 
 
 async def save_file(sealed: StoredFiles, file: WorkFile, folder: Path, place: str) -> None:

@@ -4,6 +4,7 @@ Windows forbids the most (its characters, its device names, a dot or a space at 
 decomposed and without case, Linux counts bytes: a name made here means the same file on all three.
 """
 
+import os
 import re
 import unicodedata
 from collections.abc import Sequence
@@ -13,8 +14,10 @@ from lms_desktop.translation import _
 
 PART_BYTES = 180
 """A part of a path, in UTF-8: below every system's limit, with room for a folder before it on Windows."""
-PATH_BYTES = 150
+PATH_BYTES = 240
 """A path below a folder: one that is longer loses its first folders."""
+SAVED_PATH_BYTES = 150 if os.name == "nt" else PATH_BYTES
+"""The same for copies on this computer: Windows limits a whole path to 260 characters."""
 
 _FORBIDDEN = re.compile(r'[<>:"/\\|?*]')
 _DEVICES = re.compile(
@@ -36,14 +39,14 @@ def portable(text: str, *, end: str = "", longest: int = PART_BYTES, fallback: s
     return f"_{name}" if _DEVICES.fullmatch(name) else name
 
 
-def portable_paths(names: Sequence[str]) -> list[str]:
+def portable_paths(names: Sequence[str], longest: int = PATH_BYTES) -> list[str]:
     """Where files of these names may lie below one folder, in their order: parts that every system takes,
     divided by slashes, and none that leads out of it.
 
     No two are one file on any system, and none is the folder of another: the later has a number behind its
     name. What came out of here goes through again unchanged.
     """
-    paths = [_portable_path(name) for name in names]
+    paths = [_portable_path(name, longest) for name in names]
     taken = {folded("/".join(parts[:depth])) for parts in paths for depth in range(1, len(parts))}
     found = []
     for *folders, last in paths:
@@ -56,9 +59,9 @@ def portable_paths(names: Sequence[str]) -> list[str]:
     return found
 
 
-def _portable_path(name: str) -> list[str]:
+def _portable_path(name: str, longest: int) -> list[str]:
     parts = [_portable_part(part) for part in name.split("/") if part.strip(". ")] or [_portable_part(name)]
-    while len(parts) > 1 and len("/".join(parts).encode()) > PATH_BYTES:
+    while len(parts) > 1 and len("/".join(parts).encode()) > longest:
         del parts[0]
     return parts
 

@@ -74,6 +74,8 @@ class ExistingFiles:
         name = self._within_known_folder(path)
         if name is not None and folded(name) in self._files:
             return (Placement(name),)
+        if name is not None and folded(own.name) in self._files:  # the folder's name may be a coincidence
+            return _options([self._files[folded(own.name)]], name)
         if name is None:
             name = next((suffix for suffix in _suffixes(path) if folded(suffix) in self._required), own.name)
             matches = next(filter(None, (self._by_suffix.get(folded(s)) for s in _suffixes(path))), [])

@@ -201,6 +201,7 @@ async def preview_returns(
                 looked.append(await _look(source, entry, match, folder / str(number), hashes))
             if on_step is not None:
                 on_step(number + 1, len(entries))
+            await asyncio.sleep(0)  # thousands of skipped files must not freeze the window
     except BaseException:
         await asyncio.to_thread(remove_folder, folder, ignore_errors=True)
         raise

@@ -63,6 +63,7 @@ def select(
         for name, (_name, path, root) in zip(portable_paths([each[0] for each in found]), found, strict=True)
     ]
     selection.files[:0] = inspect_candidates(candidates, beside=beside)
+    selection.excluded.sort(key=lambda each: each.reason is not Generated.IGNORED)  # most likely to be work
     return selection
 
 

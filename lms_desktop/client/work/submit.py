@@ -17,7 +17,7 @@ from lms_desktop.client.courses.overrides import own_permit
 from lms_desktop.client.errors import BadFile, BadInput, CannotOpen, DocumentFailed, NodeRefused
 from lms_desktop.client.files.copies import copy_for_upload
 from lms_desktop.client.files.file_names import folded
-from lms_desktop.client.files.files import WorkFile, put_files
+from lms_desktop.client.files.files import Progress, WorkFile, put_files
 from lms_desktop.client.files.placement import Ambiguity, Placement
 from lms_desktop.client.files.preflight import Preflight, check_count, check_size
 from lms_desktop.client.files.scanning import Excluded
@@ -204,13 +204,19 @@ async def previous_work(session: Session, *, assignment: int) -> CheckedWork:
 
 
 async def keep_others(
-    session: Session, *, version: SubmissionRow, checked: CheckedWork, folder: Path
+    session: Session,
+    *,
+    version: SubmissionRow,
+    checked: CheckedWork,
+    folder: Path,
+    on_progress: Progress | None = None,
 ) -> CheckedWork:
     """Put beside checked files those that they drop of a version, from copies in `folder`, as they were.
 
     Raises CannotOpen, NodeRefused, DocumentFailed, BadInput for too many or too much.
     """
-    kept = await copy_for_upload(await open_version(session, version=version), checked.dropped, folder)
+    previous = await open_version(session, version=version)
+    kept = await copy_for_upload(previous, checked.dropped, folder, on_progress)
     return _together([*checked.files, *kept], checked)
 
 

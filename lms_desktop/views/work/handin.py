@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QPlainTextEdit, QWidget
@@ -75,7 +76,12 @@ class HandIn(Card):
         self._closed = False
         self._made: list[Path] = []  # folders with what is only here to be handed in
         self._typed: Path | None = None  # the one that was made of the text typed here
+        self._checking: asyncio.Task[None] | None = None
         self.problem = Problem(self)
+        self._cancel = button(_("Cancel"), "handin.cancel")
+        self._cancel.pressed.connect(self._cancel_check)  # any press hides the banner, so no click follows
+        self.problem.layout().addWidget(self._cancel)
+        self._cancel.hide()
         self.again = button(
             _("Hand in a new &version"), "handin.again", symbol="upload", on_click=self._offer_again
         )
@@ -89,7 +95,7 @@ class HandIn(Card):
             "",
             "handin.keep",
             symbol="history",
-            on_click=lambda: self.tasks.start(self._keep_others(), key="check", on_error=self._on_bad_file),
+            on_click=lambda: self._start_check(self._keep_others()),
         )
         self._files = self._files_box()
         self.note = named(QPlainTextEdit(), "handin.note", _("Note to your instructor (optional)"))
@@ -151,7 +157,7 @@ class HandIn(Card):
             _("Show previous files"),
             "handin.previous",
             kind="link",
-            on_click=lambda: self.tasks.start(self._show_previous(), key="check", on_error=self._on_bad_file),
+            on_click=lambda: self._start_check(self._show_previous()),
         )
         kept = label(_("Your previous files are kept. Add only what is new or has changed."), wrap=True)
         self._previous = boxed(column(kept, row(previous, None), gap=2))
@@ -250,18 +256,25 @@ class HandIn(Card):
         include: Sequence[Excluded] = (),
     ) -> None:
         """Add files and folders to those chosen before, or else to the previous version; see `api.check`."""
+        self._start_check(self._check(paths, placements or {}, include))
+
+    def _start_check(self, work: Coroutine[Any, Any, None]) -> None:
         self.problem.say(_("The files are checked ..."), "accent")
+        self._cancel.show()
         self.setFocus()  # what is disabled would hand it to the sidebar
-        self._choice.setEnabled(False)
-        self.tasks.start(
-            self._check(paths, placements or {}, include), key="check", on_error=self._on_bad_file
-        )
+        for widget in (self._choice, self._review, self.submit):
+            widget.setEnabled(False)
+        self._checking = self.tasks.start(work, key="check", on_error=self._on_bad_file)
+
+    def _cancel_check(self) -> None:
+        if self._checking is not None:
+            self._checking.cancel()
+        self._end_check()
 
     async def _check(
         self, paths: Sequence[Path], placements: Mapping[Path, Placement], include: Sequence[Excluded]
     ) -> None:
         before = self._checked
-        self.submit.setEnabled(False)  # it would submit the selection without the new files
         checked = await api.check(
             self.session,
             assignment=self._assignment,
@@ -298,7 +311,9 @@ class HandIn(Card):
 
     def _end_check(self, problem: str = "") -> None:
         self.problem.say(problem)
+        self._cancel.hide()
         self._choice.setEnabled(True)
+        self._review.setEnabled(True)
         self._enable()
 
     async def _with_previous(self, checked: api.CheckedWork) -> api.CheckedWork:
@@ -308,10 +323,16 @@ class HandIn(Card):
             return checked
         folder = await private.new_folder(self.session, private.MADE)
         self._made.append(folder)
-        return await api.keep_others(self.session, version=standing, checked=checked, folder=folder)
+
+        def progress(done: int, total: int) -> None:
+            text = _("Loading your previous files: {done} of {total}")
+            self.problem.say(text.format(done=size_text(done), total=size_text(total)), "accent")
+
+        return await api.keep_others(
+            self.session, version=standing, checked=checked, folder=folder, on_progress=progress
+        )
 
     async def _show_previous(self) -> None:
-        self.problem.say(_("Loading ..."), "accent")
         previous = await self._with_previous(
             await api.previous_work(self.session, assignment=self._assignment)
         )
@@ -321,8 +342,8 @@ class HandIn(Card):
     async def _keep_others(self) -> None:
         checked = self._checked
         if checked is not None:
-            self.submit.setEnabled(False)
             merged = await self._with_previous(checked)
+            self._end_check()
             if self._checked is checked and not self._saving:
                 self.show_checked(merged)
 
