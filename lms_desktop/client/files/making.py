@@ -20,6 +20,7 @@ from lms_desktop.client.files.preflight import PLACEHOLDERS, UNREAD, check_count
 from lms_desktop.files import remove, remove_folder, replace
 from lms_desktop.translation import N_, _, whole
 
+MAX_PARTS = 100
 BOUNDS = Bounds(seconds=90.0, memory=1_500_000_000)
 MOST_BYTES = 400_000_000  # of all files together
 MOST_TEXT = 200_000  # characters typed or pasted
@@ -93,7 +94,7 @@ def _parts(parts: Sequence[Path] | str, name: str) -> list[dict[str, str]]:
                 next_step=_("Save it as a file, or hand in less."),
             )
         return [{"text": parts, "name": name}]
-    check_count(len(parts))
+    check_count(len(parts), MAX_PARTS)
     total = 0
     for path in parts:
         try:

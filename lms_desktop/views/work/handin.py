@@ -26,7 +26,6 @@ from lms_desktop.client.work.assignment import AssignmentDetails, withdraw
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.translation import N_, _, ngettext, whole
-from lms_desktop.trust.receipts import MAX_FILES
 from lms_desktop.views.reading.file_view import FileView
 from lms_desktop.views.screen.kept import KeptText
 from lms_desktop.views.screen.page import Context
@@ -441,7 +440,7 @@ class HandIn(Card):
         self.files.fit(FILES_SHOWN)
         self.files.setVisible(several)
         self._away.setVisible(several)
-        makes_sense = 0 < len(checked.files) <= MAX_FILES and (several or not checked.files[0].pages)
+        makes_sense = 0 < len(checked.files) <= making.MAX_PARTS and (several or not checked.files[0].pages)
         self._join.setVisible(makes_sense and is_asked(checked.asked, MADE))
         count = len(checked.dropped)
         relabel(self._keep, ngettext("Keep {n} file t&oo", "Keep {n} files t&oo", count).format(n=count))
