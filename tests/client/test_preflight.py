@@ -150,7 +150,7 @@ def test_files_that_were_chosen_before_are_looked_at_again(tmp_path: Path) -> No
     before = [asyncio.run(preflight.inspect(tmp_path / name)) for name in ("a.txt", "b.txt")]
     (tmp_path / "a.txt").write_text("three")
     (tmp_path / "b.txt").unlink()
-    new = preflight.Candidate("__init__.py", tmp_path / "__init__.py")
+    new = preflight.CandidateFile("__init__.py", tmp_path / "__init__.py")
     changed, gone, added = preflight.inspect_candidates([new], beside=before)
     assert isinstance(changed, preflight.Preflight)
     assert changed.file.sha256 == sha256_of(tmp_path / "a.txt")

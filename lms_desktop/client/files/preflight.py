@@ -109,7 +109,7 @@ class Preflight(Record):
         return Path(os.fsdecode(self.place))
 
 
-class Candidate(NamedTuple):
+class CandidateFile(NamedTuple):
     """A file to check, with its portable name. The other fields are copied to its `Preflight`."""
 
     name: str
@@ -128,7 +128,7 @@ async def inspect(
     """
     (name,) = portable_paths([name or path.name])
     (found,) = await asyncio.to_thread(
-        inspect_candidates, [Candidate(name, path)], limit=limit, bounds=bounds
+        inspect_candidates, [CandidateFile(name, path)], limit=limit, bounds=bounds
     )
     return usable(found)
 
@@ -195,7 +195,7 @@ def _look_at_all(paths: Sequence[Path]) -> list[Preflight | BadFile]:
     check_count(len(files) + len(refused))
     check_count(len(folders) or 1)
     names = portable_paths([name for name, _path in files + folders])
-    entries = [Candidate(name, path) for name, (_name, path) in zip(names, files + folders, strict=True)]
+    entries = [CandidateFile(name, path) for name, (_name, path) in zip(names, files + folders, strict=True)]
     checked = [
         replace(each, file=replace(each.file, executable=True))
         if isinstance(each, Preflight) and _is_executable(each.path)
@@ -221,7 +221,7 @@ def _is_executable(path: Path) -> bool:
 
 
 def inspect_candidates(
-    candidates: Sequence[Candidate],
+    candidates: Sequence[CandidateFile],
     *,
     beside: Sequence[Preflight] = (),
     limit: int = limits.FILE_BYTES,
@@ -239,7 +239,7 @@ def inspect_candidates(
     """
     taken = {folded(name) for each in candidates for name in (each.name, each.replaces)}
     earlier = [each for each in beside if folded(each.file.name) not in taken]
-    candidates = [*(Candidate(e.file.name, e.path, e.replaces, e.kept) for e in earlier), *candidates]
+    candidates = [*(CandidateFile(e.file.name, e.path, e.replaces, e.kept) for e in earlier), *candidates]
     found = [_measure(candidate, limit) for candidate in candidates]
     if not any(isinstance(each, BadFile) or each.file.size for each in found):
         return [refusal("empty", each.name) for each in candidates]
@@ -249,7 +249,7 @@ def inspect_candidates(
     return [opened.get(each, each) if isinstance(each, Preflight) else each for each in found]
 
 
-def _measure(candidate: Candidate, limit: int) -> Preflight | BadFile:
+def _measure(candidate: CandidateFile, limit: int) -> Preflight | BadFile:
     name, path, replaces, kept = candidate
     try:
         size = path.stat().st_size

@@ -10,7 +10,7 @@ from lms_desktop.client.errors import BadFile
 from lms_desktop.client.files.file_names import folded, portable_paths
 from lms_desktop.client.files.generated import Generated
 from lms_desktop.client.files.placement import Ambiguity, ExistingFiles, Placement
-from lms_desktop.client.files.preflight import Candidate, Preflight, check_count, inspect_candidates
+from lms_desktop.client.files.preflight import CandidateFile, Preflight, check_count, inspect_candidates
 from lms_desktop.client.files.scanning import Excluded, ExclusionPolicy, scan
 from lms_desktop.school.assignments import AskedFile
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES
@@ -59,7 +59,7 @@ def select(
         selection.files += chosen.refused
     check_count(len(found) or 1, MAX_SUBMISSION_FILES)
     candidates = [
-        Candidate(name, path, name.removeprefix(root) if root and name.startswith(root) else "")
+        CandidateFile(name, path, name.removeprefix(root) if root and name.startswith(root) else "")
         for name, (_name, path, root) in zip(portable_paths([each[0] for each in found]), found, strict=True)
     ]
     selection.files[:0] = inspect_candidates(candidates, beside=beside)
