@@ -1,6 +1,9 @@
 """Work that a student has prepared on this computer but not submitted: chosen files and typed answers."""
 
 import asyncio
+import os
+from collections.abc import Sequence
+from pathlib import Path
 from typing import Annotated
 
 from msgspec import Meta
@@ -8,7 +11,9 @@ from msgspec import Meta
 from lms_desktop.client.courses.course import assignment_row
 from lms_desktop.client.drafts import in_order
 from lms_desktop.client.errors import BadInput
+from lms_desktop.client.files.generated import Generated
 from lms_desktop.client.files.preflight import Preflight
+from lms_desktop.client.files.scanning import Excluded
 from lms_desktop.client.session import Session
 from lms_desktop.client.work import submit, working_copies
 from lms_desktop.client.work.assignment import assignment_of
@@ -18,6 +23,8 @@ from lms_desktop.trust.wire import Record
 TEXT = "text/"
 """Prefix of the draft that holds a typed answer; the assignment's number follows."""
 _SELECTION = "selection/"
+_MAX_EXCLUDED = 2_000
+_PackedExcluded = tuple[tuple[bytes, bytes, str], ...]
 
 
 class SelectionDraft(Record):
@@ -28,12 +35,26 @@ class SelectionDraft(Record):
         version: The latest submitted version at that time, or 0. A later one supersedes the selection.
         typed: Path of the PDF that was generated from a typed answer, or empty.
         unchecked: Paths that were still being checked when the student left the page.
+        excluded: The excluded files, from `pack_excluded`.
     """
 
     files: Annotated[tuple[Preflight, ...], Meta(max_length=10_000)]
     version: int
     typed: bytes = b""
     unchecked: Annotated[tuple[bytes, ...], Meta(max_length=10_000)] = ()
+    excluded: Annotated[_PackedExcluded, Meta(max_length=_MAX_EXCLUDED)] = ()
+
+    def unpack_excluded(self) -> tuple[Excluded, ...]:
+        """Return the excluded files."""
+        return tuple(
+            Excluded(os.fsdecode(name), Path(os.fsdecode(path)), Generated[reason])
+            for name, path, reason in self.excluded
+        )
+
+
+def pack_excluded(excluded: Sequence[Excluded]) -> _PackedExcluded:
+    """Encode excluded files for a `SelectionDraft`. Paths need not be valid Unicode."""
+    return tuple((os.fsencode(e.name), os.fsencode(e.path), e.reason.name) for e in excluded[:_MAX_EXCLUDED])
 
 
 async def save(session: Session, assignment: int, selection: SelectionDraft) -> None:

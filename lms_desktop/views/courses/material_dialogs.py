@@ -20,7 +20,7 @@ from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.solutions import assignment_titles
 from lms_desktop.client.errors import BadFile, BadInput
 from lms_desktop.client.files.file_names import in_short
-from lms_desktop.client.files.preflight import inspect_all, renamed, usable
+from lms_desktop.client.files.preflight import SKIPPED_FOLDERS, recheck, renamed
 from lms_desktop.school import limits
 from lms_desktop.school.materials import Material, MaterialRow, Solutions
 from lms_desktop.school.sections import SectionRow
@@ -104,7 +104,7 @@ class MaterialFilesDialog(PublishDialog):
     async def _recheck(self) -> None:
         current = {}
         for material in tuple(self._found):
-            current[material.files] = tuple(map(usable, await inspect_all((), beside=material.files)))
+            current[material.files] = await recheck(material.files)
         self._found = [
             with_values(material, files=current.get(material.files, material.files))
             for material in self._chosen()
@@ -140,7 +140,7 @@ class MaterialFilesDialog(PublishDialog):
         clear(self._rows)
         self._titles = []
         for number, each in enumerate(self._found, 1):
-            count, size = len(each.files), size_text(each.size)
+            count, size = sum(not file.is_folder for file in each.files), size_text(each.size)
             name = each.files[0].file.name if count == 1 else each.title
             title = _("Title of {name}").format(name=name)
             self._titles.append(line_edit(f"material_dialog.title.{number}", title, each.title, limits.TITLE))
@@ -162,6 +162,8 @@ class MaterialFilesDialog(PublishDialog):
         self.main.setEnabled(bool(self._found))
         files = [file for each in self._found for file in each.files]
         notes = [renamed(files), *(f"{file.file.name}: {file.warning}" for file in files if file.warning)]
+        if any(len(each.files) > 1 for each in self._found):
+            notes.append(_(SKIPPED_FOLDERS))
         together = sum(each.size for each in self._found)
         if together > LARGE_BYTES:
             copies = _("Together {size}. Every computer of the school keeps a copy.")
