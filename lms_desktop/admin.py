@@ -40,6 +40,9 @@ from lms_desktop.client.machines.restore import Restored, covers_of, restore
 from lms_desktop.client.machines.setup import MachineStage, join_school
 from lms_desktop.client.session import Session
 from lms_desktop.client.signin import sign_in
+from lms_desktop.node.backup import last, plan
+from lms_desktop.node.backup.source import LedgerSource
+from lms_desktop.node.recovery.aside import let_join_again
 from lms_desktop.processes import (
     NO_WINDOW,
     child_command,
@@ -48,6 +51,7 @@ from lms_desktop.processes import (
     take_account_of,
 )
 from lms_desktop.protocol.local import BackupFound, BackupMade, Covers, Rebuild
+from lms_desktop.protocol.peers import BackupDone
 from lms_desktop.translation import _, use_environment, whole
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.keyring import RecoveryKey
@@ -165,9 +169,6 @@ def _be_the_node(options: argparse.Namespace) -> None:
 
 
 def _backup(options: argparse.Namespace, progress: Progress) -> BackupMade:
-    from lms_desktop.node.backup import last, plan
-    from lms_desktop.node.backup.source import LedgerSource
-    from lms_desktop.protocol.peers import BackupDone
 
     os.umask(READABLE)
     data, folder = options.data, options.folder.absolute()
@@ -315,7 +316,6 @@ def _node(data: Path) -> Iterator[Link]:
 
 
 def _join(options: argparse.Namespace, _progress: Progress) -> str:
-    from lms_desktop.node.recovery.aside import let_join_again
 
     data, file = options.data, options.folder.absolute()
 

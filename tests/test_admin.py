@@ -23,12 +23,11 @@ UNNAMED = 47400
 ADMIN = f"""
 import sys
 from lms_desktop import admin
-from lms_desktop.node.backup import source
 from tests.backup.school import filled
 school = filled(1)
 for _ in range({NIGHTS}):
     school.next_day()
-source.LedgerSource = lambda data, now_ms: school
+admin.LedgerSource = lambda data, now_ms: school
 sys.exit(admin.main(["backup", *sys.argv[1:]]))
 """
 """The command, on a machine whose school is the tests' own."""
