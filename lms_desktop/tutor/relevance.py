@@ -274,10 +274,13 @@ def _encoded(encoder: Encoder, texts: Collection[str]) -> dict[str, Floats]:
 
 
 def _chat(chances: Floats) -> float:
-    """Return the probability that a message is not about schoolwork."""
-    return float(
-        sum(chances[INTENTS.index(intent)] for intent in (Intent.CHAT, Intent.TO_THE_TUTOR, Intent.CARE))
-    )
+    """Return the probability that a message is not about schoolwork.
+
+    Distress counts only when it is likely: the relevance weights were fitted without it.
+    """
+    chat = float(chances[INTENTS.index(Intent.CHAT)] + chances[INTENTS.index(Intent.TO_THE_TUTOR)])
+    distress = float(chances[INTENTS.index(Intent.CARE)])
+    return chat + distress if distress >= _SURE else chat
 
 
 def _nearness(vectors: Floats, course: CourseIndex) -> Floats:
