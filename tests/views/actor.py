@@ -27,7 +27,11 @@ class Actor:
         self.school = school
         self.run = run
         self.left = False
-        self.window: AppWindow = open_window(school, seat, intervals=intervals)
+        self.clock_s = 0.0
+        """The clock of the window's idle timers. It moves only when the test advances it."""
+        self.window: AppWindow = open_window(
+            school, seat, intervals=intervals, clocks=lambda: (self.clock_s, self.clock_s)
+        )
         run.until(self._is_in_front)
 
     def _is_in_front(self) -> bool:

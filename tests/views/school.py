@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from typing import Any
 
 from lms_desktop.client import signin
@@ -12,6 +13,7 @@ from lms_desktop.client.questions import tutor
 from lms_desktop.client.session import Session
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
 from lms_desktop.demo.seats import make_seats
+from lms_desktop.views.frame.idle import system_clocks
 from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Page
@@ -56,7 +58,11 @@ async def add_nodes(school: DemoSchool, names: tuple[str, ...]) -> None:
 
 
 def open_window(
-    school: DemoSchool, seat_name: str, size: tuple[int, int] = SIZE, intervals: Intervals = INTERVALS
+    school: DemoSchool,
+    seat_name: str,
+    size: tuple[int, int] = SIZE,
+    intervals: Intervals = INTERVALS,
+    clocks: Callable[[], tuple[float, float]] = system_clocks,
 ) -> AppWindow:
     """Open the app's window as `app.py` does. A seat without a node of its own shares the first one."""
     if any(seat.name == seat_name for seat in school.seats):
@@ -64,7 +70,7 @@ def open_window(
         user_data = seat.user_data
     else:
         seat, user_data = school.seats[0], school.folder / seat_name / "user"
-    window = AppWindow(user_data, Preferences(user_data), known=True, intervals=intervals)
+    window = AppWindow(user_data, Preferences(user_data), known=True, intervals=intervals, clocks=clocks)
     window.resize(*size)
     window.show()
     window.begin(seat.link)

@@ -169,8 +169,7 @@ def test_a_students_locked_seat_is_free_after_a_while_and_keeps_what_was_typed(s
     mia.settle()
     mia.type("ask.question", "why is it halved")
     locked(mia)
-    mia.window._left._minutes = lambda: 0.001
-    mia.window._left.restart()
+    mia.clock_s += 15 * 60
     mia.waits(lambda: mia.window.session is None)
     mia.reads("Mia Larsen was signed out")
     assert mia.window.sign_in_view.login.hasFocus()

@@ -26,6 +26,7 @@ from lms_desktop.client.session import Role, Sent, Session
 from lms_desktop.client.work.assignment import MyGrade, assignment_page
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
 from lms_desktop.views.grading.grading import standing
+from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Place
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, hand_in, open_classroom
@@ -77,9 +78,14 @@ def school(marked: Marked) -> DemoSchool:
 
 
 @pytest.fixture
-def at_work(seat, marked: Marked) -> Iterator[Actor]:
+def intervals() -> Intervals:
+    return QUICK_AUTOSAVE
+
+
+@pytest.fixture
+def at_work(seat, marked: Marked, intervals: Intervals) -> Iterator[Actor]:
     """The instructor in the grading room of an assignment with two submissions."""
-    instructor = seat("A", QUICK_AUTOSAVE).sign_in(INSTRUCTOR.login)
+    instructor = seat("A", intervals).sign_in(INSTRUCTOR.login)
     instructor.window.shell.go(Place("grading", marked.room.assignment))
     instructor.settle()
     yield instructor
@@ -316,13 +322,13 @@ def test_who_went_on_is_told_of_a_colleague_at_the_same_student_and_decides(
     at_work.settle()
 
 
+@pytest.mark.parametrize("intervals", [Intervals(grade_autosave_ms=600_000)])
 def test_what_is_typed_while_the_work_is_replaced_is_about_the_work_that_was_read(
     at_work: Actor, marked: Marked, tmp_path: Path
 ) -> None:
     page, form, of = at_work.page, at_work.page.form, at_work.page._assignment
     row = handed_in(at_work)[0]
     pick(at_work, row)
-    page.drafts._pause.setInterval(60_000)
     at_work.type("grading.points", "9")
     student = next(one for one in marked.room.students if one.person.number == row.student)
     at_work.run(hand_in(student, of, pdfs.unlike_any_other(tmp_path, "second.pdf", 40)))

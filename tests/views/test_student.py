@@ -318,8 +318,7 @@ def test_the_lock_wipes_the_keys_and_the_screen_and_brings_both_back(mia: Actor,
 
 def test_an_idle_seat_locks_by_itself(mia: Actor) -> None:
     session = mia.window.session
-    mia.window._idle._minutes = lambda: 0.001
-    mia.window._idle.restart()
+    mia.clock_s += mia.page.context.preferences.idle_minutes * 60
     mia.waits(lambda: session.locked)
 
 

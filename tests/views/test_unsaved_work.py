@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ast
 import asyncio
-import itertools
 import os
 import re
 import zipfile
@@ -294,10 +293,12 @@ def test_activity_outside_postpones_only_a_students_lock(
         actor.waits(lambda: window.copies.poll() or window.copies.last_save)
     monkeypatch.setattr(desktop_activity, "idle_seconds", lambda: desktop_idle)
     for countdown in (window._left, window._idle):
-        clock = ((second, second) for second in itertools.count(0, step_s))
-        monkeypatch.setattr(countdown, "_clocks", clock.__next__)
         countdown.restart()
-        assert any(countdown.look() for _check in range(400)) == locks
+        expired = False
+        for _check in range(400):
+            actor.clock_s += step_s
+            expired |= countdown.look()
+        assert expired == locks
         countdown.stop()
     actor.waits(lambda: window.session.locked == locks)
 

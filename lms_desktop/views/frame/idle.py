@@ -21,7 +21,8 @@ _INPUT = (
 )
 
 
-def _clocks() -> tuple[float, float]:
+def system_clocks() -> tuple[float, float]:
+    """Return the monotonic and the wall-clock time, in seconds."""
     return time.monotonic(), time.time()
 
 
@@ -38,7 +39,7 @@ class Countdown(QObject):
         self,
         parent: QObject,
         minutes: Callable[[], float],
-        clocks: Callable[[], tuple[float, float]] = _clocks,
+        clocks: Callable[[], tuple[float, float]] = system_clocks,
         idle_seconds: Callable[[], float] = lambda: math.inf,
     ) -> None:
         """`clocks` returns the monotonic and the wall-clock time, in seconds."""
@@ -85,7 +86,7 @@ class IdleWatch(Countdown):
         self,
         parent: QObject,
         minutes: Callable[[], float],
-        clocks: Callable[[], tuple[float, float]] = _clocks,
+        clocks: Callable[[], tuple[float, float]] = system_clocks,
         idle_seconds: Callable[[], float] = lambda: math.inf,
     ) -> None:
         super().__init__(parent, minutes, clocks, idle_seconds)

@@ -22,7 +22,7 @@ from lms_desktop.client.errors import ClientError, DocumentFailed, NodeUnreachab
 from lms_desktop.translation import _
 from lms_desktop.views.entry.signin import LockView, PassphraseView, SignInView
 from lms_desktop.views.frame.copy_watcher import CopyWatcher
-from lms_desktop.views.frame.idle import Countdown, IdleWatch
+from lms_desktop.views.frame.idle import Countdown, IdleWatch, system_clocks
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.widgets.dialogs import put_away, was_put_away
 from lms_desktop.views.widgets.keep_on import KeepOn
@@ -54,7 +54,13 @@ class AppWindow(QWidget):
     """One window: starting, welcome, sign-in, signed in, locked."""
 
     def __init__(
-        self, user_data: Path, preferences: Preferences, *, known: bool, intervals: Intervals | None = None
+        self,
+        user_data: Path,
+        preferences: Preferences,
+        *,
+        known: bool,
+        intervals: Intervals | None = None,
+        clocks: Callable[[], tuple[float, float]] = system_clocks,
     ) -> None:
         """Show the sign-in at once where this machine is `known` to have a school; `begin` does the rest."""
         super().__init__()
@@ -91,9 +97,9 @@ class AppWindow(QWidget):
         self.keep_on.status_changed.connect(self.sign_in_view.show_standing)
         self._stack.addWidget(self.sign_in_view)
         self.copies = CopyWatcher(self, user_data, self.messages)
-        self._idle = IdleWatch(self, lambda: preferences.idle_minutes, idle_seconds=self._idle_outside)
+        self._idle = IdleWatch(self, lambda: preferences.idle_minutes, clocks, self._idle_outside)
         self._idle.over.connect(self.lock)
-        self._left = Countdown(self, lambda: SEAT_LEFT_MINUTES, idle_seconds=self._idle_outside)
+        self._left = Countdown(self, lambda: SEAT_LEFT_MINUTES, clocks, self._idle_outside)
         self._left.over.connect(self._give_seat_back)
         self._offered_pin = False
         if not known:
