@@ -2,6 +2,7 @@
 
 import contextlib
 import shutil
+from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -109,14 +110,15 @@ async def teach_a_day(room: Classroom) -> Lost:
     return Lost(room.course, room.assignment, essay, new_course)
 
 
-async def _build(school: DemoSchool) -> Lost:
+@contextlib.asynccontextmanager
+async def abandoned_history(room: Classroom) -> AsyncIterator[None]:
     """Leave the only node as a follower is after a recovery: ledger set aside, outbox and blobs kept."""
-    room, (seat,) = await open_classroom(school, students=2), school.seats
+    school, (seat,) = room.school, room.school.seats
     seat.stop()
     image = shutil.copytree(seat.data, school.folder / "image")
     await seat.restart()
     await wait_for_voters(school.seats)
-    lost = await teach_a_day(room)
+    yield
     facts, now = await seat.link.call(Identify()), await room.admin.now_ms()
     seat.stop()
     aside = make_aside(seat.data)
@@ -130,7 +132,12 @@ async def _build(school: DemoSchool) -> Lost:
         order = restart_command(2, records.school.machine, facts, proof, ())
     (seat.data / ORDER).write_bytes(room.admin.sign(room.admin.keys, room.admin.new_place(), order).raw)
     await seat.restart()
-    return lost
+
+
+async def _build(school: DemoSchool) -> Lost:
+    room = await open_classroom(school, students=2)
+    async with abandoned_history(room):
+        return await teach_a_day(room)
 
 
 RECOVERED = Template("recovered", _build)

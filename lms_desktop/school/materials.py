@@ -307,6 +307,15 @@ def material_readers(db: Database, material: int) -> list[ReaderRow]:
     )
 
 
+def new_manifest(db: Database, index: int) -> bytes | None:
+    """Return the manifest hash of the course files that were first published at this log index, if any."""
+    sql = """
+        SELECT manifest FROM school_revisions r WHERE position = ? AND manifest NOT NULL AND NOT EXISTS (
+            SELECT 1 FROM school_revisions WHERE manifest = r.manifest AND position < r.position)"""
+    row = db.execute(sql, (index,)).fetchone()
+    return None if row is None else row[0]
+
+
 def material_manifests(db: Database) -> list[bytes]:
     """Materials and assignments' files, which every machine holds, in the order of publishing: earlier
     revisions and archived ones too, because their history can still be opened."""

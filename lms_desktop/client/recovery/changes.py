@@ -26,6 +26,8 @@ from lms_desktop.school.questions import QuestionAsk, QuestionPost
 from lms_desktop.school.rulebook import KINDS
 from lms_desktop.school.schema import EMPTIED_LINE, Command, reference
 from lms_desktop.school.sealed import Sealed, SealedContent
+from lms_desktop.school.sections import MaterialMove
+from lms_desktop.school.tutor import TutorSet
 from lms_desktop.translation import _
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.errors import TrustError
@@ -70,12 +72,22 @@ class LostChange:
         """One sentence that says what the command did."""
         if self.details.audit is not None:
             return decode(AuditRow, self.details.audit).sentence
-        return self.details.label or _("Course materials were reordered.")
+        if self.details.label:
+            return self.details.label
+        if isinstance(self.command, MaterialMove):
+            return _("Course materials were reordered.")
+        if isinstance(self.command, TutorSet):
+            return _("Tutor settings were changed.")
+        return _("A change that was waiting on another computer.")
+
+    @property
+    def content(self) -> Record | None:
+        """Its decrypted content; for a draft, what it would publish."""
+        return content_of(self.plaintext) if isinstance(self.plaintext, Unpublished) else self.plaintext
 
     def fields(self) -> Iterator[tuple[str, Any]]:
         """Yield the name and value of every nested field, decrypted ones first; `file_name` for each file."""
-        plaintext = content_of(self.plaintext) if isinstance(self.plaintext, Unpublished) else self.plaintext
-        for record in walk((plaintext, self.command)):
+        for record in walk((self.content, self.command)):
             if isinstance(record, WorkFile):
                 yield "file_name", record.name
             elif isinstance(record, Record):

@@ -22,7 +22,7 @@ from lms_desktop.client.session import LanePlace, Session
 from lms_desktop.protocol.local import ReopenLane, ValidateCommand
 from lms_desktop.school.assignments import AssignmentArchive, AssignmentClose
 from lms_desktop.school.courses import CourseCreate
-from lms_desktop.school.drafts import DraftDrop, DraftKeep, SealedBlob, Unpublished
+from lms_desktop.school.drafts import DraftDrop, DraftKeep, DraftRow, FromDraft, SealedBlob, Unpublished
 from lms_desktop.school.grades import (
     CommentKeep,
     GradeCorrect,
@@ -126,10 +126,31 @@ class _Restorer:
         await _commit(session, place, command, manifest)
         del self._lost.pending[original.reference]
         self._lost.replaced[original.reference] = place.reference
+        if isinstance(command, DraftKeep) and command.plan and command.plan.at <= await session.now_ms():
+            await self._await_publication(command.course, place.reference)
+
+    async def _await_publication(self, course: int, draft: int) -> None:
+        """Wait until a storage node has published an overdue draft: later changes may refer to the result."""
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + self._resubmission_s
+        while loop.time() < deadline:
+            rows = await self._session.query(DraftRow, "drafts", course)
+            if not any(row.draft == draft and row.planned for row in rows):
+                return
+            await asyncio.sleep(_POLL_S)
 
     async def _check_dependencies(self, change: LostChange) -> None:
         command = change.command
-        references = {value for value in walk((command, change.plaintext)) if isinstance(value, int)}
+        references = {value for value in walk((command, change.content)) if isinstance(value, int)}
+        if isinstance(command, KEEPS_ID):  # skipping ahead in the lane would use up these commands' IDs
+            references.update(
+                earlier.place.reference
+                for earlier in self._lost.own
+                if earlier.place.lane == change.place.lane
+                and earlier.place.seq < change.place.seq
+                and isinstance(earlier.command, KEEPS_ID)
+                and not earlier.manual
+            )
         needed = [self._lost.pending[ref] for ref in references if ref in self._lost.pending]
         if not isinstance(command, GradeRelease) and any(isinstance(other, RESTORABLE) for other in needed):
             raise NotRestorableError(_("It depends on another change that has not been restored yet."))
@@ -242,11 +263,7 @@ class _Restorer:
         self, change: LostChange, command: DraftKeep, draft: Unpublished, place: LanePlace
     ) -> Command:
         # A schedule that was changed or cancelled later may be overdue by now, and would publish at once.
-        superseded = any(
-            change.place.reference in walk(later)
-            for later in self._lost.pending.values()
-            if isinstance(later, DraftKeep | DraftDrop) or getattr(later, "draft", None)
-        )
+        superseded = change.place.reference in map(_ended_draft, self._lost.pending.values())
         at = None if command.plan is None or superseded else command.plan.at
         content, plan = await drafts.encrypt_draft(
             self._session, command.course, self._remap(drafts.content_of(draft)), draft, at, place
@@ -261,6 +278,17 @@ class _Restorer:
                 manifest = await get_manifest(link, value.manifest)
                 return await copy_blob(link, value.manifest, _unchanged, manifest.chunk_size)
         return None
+
+
+def _ended_draft(command: Command) -> int | None:
+    """Return the draft that a command replaces, deletes or publishes."""
+    match command:
+        case DraftKeep():
+            return command.replaces
+        case DraftDrop():
+            return command.draft
+    source: FromDraft | None = getattr(command, "draft", None)
+    return None if source is None else source.draft
 
 
 def _unchanged(_number: int, chunk: bytes, /, *, last: bool) -> bytes:

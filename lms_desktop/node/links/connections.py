@@ -34,7 +34,10 @@ class IncomingConnections:
         known = self._connections.get(descriptor)
         if known is None or known.key != key or known.routing_id != routing_id:
             with contextlib.suppress(OSError), _borrow(descriptor) as tcp:
-                self._connections[descriptor] = _PeerConnection(key, routing_id, tcp.getpeername())
+                # A queued message can outlive its connection, and another peer may have the descriptor now.
+                remote_address = tcp.getpeername()
+                if remote_address[:1] == (frames[-1].get("Peer-Address"),):
+                    self._connections[descriptor] = _PeerConnection(key, routing_id, remote_address)
 
     def close(self, key: bytes) -> None:
         """Shut down every recorded connection of this CURVE key."""

@@ -18,12 +18,13 @@ from lms_desktop.node.consensus.host import Host
 from lms_desktop.node.consensus.proposals import Proposals
 from lms_desktop.node.ledger.lanes import Key
 from lms_desktop.node.ledger.ledger import EntryOutcome
-from lms_desktop.node.work.keeping import Keeping
+from lms_desktop.node.work.keeping import COURSE_FILE_KINDS, Keeping
 from lms_desktop.node.work.outbox import Outbox, OutboxError
 from lms_desktop.node.work.outbox_file import Item
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school import rulebook
+from lms_desktop.school.materials import new_manifest
 from lms_desktop.school.outcomes import Outcome as Code
 from lms_desktop.school.rulebook import KINDS
 from lms_desktop.school.school import Void
@@ -346,6 +347,8 @@ class Delivery:
         if not lane.items:
             del self._lanes[item.key[:2]]
         self._quiet.pop(item.key, None)
+        if not item.code and item.manifest is None and item.envelope.kind in COURSE_FILE_KINDS:
+            item.manifest = new_manifest(self._ledger.db, index)
         if item.code:
             item.state = ItemState.REFUSED
             self._outbox.end(item)
@@ -354,6 +357,7 @@ class Delivery:
         elif item.manifest is not None:
             item.state = ItemState.ACCEPTED
             self._outbox.update(item)
+            self._keeping.follow(item, self._ready)
             self._keeping.settled(item)
         else:
             item.state = ItemState.DROPPED if is_void and own else ItemState.ACCEPTED

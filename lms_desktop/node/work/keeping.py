@@ -32,6 +32,8 @@ from lms_desktop.node.work.receipts import Receipts
 from lms_desktop.protocol.local import ItemState, KeeperProgress, KeeperRoom
 from lms_desktop.protocol.peers import Fetching, GetRoom, Keep
 from lms_desktop.school import rulebook
+from lms_desktop.school.assignments import AssignmentEdit, AssignmentPublish
+from lms_desktop.school.materials import MaterialEdit, MaterialPublish
 from lms_desktop.school.outcomes import Outcome as Code
 from lms_desktop.school.outcomes import sentence
 from lms_desktop.school.receipts import read_submission
@@ -50,6 +52,10 @@ KEPT_AT_ONCE = 32
 BACKFILL_AT_ONCE = 4
 """Concurrent requests to one storage node for items that are already accepted."""
 WATCH_S = 1.0
+COURSE_FILE_KINDS = frozenset(
+    command.KIND for command in (MaterialPublish, MaterialEdit, AssignmentPublish, AssignmentEdit)
+)
+"""Committed without waiting for their files. They stay in the outbox only until those are replicated."""
 _log = logging.getLogger(__name__)
 
 
@@ -257,17 +263,19 @@ class Keeping:
         """Raise PeerError unless the author signed this and may do it, and it brings this file."""
         if not self._ledger.is_keeper(self._machine):
             raise PeerError("not_a_keeper", "This machine is not a keeper")
-        author = rulebook.principal(self._ledger.db, envelope.author)
-        if author is None or author.public is None:
-            raise PeerError("unknown_author", "This keeper does not know the author yet")
-        if not envelope.verify(self._school(), author.public):
-            raise PeerError("bad_signature", "The signature is not its author's")
+        settled = self._ledger.outcome(envelope.author, envelope.lane, envelope.seq)
+        # A committed command was verified then; its author's keys may have been reset since.
+        if settled is None or settled.envelope_hash != envelope_hash(envelope.raw):
+            author = rulebook.principal(self._ledger.db, envelope.author)
+            if author is None or author.public is None:
+                raise PeerError("unknown_author", "This keeper does not know the author yet")
+            if not envelope.verify(self._school(), author.public):
+                raise PeerError("bad_signature", "The signature is not its author's")
         brought, size = file_of(envelope) or (None, 0)
         if brought != name:
             raise PeerError("wrong_file", "The command does not bring this file")
         if manifest.total_size > size:
             raise PeerError("too_large", "The file is larger than its author signed for")
-        settled = self._ledger.outcome(envelope.author, envelope.lane, envelope.seq)
         if settled is None:
             if envelope.seq > self._ledger.next_seq(envelope.author, envelope.lane):
                 raise PeerError("too_early", "An earlier command of its lane is not decided yet")
@@ -394,7 +402,10 @@ class _Job:
             item.state = ItemState.SAFE
         elif tickets != item.tickets or not keeping._is_at_capacity(item, keeping.others()):
             return False
-        keeping._outbox.end(item)
+        if item.envelope.kind in COURSE_FILE_KINDS:
+            keeping._outbox.forget(item)
+        else:
+            keeping._outbox.end(item)
         keeping._tell(item)
         return True
 

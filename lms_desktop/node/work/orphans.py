@@ -13,10 +13,12 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Final
 
+from msgspec.structs import replace
+
 from lms_desktop.node.consensus.host import Host
 from lms_desktop.node.errors import PeerError, RequestRefused
 from lms_desktop.node.ledger.erasing import file_of
-from lms_desktop.node.ledger.lanes import EntryOutcome
+from lms_desktop.node.ledger.lanes import EntryOutcome, Key
 from lms_desktop.node.links.local import LocalServer
 from lms_desktop.node.links.school_file import ThisMachine
 from lms_desktop.node.machine.loop import end, to_beat
@@ -26,6 +28,7 @@ from lms_desktop.protocol import local
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.peers import ORPHANS_PER_PAGE, GetOrphans, Orphan, OrphanDetails
 from lms_desktop.school import rulebook
+from lms_desktop.school.assignments import AssignmentArchive, AssignmentClose, AssignmentEdit
 from lms_desktop.school.courses import CourseEnrol
 from lms_desktop.school.ledger import AuditRow, Purge
 from lms_desktop.school.orphans import IGNORED, KEEPS_ID, OF_STUDENTS, replacement_lane
@@ -60,23 +63,23 @@ class OrphanTracker:
         self._ledger = host.ledger
         self._outbox = outbox
         self._server = server
-        self._known: dict[
-            int, tuple[int, bytes, int]
-        ] = {}  # command IDs by reference; append-only, for paging
+        self._known: dict[int, Key] = {}  # command IDs by reference; append-only, for paging
         self._pending: dict[int, _Pending] = {}
         self._by_replacement_lane: dict[bytes, int] = {}
         self._enrolments: defaultdict[int, list[int]] = defaultdict(list)  # references by student
-        self._loaded = me.school.epoch <= 1
+        self._amendments: defaultdict[int, list[int]] = defaultdict(list)  # references by assignment
+        self.loaded = me.school.epoch <= 1
+        """Whether this computer's abandoned ledgers have been read. Until then `files` is incomplete."""
         self._caught_up = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
-        host.links.serve(GetOrphans, lambda _, request: self._page(request.start))
+        host.links.serve(GetOrphans, lambda _, request: tuple(map(_without_label, self._page(request.start))))
         server.on(local.ListOrphans, lambda request: self._page(request.start))
         server.on(local.CountOrphans, self._count)
         server.on(local.ReopenLane, self._reopen_lane)
         server.on(local.ValidateCommand, lambda request: self._validate(Envelope.parse(request.envelope)))
 
     def start(self) -> None:
-        if not self._loaded:
+        if not self.loaded:
             self._host.on_applied(self._applied)
             self._task = asyncio.create_task(self._run())
 
@@ -91,10 +94,17 @@ class OrphanTracker:
         """Whether a submission must wait: it would be refused for good until an orphan is restored."""
         if self._me.school.epoch <= 1 or envelope.kind != Submission.KIND:
             return False
-        if not self._loaded:
+        if not self.loaded:
             return True
         submission = decode(Submission, envelope.body)
-        needs = [submission.assignment, *self._enrolments.get(envelope.author, ())]
+        scheduled = "SELECT count(*) FROM school_drafts WHERE draft = ? AND planned NOT NULL"
+        if rulebook.number(self._ledger.db, scheduled, (submission.assignment,)):
+            return True  # its publication was lost, and a storage node is about to repeat it
+        needs = [
+            submission.assignment,
+            *self._amendments.get(submission.assignment, ()),
+            *self._enrolments.get(envelope.author, ()),
+        ]
         if submission.permit is not None:
             needs.append(submission.permit.override)
         return not self._pending.keys().isdisjoint(needs) and self._validate(envelope) != Outcome.ACCEPTED
@@ -108,7 +118,7 @@ class OrphanTracker:
         try:
             await self._add_all(await asyncio.to_thread(read_orphans, self._me.folder, self._me.school))
         finally:
-            self._loaded = True
+            self.loaded = True
         asked: set[int] = set()
         while True:
             for keeper in set(filter(self._host.links.is_online, self._ledger.keepers())) - asked:
@@ -162,6 +172,8 @@ class OrphanTracker:
             self._pending[ref] = _Pending(details, envelope, command, subject)
             for student in command.students if isinstance(command, CourseEnrol) else ():
                 self._enrolments[student].append(ref)
+            if isinstance(command, AssignmentEdit | AssignmentClose | AssignmentArchive):
+                self._amendments[command.assignment].append(ref)
         self._known[ref] = orphan.key
         self._by_replacement_lane[replacement_lane(ref)] = ref
         self._drop_if_resolved(ref)
@@ -172,7 +184,7 @@ class OrphanTracker:
     # --- resolving ---
 
     def _applied(self, _entries: Sequence[Entry], outcomes: Sequence[object]) -> None:
-        if not self._loaded and self._ledger.epoch >= self._me.school.epoch:
+        if not self.loaded and self._ledger.epoch >= self._me.school.epoch:
             self._caught_up.set()
         before = len(self._pending)
         for outcome in outcomes if before else ():
@@ -237,7 +249,7 @@ class OrphanTracker:
     # --- requests ---
 
     def _page(self, start: int) -> tuple[Orphan, ...]:
-        if not self._loaded:
+        if not self.loaded:
             raise RequestRefused("busy", "This computer is still catching up")
         if not self._pending or start >= len(self._known):
             return ()
@@ -270,3 +282,8 @@ class OrphanTracker:
             self._me.school.cluster_id,
         )
         return int(rulebook.foresee(self._ledger.db, envelope.kind, envelope.body, context))
+
+
+def _without_label(orphan: Orphan) -> Orphan:
+    """An outbox label can quote encrypted content, such as the title of a draft."""
+    return orphan if orphan.details is None else replace(orphan, details=replace(orphan.details, label=""))

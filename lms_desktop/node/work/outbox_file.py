@@ -144,13 +144,16 @@ def connect(path: Path) -> sqlite3.Connection:
 
 
 def waiting(folder: Path) -> int:
-    """How many items of a closed outbox have not come to their end; 0 for a damaged one. Raises
+    """How many items of a closed outbox are unfinished or have no other copy; 0 for a damaged one. Raises
     sqlite3.Error."""
     if not (folder / NAME).exists():
         return 0
     try:
         with contextlib.closing(connect(folder / NAME)) as db:
-            (count,) = db.execute("SELECT count(*) FROM outbox_items WHERE ended_ms IS NULL").fetchone()
+            (count,) = db.execute(
+                "SELECT count(*) FROM outbox_items WHERE ended_ms IS NULL OR (state = ? AND tickets = ?)",
+                (str(ItemState.ACCEPTED), encode([])),
+            ).fetchone()
     except sqlite3.DatabaseError as error:
         if not is_damage(error):
             raise

@@ -23,7 +23,7 @@ from lms_desktop.node.work.claiming import Claiming
 from lms_desktop.node.work.delivery import Delivery
 from lms_desktop.node.work.forgetting import Forgetting
 from lms_desktop.node.work.holding import Holding
-from lms_desktop.node.work.keeping import Keeping
+from lms_desktop.node.work.keeping import COURSE_FILE_KINDS, Keeping
 from lms_desktop.node.work.orphans import OrphanTracker
 from lms_desktop.node.work.outbox import Outbox
 from lms_desktop.node.work.outbox_file import Item
@@ -254,11 +254,16 @@ class Work:
         return Wanted(materials, submission_manifests(self._db, after))
 
     def _referenced(self) -> set[bytes] | None:
-        if self._ledger.applied < self._host.raft.commit:
+        if self._ledger.applied < self._host.raft.commit or not self._orphans.loaded:
             return None
         named = {*material_manifests(self._db), *(manifest for manifest, _ in submission_manifests(self._db))}
         named |= self._holding.files() | self._orphans.files()
-        return named | {item.manifest for item in self._outbox.items.values() if item.manifest is not None}
+        for item in self._outbox.items.values():
+            if item.manifest is not None:
+                named.add(item.manifest)
+            elif item.open and item.envelope.kind in COURSE_FILE_KINDS and (file := file_of(item.envelope)):
+                named.add(file[0])
+        return named
 
 
 async def _saved_record(saved: asyncio.Future[Item]) -> OutboxItem:

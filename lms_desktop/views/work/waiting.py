@@ -93,7 +93,10 @@ async def all_waiting(session: Session) -> tuple[Waiting, ...]:
 async def fewest_copies(session: Session) -> int:
     """The lowest number of copies among the person's work that the school is too small to make safe, or 0."""
     items = [item for item in await session.outbox() if item.finished and item.state is ItemState.ACCEPTED]
-    return min((len(item.holders) + 1 for item in items), default=0)
+    if not items:
+        return 0
+    own_copy = 0 if (await session.status()).guest else 1  # a guest computer is wiped at each boot
+    return min(len(item.holders) for item in items) + own_copy
 
 
 def stored_text(copies: int) -> str:

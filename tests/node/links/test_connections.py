@@ -1,11 +1,15 @@
 """One peer is disconnected while the others keep their connections."""
 
 import asyncio
+import socket
+from unittest.mock import Mock
 
 import pytest
+import zmq
 
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.links.admission import AllowList
+from lms_desktop.node.links.connections import IncomingConnections
 from lms_desktop.protocol.consensus import TimeoutNow
 from lms_desktop.protocol.peers import GetRoom
 from tests.node.links.test_transport import Inbox, delivered
@@ -54,3 +58,17 @@ def test_only_the_unwanted_peer_loses_its_connections(how: str) -> None:
             assert set(broken) == {3}
 
     asyncio.run(scenario())
+
+
+def test_a_late_message_does_not_disconnect_the_next_user_of_its_descriptor() -> None:
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        socket.create_connection(server.getsockname()) as bystander,
+        server.accept()[0] as accepted,
+    ):
+        connections = IncomingConnections(server.getsockname()[1])
+        properties = {zmq.SRCFD: accepted.fileno(), "Peer-Address": "127.0.0.2"}
+        connections.record(b"banned", [Mock(bytes=b"route", get=properties.get)])
+        connections.close(b"banned")
+        accepted.sendall(b"x")
+        assert bystander.recv(1) == b"x"
