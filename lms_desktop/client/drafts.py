@@ -47,9 +47,13 @@ class TypedText(Record):
 
 
 class TypedForm(Record):
-    """What was typed and chosen in a form's fields, by their names."""
+    """What was typed and chosen in a form's fields, by their names.
+
+    `bases` holds what the text fields among them contained before they were edited.
+    """
 
     fields: Annotated[tuple[tuple[str, str], ...], Meta(max_length=1000)]
+    bases: Annotated[tuple[tuple[str, str], ...], Meta(max_length=1000)] = ()
 
 
 class _Draft(Record):

@@ -125,3 +125,15 @@ def test_a_file_chosen_alone_keeps_the_folder_that_the_assignment_names(tmp_path
 def test_deeply_nested_packages_keep_their_folders(tmp_path: Path) -> None:
     name = "package/" * 25 + "Main.java"
     assert names(choose(write_tree(tmp_path / "p", name))) == {name}
+
+
+@pytest.mark.parametrize("chosen", ["p (1)", "p/sub", "outer"])
+def test_a_file_included_before_is_updated_whichever_folder_is_chosen(tmp_path: Path, chosen: str) -> None:
+    for root in ("p", "p (1)", "outer/p"):
+        write_tree(tmp_path / root, "sub/main.py sub/Given.class sub/Other.class")
+    path, submitted = tmp_path / chosen, "p/sub/main.py p/sub/Given.class"
+    answers = {each.path: each.options[0] for each in choose(path, submitted=submitted).ambiguous}
+    selection = select(
+        [path], beside=(), submitted=submitted.split(), asked=(), placements=answers, include=()
+    )
+    assert {name.rpartition("/")[2] for name in names(selection)} == {"main.py", "Given.class"}

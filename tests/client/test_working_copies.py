@@ -12,6 +12,7 @@ from lms_desktop.client.work import private, working_copies
 from lms_desktop.trust.errors import SealError
 from lms_desktop.trust.file_encryption import decrypt_file, encrypt_file
 from lms_desktop.trust.primitives import SEAL_OVERHEAD, SealingKey
+from tests.client.folders import write_tree
 
 
 def user(data: Path, number: int, key: int) -> Any:
@@ -130,3 +131,55 @@ def test_encryption_round_trips_and_detects_truncation(mia: Any, size: int) -> N
     assert plain.getvalue() == bytes(size)
     with pytest.raises(SealError):
         decrypt_file(key, io.BytesIO(encrypted.getvalue()[:-SEAL_OVERHEAD]), plain)
+
+
+def test_edited_file_keeps_its_siblings_until_it_is_deleted(tmp_path: Path, mia: Any, sheet: Path) -> None:
+    working_copies.add(sheet.parents[1], "week/look.css", b"color: red")
+    sheet.write_bytes(b"Mars")
+    for _sign_in in range(2):
+        sweep(tmp_path)
+        assert not readable(tmp_path, b"color: red")
+        assert restored(mia) == {"week/planets.txt": b"Mars"}
+        assert sheet.with_name("look.css").read_bytes() == b"color: red"
+    sweep(tmp_path)
+    sheet.with_name("look.css").write_bytes(b"blue")
+    assert restored(mia) == {"week/planets.txt": b"Mars", "week/look.css": b"blue"}
+    working_copies.add(sheet.parents[1], "unchanged.txt", b"as given")
+    working_copies.delete(working_copies.edited(mia))
+    sweep(tmp_path)
+    assert not list(tmp_path.rglob("*.enc"))
+
+
+def test_edits_after_a_key_reset_are_encrypted_to_the_new_key(tmp_path: Path, sheet: Path) -> None:
+    reset = user(tmp_path, 1, 3)
+    working_copies.restore(reset)
+    sheet.write_bytes(b"Mars")
+    sweep(tmp_path)
+    assert restored(reset) == {"week/planets.txt": b"Mars"}
+
+
+def test_generated_files_are_listed_last_and_need_no_reminder(mia: Any, sheet: Path) -> None:
+    sheet.write_bytes(b"Mars")
+    os.utime(sheet, (1_700_000_000, 1_700_000_000))
+    write_tree(sheet.parent, "__pycache__/a.pyc .idea/workspace.xml Thumbs.db")
+    files = working_copies.edited(mia)
+    assert files[0].path == sheet
+    assert [file.needs_reminder for file in files] == [True, False, False, False]
+
+
+def test_read_only_file_is_removed_where_that_prevents_deletion(
+    tmp_path: Path, mia: Any, sheet: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    unlink = Path.unlink
+
+    def unlink_like_windows(path: Path, missing_ok: bool = False) -> None:
+        if path.exists() and not path.stat().st_mode & 0o200:
+            raise PermissionError
+        unlink(path, missing_ok)
+
+    monkeypatch.setattr(Path, "unlink", unlink_like_windows)
+    sheet.write_bytes(b"Mars")
+    sheet.chmod(0o400)
+    sweep(tmp_path)
+    assert not sheet.exists()
+    assert restored(mia) == {"week/planets.txt": b"Mars"}

@@ -25,7 +25,7 @@ from lms_desktop.client.sealed import SUBMISSION, FileListRef, WorkDetails, seal
 from lms_desktop.client.session import LanePlace, Session, refusal
 from lms_desktop.client.work.assignment import assignment_of
 from lms_desktop.client.work.claims import nonce_of
-from lms_desktop.client.work.selection import select
+from lms_desktop.client.work.selection import ChosenFolder, select
 from lms_desktop.client.work.work import OpenedWork, own_details
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school import limits
@@ -71,11 +71,12 @@ class HandInStep:
 @dataclass(frozen=True, slots=True)
 class CheckedWork:
     """Files that can be handed in together, by their names. `refused` tells of each that cannot, and is left
-    out; `last` are those of the version that counts, if there is one. The assignment says what is `asked`
+    out; `last` are those of the `previous` version, if there is one. The assignment says what is `asked`
     for, and how many bytes they may have at the `largest`; `given` are the files that came with it.
 
     `excluded` are generated files that the student can still include. The student must be asked about the
     `ambiguous` paths. `last_unavailable` means that the previous version's files could not be listed.
+    `added` names the files that have appeared in the chosen `folders` since the last check.
     """
 
     files: tuple[Preflight, ...]
@@ -87,6 +88,9 @@ class CheckedWork:
     excluded: tuple[Excluded, ...] = ()
     ambiguous: tuple[Ambiguity, ...] = ()
     last_unavailable: bool = False
+    previous: SubmissionRow | None = None
+    folders: tuple[ChosenFolder, ...] = ()
+    added: tuple[str, ...] = ()
 
     @property
     def size(self) -> int:
@@ -95,7 +99,7 @@ class CheckedWork:
 
     @property
     def dropped(self) -> tuple[WorkFile, ...]:
-        """Those of the version that counts that are not among them, by their names."""
+        """Those of the previous version that are not among them, by their names."""
         names = {folded(name) for each in self.files for name in (each.file.name, each.replaces)}
         return tuple(file for file in self.last if folded(file.name) not in names)
 
@@ -123,7 +127,8 @@ class CheckedWork:
     @property
     def identical(self) -> bool:
         """Whether they are what counts already."""
-        return bool(self.last) and tuple(each.file for each in self.files) == self.last
+        withdrawn = self.previous is not None and self.previous.withdrawn is not None
+        return bool(self.last) and not withdrawn and tuple(each.file for each in self.files) == self.last
 
 
 class Unfinished(Record):
@@ -147,6 +152,7 @@ async def check(
     beside: Sequence[Preflight] = (),
     placements: Mapping[Path, Placement] | None = None,
     include: Sequence[Excluded] = (),
+    folders: Sequence[ChosenFolder] = (),
 ) -> CheckedWork:
     """Check files and folders before they are submitted.
 
@@ -157,6 +163,7 @@ async def check(
         beside: Files chosen earlier. They are checked again, unless a new file replaces them.
         placements: The student's answers to `CheckedWork.ambiguous`.
         include: Entries of `CheckedWork.excluded` to submit after all.
+        folders: Folders chosen earlier. Without `paths` and `include`, their new files are added.
 
     Raises:
         BadFile: No file can be submitted.
@@ -172,12 +179,17 @@ async def check(
         asked=content.asked,
         placements=placements or {},
         include=include,
+        folders=folders,
     )
     found = [_wanted(each, content) for each in selection.files]
     files = [each for each in found if isinstance(each, Preflight)]
     refused = tuple(each for each in found if isinstance(each, BadFile))
     checked = dataclasses.replace(
-        previous, refused=refused, excluded=tuple(selection.excluded), ambiguous=tuple(selection.ambiguous)
+        previous,
+        refused=refused,
+        excluded=tuple(selection.excluded),
+        ambiguous=tuple(selection.ambiguous),
+        folders=tuple(selection.folders.values()),
     )
     if not files and (checked.excluded or checked.ambiguous):
         return checked
@@ -189,16 +201,29 @@ async def check(
     )
 
 
+async def recheck(session: Session, *, assignment: int, checked: CheckedWork) -> CheckedWork:
+    """Bring a selection up to date with the disk, including new files in its folders. Raises as `check`."""
+    current = await check(
+        session, assignment=assignment, paths=(), beside=checked.files, folders=checked.folders
+    )
+    listed = {each.place for each in checked.files}
+    return dataclasses.replace(
+        current,
+        excluded=tuple(dict.fromkeys([*checked.excluded, *current.excluded])),
+        added=tuple(each.file.name for each in current.files if each.place not in listed),
+    )
+
+
 async def previous_work(session: Session, *, assignment: int) -> CheckedWork:
-    """Return an empty selection; `keep_others` fills it with the previous version's files."""
+    """Return an empty selection; `keep_others` fills it with the last version, even a withdrawn one."""
     content = (await assignment_row(session, assignment)).content
     given = content.files.files if content.files is not None else ()
     empty = CheckedWork((), (), (), content.asked, content.largest, given)
     last = await _last_version(session, assignment)
-    if last is None or last.withdrawn is not None:
+    if last is None:
         return empty
     try:
-        return dataclasses.replace(empty, last=(await own_details(session, last)).files)
+        return dataclasses.replace(empty, last=(await own_details(session, last)).files, previous=last)
     except (CannotOpen, NodeRefused):  # must not keep the student from submitting
         return dataclasses.replace(empty, last_unavailable=True)
 

@@ -17,11 +17,13 @@ from lms_desktop.client.files.scanning import Excluded
 from lms_desktop.client.session import Session
 from lms_desktop.client.work import submit, working_copies
 from lms_desktop.client.work.assignment import assignment_of
+from lms_desktop.client.work.selection import ChosenFolder
 from lms_desktop.school.submissions import Submission, SubmissionRow
 from lms_desktop.trust.wire import Record
 
 TEXT = "text/"
 """Prefix of the draft that holds a typed answer; the assignment's number follows."""
+_TEXT_BASE = "text-base/"
 _SELECTION = "selection/"
 _MAX_EXCLUDED = 2_000
 _PackedExcluded = tuple[tuple[bytes, bytes, str], ...]
@@ -36,6 +38,7 @@ class SelectionDraft(Record):
         typed: Path of the PDF that was generated from a typed answer, or empty.
         unchecked: Paths that were still being checked when the student left the page.
         excluded: The excluded files, from `pack_excluded`.
+        folders: The folders that the files came from.
     """
 
     files: Annotated[tuple[Preflight, ...], Meta(max_length=10_000)]
@@ -43,6 +46,7 @@ class SelectionDraft(Record):
     typed: bytes = b""
     unchecked: Annotated[tuple[bytes, ...], Meta(max_length=10_000)] = ()
     excluded: Annotated[_PackedExcluded, Meta(max_length=_MAX_EXCLUDED)] = ()
+    folders: Annotated[tuple[ChosenFolder, ...], Meta(max_length=10_000)] = ()
 
     def unpack_excluded(self) -> tuple[Excluded, ...]:
         """Return the excluded files."""
@@ -50,6 +54,17 @@ class SelectionDraft(Record):
             Excluded(os.fsdecode(name), Path(os.fsdecode(path)), Generated[reason])
             for name, path, reason in self.excluded
         )
+
+
+class _TextBase(Record):
+    """The latest submitted version when an answer was typed. A later one supersedes the answer."""
+
+    version: int
+
+
+async def mark_typed(session: Session, assignment: int, version: int) -> None:
+    """Record that the typed answer is newer than a submitted version. Raises DocumentFailed."""
+    await in_order(session.drafts.keep, f"{_TEXT_BASE}{assignment}", _TextBase(version))
 
 
 def pack_excluded(excluded: Sequence[Excluded]) -> _PackedExcluded:
@@ -100,7 +115,10 @@ async def titles(session: Session) -> dict[int, str]:
             for item in await session.pending()
             if item.kind == Submission.KIND
         }
-        assignments |= {number for number in typed - sending if not await _latest_version(session, number)}
+        for number in typed - sending:
+            base = await in_order(session.drafts.load, f"{_TEXT_BASE}{number}", _TextBase)
+            if await _latest_version(session, number) <= (base.version if base else 0):
+                assignments.add(number)
     result = {}
     for assignment in sorted(assignments):
         try:

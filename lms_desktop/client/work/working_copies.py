@@ -5,7 +5,7 @@
     vault/USER/NAME/owner       the user's X25519 public key
     vault/USER/NAME/original    fingerprints of the files as the app wrote them
     vault/USER/NAME/exported    fingerprints of edits that were submitted or saved elsewhere
-    vault/USER/NAME/*.enc       edited files, encrypted to the owner
+    vault/USER/NAME/*.enc       edited files and their unchanged siblings, encrypted to the owner
 
 While the owner is signed out, `sweep` encrypts edited files and removes the plaintext. It needs no secret
 key. The empty directories remain, so that a program that is still running can save again. `restore` puts the
@@ -17,9 +17,11 @@ import filecmp
 import hashlib
 import logging
 import os
+import stat
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -29,6 +31,7 @@ from lms_desktop import files
 from lms_desktop.client.errors import DocumentFailed
 from lms_desktop.client.files import open_files
 from lms_desktop.client.files.documents import write_file
+from lms_desktop.client.files.generated import Generated, generated_files, is_os_metadata
 from lms_desktop.client.session import Session
 from lms_desktop.translation import _
 from lms_desktop.trust.errors import SealError, TrustError
@@ -52,12 +55,19 @@ class EditedFile:
         name: Its POSIX path within the working copy.
         saved_at: Modification time, in seconds since the epoch.
         exported: This content was submitted or saved elsewhere.
+        generated: A tool wrote it, such as a cache or build output.
     """
 
     path: Path
     name: str
     saved_at: float
     exported: bool
+    generated: bool
+
+    @property
+    def needs_reminder(self) -> bool:
+        """Whether this is the user's own work and exists nowhere else."""
+        return not (self.exported or self.generated)
 
 
 def create(session: Session, source: bytes) -> Path:
@@ -107,16 +117,21 @@ def add(folder: Path, name: str, data: bytes) -> bool:
 
 
 def edited(session: Session) -> list[EditedFile]:
-    """Return the user's edited files, the most recently saved first."""
+    """Return the user's edited files, the most recently saved first and generated ones last."""
     result = []
     for folder in session.private.glob(f"{PREFIX}*"):
         original, exported = _recorded(folder, "original"), _recorded(folder, "exported")
-        for name, path in _documents(folder):
+        documents = dict(_documents(folder))
+        kinds = generated_files(documents)
+        for name, path in documents.items():
+            generated = is_os_metadata(name) or kinds.get(name) not in (None, Generated.CONFIG)
             with contextlib.suppress(OSError):  # it is being saved right now
                 fingerprint = _fingerprint(name, _sha256(path))
                 if fingerprint not in original:
-                    result.append(EditedFile(path, name, path.stat().st_mtime, fingerprint in exported))
-    return sorted(result, key=lambda file: -file.saved_at)
+                    result.append(
+                        EditedFile(path, name, path.stat().st_mtime, fingerprint in exported, generated)
+                    )
+    return sorted(result, key=lambda file: (file.generated, -file.saved_at))
 
 
 def mark_exported(session: Session, contents: Iterable[tuple[Path, bytes]]) -> None:
@@ -141,7 +156,7 @@ def delete(chosen: Sequence[EditedFile]) -> None:
     """Delete edited files at their owner's request. Raises DocumentFailed."""
     for file in chosen:
         with _disk_errors(file.path):
-            files.remove(file.path, missing_ok=True)
+            _remove(file.path)
 
 
 def modification_times(session: Session) -> dict[Path, float]:
@@ -187,9 +202,12 @@ def restore(session: Session) -> None:
         for owner in list(_vaults(session.private).glob("*/owner")):
             folder = session.private / owner.parent.name
             _claim(folder)
+            if files.read(owner) != key.public:  # after a key reset
+                write_file(owner, key.public)
+            original = _recorded(folder, "original")
             for encrypted in sorted(owner.parent.glob("*.enc"), reverse=True):  # the latest save first
                 try:
-                    _restore_file(encrypted, folder, key)
+                    _restore_file(encrypted, folder, key, original)
                 except TrustError:
                     log.warning("a file in %s is damaged or encrypted to an earlier key", folder.name)
                 except OSError as error:
@@ -209,26 +227,49 @@ def _sweep_folder(folder: Path, settle_s: float) -> None:
             files.remove_folder(vault)
         return
     original, in_use = _recorded(folder, "original"), bool(open_files.being_edited(documents.values()))
+    has_edits = any(_is_edited(folder, name, original) for name in documents)
+    versions = defaultdict(set)
+    for encrypted in vault.glob("*.enc"):
+        versions[encrypted.name.partition("-")[0]].add(encrypted)
     for name, path in documents.items():
         try:
-            before, stays = path.stat(), in_use
-            if _fingerprint(name, _sha256(path)) not in original:
-                stays = stays or abs(time.time() - before.st_mtime) < settle_s
-                _encrypt(folder, name, before, overwrite=not stays)
+            before, is_edited = path.stat(), _is_edited(folder, name, original)
+            stays = in_use or (is_edited and abs(time.time() - before.st_mtime) < settle_s)
+            stem = _fingerprint(name, b"")[:16]
+            if is_edited:
+                target = vault / f"{stem}-{max(before.st_mtime_ns, 0):020}.enc"
+                if not (stays and target.exists()):
+                    _encrypt(folder, name, before, target)
+                # Keep the first version as well as the latest: a save after sign-out may be the next user's.
+                for superseded in sorted(versions[stem] - {target})[1:]:
+                    files.remove(superseded)
+            elif has_edits and not stays:  # an edited page still needs its style sheet
+                _encrypt(folder, name, before, vault / f"-{stem}.enc")  # sorts as older than any edit
             after = path.stat()
             if not stays and (before.st_mtime_ns, before.st_size) == (after.st_mtime_ns, after.st_size):
-                files.remove(path)
+                _remove(path)
         except OSError as error:
             log.warning("cannot encrypt a file in %s yet: %s", folder.name, error.strerror)
-    if not any(_documents(folder)):
+    if not any(_documents(folder)) and not any(vault.glob("*.enc")):
         files.remove(vault / "original", missing_ok=True)
 
 
-def _encrypt(folder: Path, name: str, status: os.stat_result, *, overwrite: bool) -> None:
-    vault, stem = _vault(folder), _fingerprint(name, b"")[:16]
-    target, partial = vault / f"{stem}-{max(status.st_mtime_ns, 0):020}.enc", vault / "partial"
-    if target.exists() and not overwrite:
-        return
+def _is_edited(folder: Path, name: str, original: Set[str]) -> bool:
+    try:
+        return _fingerprint(name, _sha256(folder / name)) not in original
+    except OSError:
+        return True
+
+
+def _remove(path: Path) -> None:
+    with contextlib.suppress(OSError):  # Windows does not delete read-only files, such as Git's objects
+        path.chmod(path.stat().st_mode | stat.S_IWRITE)
+    files.remove(path, missing_ok=True)
+
+
+def _encrypt(folder: Path, name: str, status: os.stat_result, target: Path) -> None:
+    vault = _vault(folder)
+    partial = vault / "partial"
     with (folder / name).open("rb") as source, partial.open("wb") as sink:
         encrypt_file(files.read(vault / "owner"), os.fsencode(name), source, sink)
         sink.flush()
@@ -236,12 +277,9 @@ def _encrypt(folder: Path, name: str, status: os.stat_result, *, overwrite: bool
     _copy_metadata(status, partial)
     files.replace(partial, target)
     _sync_directory(vault)
-    # Keep the first version as well as the latest: a save after sign-out may be the next user's.
-    for superseded in sorted(set(vault.glob(f"{stem}-*.enc")) - {target})[1:]:
-        files.remove(superseded)
 
 
-def _restore_file(encrypted: Path, folder: Path, key: SealingKey) -> None:
+def _restore_file(encrypted: Path, folder: Path, key: SealingKey, original: Set[str]) -> None:
     partial = encrypted.with_name("partial")
     try:
         with encrypted.open("rb") as source, partial.open("wb") as sink:
@@ -251,7 +289,10 @@ def _restore_file(encrypted: Path, folder: Path, key: SealingKey) -> None:
         path = folder / name
         if "\0" in name or folder.resolve() not in path.resolve().parents:  # anyone can encrypt to the owner
             raise SealError("The file name leads out of its folder.")
-        if not (path.exists() and filecmp.cmp(path, partial, shallow=False)):
+        redundant = path.exists() and (
+            filecmp.cmp(path, partial, shallow=False) or _fingerprint(name, _sha256(partial)) in original
+        )
+        if not redundant:
             if path.exists():
                 path = _unused(path.with_stem(_("{name} (earlier version)").format(name=path.stem[:50])))
             path.parent.mkdir(parents=True, exist_ok=True)

@@ -425,13 +425,15 @@ class SolutionsField(QWidget):
     """Says of which assignment of the course a material has the solutions, and whether the tutor may quote
     them already."""
 
+    draft_changed = Signal()
+
     def __init__(self, dialog: PublishDialog, course: int, was: Solutions | None) -> None:
         super().__init__()
         name = dialog.objectName()
+        self.setObjectName(f"{name}.solutions_field")
         self._dialog = dialog
         self._course = course
         self._was = was
-        self._loaded = False
         self._deadlines: dict[int, int] = {}
         self.of = DropDown(f"{name}.solutions", _("Solutions of an assignment"))
         self.of.addItem(_("None"), None)
@@ -440,33 +442,44 @@ class SolutionsField(QWidget):
             f"{name}.opened",
             _("The tutor may quote these solutions now"),
         )
-        self.opened.setChecked(was is not None and was.opened)
+        self._select(was)
         self._why = label(
             _("Students and the tutor cannot read solutions until you release them."), "small", wrap=True
         )
         self.setLayout(column(field(_("Sol&utions of"), self.of), self.opened, self._why, gap=6))
         self.of.currentIndexChanged.connect(lambda _: self._show())
+        self.of.currentIndexChanged.connect(self.draft_changed)
+        self.opened.toggled.connect(self.draft_changed)
         self._show()
         dialog.tasks.start(self._load(), on_error=dialog.show_problem)
 
     @property
     def value(self) -> Solutions | None:
         """What is chosen."""
-        if not self._loaded:
-            return self._was
         assignment = self.of.currentData()
         return None if assignment is None else Solutions(assignment, self.opened.isChecked())
+
+    def draft_text(self) -> str:
+        """Return the choice as JSON. It holds the assignment's ID, because titles change and repeat."""
+        return msgspec.json.encode(self.value).decode()
+
+    def restore_draft(self, text: str) -> None:
+        """Apply the choice from `draft_text` at once, even if the assignments have not been loaded."""
+        self._select(msgspec.json.decode(text, type=Solutions | None))
+
+    def _select(self, solutions: Solutions | None) -> None:
+        if solutions is not None and self.of.findData(solutions.assignment) < 0:
+            self.of.addItem(_("Assignment"), solutions.assignment)
+        self.opened.setChecked(solutions is not None and solutions.opened)
+        self.of.setCurrentIndex(0 if solutions is None else self.of.findData(solutions.assignment))
 
     async def _load(self) -> None:
         course = await courses_api.course_page(self._dialog.session, course=self._course)
         titles = assignment_titles(course.assignments, course.drafts)
-        if self._was is not None:
-            titles.setdefault(self._was.assignment, _("A removed assignment"))
+        for solutions in filter(None, (self._was, self.value)):
+            titles.setdefault(solutions.assignment, _("A removed assignment"))
         self._deadlines = course.last_deadlines
         self.of.renew((title, number) for number, title in titles.items())
-        if self._was is not None:
-            self.of.setCurrentIndex(max(self.of.findData(self._was.assignment), 0))
-        self._loaded = True
         self._show()
 
     def _show(self) -> None:

@@ -49,7 +49,7 @@ async def reminders(session: Session) -> Reminders:
     return Reminders(
         assignments,
         sorted(path.name for path in still_open),
-        [file.name for file in edited if not file.exported and file.path not in still_open],
+        [file.name for file in edited if file.needs_reminder and file.path not in still_open],
     )
 
 

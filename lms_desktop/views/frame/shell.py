@@ -330,7 +330,7 @@ class Shell(QWidget):
 
     async def _load_edited(self) -> list[working_copies.EditedFile]:
         files = await asyncio.to_thread(working_copies.edited, self.session)
-        before, self._edited = self._edited, sum(not file.exported for file in files)
+        before, self._edited = self._edited, sum(file.needs_reminder for file in files)
         if before != self._edited:
             self.refresh_status()
         return files

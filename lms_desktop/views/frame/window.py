@@ -505,6 +505,9 @@ class AppWindow(QWidget):
             return
         self._close_dialogs()
         if self.shell is not None:
+            # Encrypting a large project takes a while, and its owner may already have walked away.
+            self.show_view(EmptyState("clock", _("Signing out ...")))
+            self._idle.stop()
             await self.shell.put_away()
         await self._tidy(self.session)
         await self.copies.release()

@@ -2,7 +2,7 @@
 
 Esc, the close button, navigation, lock, sign-out, quitting and crashes all keep the draft. A form uses
 `KeptForm`, a single text field with `KeptText`. A custom widget takes part in a form by providing the signal
-`draft_changed` and the methods `draft_text() -> str` and `restore_draft(text)`.
+`draft_changed` and the methods `draft_text() -> str` and `restore_draft(text)`, which cover its children too.
 """
 
 from __future__ import annotations
@@ -169,13 +169,17 @@ class KeptForm(QObject):
         self._form = form
         self._context = context
         self._name = f"form/{form.objectName()}/{name}"
+        custom = [child for child in form.findChildren(QWidget) if _accessor(child) is _CUSTOM]
         self._fields: dict[str, tuple[Any, _Kept]] = {
             field.objectName(): (field, kept)
             for field in only or (form, *form.findChildren(QWidget))
-            if field.window() is form.window() and (kept := _accessor(field)) is not None
+            if field.window() is form.window()
+            and (kept := _accessor(field)) is not None
+            and not any(parent is not field and parent.isAncestorOf(field) for parent in custom)
         }
         self._initial = self._texts()
         self._pending: dict[str, str] = {}  # stored values for fields whose choices are still loading
+        self._bases: dict[str, str] = {}  # of the restored draft; see `TypedForm`
         self._loaded = False
         self._stopped = False
         self._announced = False
@@ -210,7 +214,7 @@ class KeptForm(QObject):
         """Delete the draft; the current values count as unchanged. Also works once the form is gone."""
         if self._active:
             self._timer.stop()
-            self._initial, self._pending = self._texts(), {}
+            self._initial, self._pending, self._bases = self._texts(), {}, {}
         self._context.later(self._write({}))
 
     @property
@@ -232,6 +236,7 @@ class KeptForm(QObject):
             self._name = ""  # never overwrite a draft that could not be read
             raise
         self._pending = dict(draft.fields) if draft else {}
+        self._bases = dict(draft.bases) if draft else {}
         self._loaded = True
         running = set(loading)
         while self._active:
@@ -261,8 +266,17 @@ class KeptForm(QObject):
             self._announced = True
             self.restored.emit()
             if isinstance(self._form, Dialog):
-                self._form.body.insertWidget(0, Banner(_("Your unsaved changes were restored."), "accent"))
+                self._form.body.insertWidget(0, self._restored_banner())
                 self._form.fit()
+
+    def _restored_banner(self) -> Banner:
+        if all(self._initial.get(name, base) == base for name, base in self._bases.items()):
+            return Banner(_("Your unsaved changes were restored."), "accent")
+        text = _(
+            "Your unsaved changes were restored, but a newer version has been saved since. "
+            "Saving replaces it; Discard keeps it."
+        )
+        return Banner(text, "warning")
 
     def _on_change(self, *_value: object) -> None:
         if self._active:
@@ -296,7 +310,12 @@ class KeptForm(QObject):
     async def _write(self, changes: dict[str, str]) -> None:
         drafts = self._context.session.drafts
         if self._name and changes:
-            await in_order(drafts.keep, self._name, TypedForm(tuple(changes.items())))
+            bases = tuple(
+                (name, self._bases.get(name, self._initial[name]))
+                for name, (_field, kept) in self._fields.items()
+                if name in changes and kept.kind in (QLineEdit, QPlainTextEdit)
+            )
+            await in_order(drafts.keep, self._name, TypedForm(tuple(changes.items()), bases))
         elif self._name:
             await in_order(drafts.forget, self._name)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
 from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -14,7 +15,7 @@ from PySide6.QtWidgets import QMenu, QPlainTextEdit, QWidget
 
 from lms_desktop import files
 from lms_desktop.client.courses.asked import hint, in_words, is_asked, is_blank
-from lms_desktop.client.errors import BadFile, BadInput, ClientError
+from lms_desktop.client.errors import BadFile, ClientError, DocumentFailed
 from lms_desktop.client.files import making
 from lms_desktop.client.files.file_names import in_short
 from lms_desktop.client.files.generated import generated_files
@@ -266,7 +267,7 @@ class HandIn(Card):
         anything = _("Files of any kind, several at once or a folder. They are handed in as they are.")
         self._how.setText(hint(content.asked) if content.asked else anything)
         self._how.setVisible(bool(self._how.text()))
-        self._previous.setVisible(self._page is not None and self._page.standing is not None)
+        self._previous.setVisible(self._page is not None and bool(self._page.versions))
         self._type.setVisible(is_asked(content.asked, MADE))
 
     def _show_idle(self, page: AssignmentDetails) -> None:
@@ -288,38 +289,41 @@ class HandIn(Card):
     async def _restore(self) -> None:
         """Show the files that were chosen earlier, as they are now."""
         selection = (await unsubmitted.selections(self.session)).get(self._assignment)
-        if selection is None:
+        if selection is None or self._checking is not None:
             return
-        if selection.files:
-            await self._restore_files(selection)
+        if selection.files:  # as a check, so that files dropped meanwhile cannot overwrite the selection
+            await self._start_check(self._restore_files(selection))
         if selection.unchecked:
             self.take([Path(os.fsdecode(path)) for path in selection.unchecked])
             await self._remember(self._checked)
 
     async def _restore_files(self, selection: unsubmitted.SelectionDraft) -> None:
+        with contextlib.suppress(DocumentFailed):  # the check names the files that are missing
+            await asyncio.to_thread(working_copies.restore, self.session)  # sign-in may still be decrypting
+        checked = api.CheckedWork(
+            selection.files, excluded=selection.unpack_excluded(), folders=selection.folders
+        )
         try:
-            checked = await api.check(
-                self.session, assignment=self._assignment, paths=(), beside=selection.files
-            )
-        except (BadFile, BadInput) as error:  # keep the selection: a USB stick may only be unplugged
+            checked = await api.recheck(self.session, assignment=self._assignment, checked=checked)
+            self._end_check()
+        except ClientError as error:  # keep the selection: a USB stick may only be unplugged
             self._on_bad_file(error)
-            checked = api.CheckedWork(selection.files)
         if self._checked is None and self._following is None and not self._saving:
             self._typed = Path(os.fsdecode(selection.typed)) if selection.typed else None
-            self.show_checked(replace(checked, excluded=selection.unpack_excluded()), restored=True)
+            self.show_checked(checked, restored=True)
 
     async def _remember(self, checked: api.CheckedWork | None, unchecked: Sequence[Path] = ()) -> None:
         chosen = () if checked is None or checked.identical else checked.files
         if not (chosen or unchecked):
             await unsubmitted.forget(self.session, self._assignment)
         else:
-            version = max((row.number for row in self._page.versions), default=0) if self._page else 0
             selection = unsubmitted.SelectionDraft(
                 chosen,
-                version,
+                self._latest_version,
                 os.fsencode(self._typed or ""),
                 tuple(map(os.fsencode, unchecked)),
                 unsubmitted.pack_excluded(checked.excluded if checked else ()),
+                checked.folders if checked else (),
             )
             await unsubmitted.save(self.session, self._assignment, selection)
         self.context.refresh_status()
@@ -354,13 +358,14 @@ class HandIn(Card):
         self._unchecked = paths
         self._start_check(self._check(paths, placements or {}, include))
 
-    def _start_check(self, work: Coroutine[Any, Any, None]) -> None:
+    def _start_check(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         self.problem.say(_("The files are checked ..."), "accent")
         self._cancel.show()
         self.setFocus()  # what is disabled would hand it to the sidebar
-        for widget in (self._choice, self._review, self.submit):
+        for widget in (self._choice, self._review, self._edited, self.submit):
             widget.setEnabled(False)
         self._checking = self.tasks.start(work, key="check", on_error=self._on_bad_file)
+        return self._checking
 
     def _cancel_check(self) -> None:
         if self._checking is not None:
@@ -378,6 +383,7 @@ class HandIn(Card):
             beside=before.files if before else (),
             placements=placements,
             include=include,
+            folders=before.folders if before else (),
         )
         if checked.ambiguous:
             self._end_check()
@@ -411,12 +417,12 @@ class HandIn(Card):
         self._cancel.hide()
         self._choice.setEnabled(True)
         self._review.setEnabled(True)
+        self._edited.setEnabled(True)
         self._enable()
 
     async def _with_previous(self, checked: api.CheckedWork) -> api.CheckedWork:
         """Add the previous version's files that are not replaced."""
-        standing = self._page.standing if self._page is not None else None
-        if standing is None or not checked.dropped:
+        if checked.previous is None or not checked.dropped:
             return checked
         folder = await private.new_folder(self.session, private.MADE)
         self._made.append(folder)
@@ -426,7 +432,7 @@ class HandIn(Card):
             self.problem.say(text.format(done=size_text(done), total=size_text(total)), "accent")
 
         return await api.keep_others(
-            self.session, version=standing, checked=checked, folder=folder, on_progress=progress
+            self.session, version=checked.previous, checked=checked, folder=folder, on_progress=progress
         )
 
     async def _show_previous(self) -> None:
@@ -474,7 +480,13 @@ class HandIn(Card):
             PartsDialog(self, self.context, paths, self._name(), self._take_made).open()
 
     def _write_text(self) -> None:
+        if self._latest_version:
+            self.context.later(unsubmitted.mark_typed(self.session, self._assignment, self._latest_version))
         TextDialog(self, self.context, self._name(), self._text_name, self._take_typed).open()
+
+    @property
+    def _latest_version(self) -> int:
+        return max((row.number for row in self._page.versions), default=0) if self._page else 0
 
     @property
     def _text_name(self) -> str:
@@ -632,13 +644,14 @@ class HandIn(Card):
 
     async def _look_again(self, checked: api.CheckedWork, error: BadFile) -> None:
         """A file is not as it was: show how all are now, so that nothing has to be chosen anew."""
-        of = self._assignment
         try:
-            again = await api.check(self.session, assignment=of, paths=(), beside=checked.files)
-            self.show_checked(replace(again, excluded=checked.excluded))
-        except ClientError:  # none is there any more
+            self.show_checked(await api.recheck(self.session, assignment=self._assignment, checked=checked))
+        except BadFile:  # none is there any more
             self.start_over()
             self._on_bad_file(error)
+            return
+        except ClientError as other:
+            self._on_bad_file(other)
             return
         text = _("{problem} The files were looked at again: submit them when they are finished.")
         self.problem.say(text.format(problem=f"{error.where}: {error.what}"))
@@ -801,6 +814,8 @@ def _selection_findings(checked: api.CheckedWork) -> Iterator[tuple[str, str, st
     """How the selection differs from what the student chose."""
     if other_names := renamed(checked.files):
         yield "info", "accent", other_names
+    if added := {each.file.name for each in checked.files}.intersection(checked.added):
+        yield "info", "accent", _("New in your folder: {names}").format(names=in_short(sorted(added)))
     if kept := [each.file.name for each in checked.files if each.kept]:
         yield "info", "accent", _("Kept from your last version: {names}").format(names=in_short(kept))
     if dropped := checked.dropped:

@@ -208,7 +208,7 @@ async def _local_work_text(session: Session) -> str:
         text = _("Not submitted yet: {names}. Your instructor cannot see this work.")
         lines.append(text.format(names=in_short(list(titles.values()))))
     edited = await asyncio.to_thread(working_copies.edited, session)
-    if names := [file.name for file in edited if not file.exported]:
+    if names := [file.name for file in edited if file.needs_reminder]:
         text = _("Only on this computer: {names}. See “Edited files” in the menu under your name.")
         lines.append(text.format(names=in_short(names)))
     return "\n".join(lines)
