@@ -37,6 +37,7 @@ Seat = Callable[[str], Actor]
 WITHOUT_AUTOSAVE = {
     **dict.fromkeys(("BankDialog", "DoctorDialog", "PaletteDialog"), "a search box"),
     "CrashDialog": "read-only",
+    "LostChangesDialog": "read-only",
     "PlacementDialog": "a question about the files just dropped",
     "RestartDialog": "a confirmation, which must be typed each time",
     "SameFilesDialog": "chooses what to view",
