@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from lms_desktop.client.errors import DocumentFailed
 from lms_desktop.client.work import private, working_copies
 from lms_desktop.trust.errors import SealError
 from lms_desktop.trust.file_encryption import decrypt_file, encrypt_file
@@ -54,6 +55,8 @@ def test_edited_and_new_files_are_encrypted_to_their_owner(tmp_path: Path, mia: 
     sweep(tmp_path)
     assert not readable(tmp_path, b"Mars")
     assert not readable(tmp_path, b"planets")
+    with pytest.raises(DocumentFailed):
+        working_copies.restore(user(tmp_path, 1, 3))
     for stranger in (user(tmp_path, 2, 2), user(tmp_path, 1, 3)):
         assert restored(stranger) == {}
         private.clean(stranger.private)
@@ -148,6 +151,15 @@ def test_edited_file_keeps_its_siblings_until_it_is_deleted(tmp_path: Path, mia:
     working_copies.delete(working_copies.edited(mia))
     sweep(tmp_path)
     assert not list(tmp_path.rglob("*.enc"))
+
+
+def test_edits_that_a_key_reset_made_unreadable_are_reported_once(tmp_path: Path, sheet: Path) -> None:
+    sheet.write_bytes(b"Mars")
+    sweep(tmp_path)
+    reset = user(tmp_path, 1, 3)
+    with pytest.raises(DocumentFailed, match="passphrase was reset"):
+        working_copies.restore(reset)
+    assert restored(reset) == {}
 
 
 def test_edits_after_a_key_reset_are_encrypted_to_the_new_key(tmp_path: Path, sheet: Path) -> None:

@@ -192,28 +192,36 @@ def sweep(user_data: Path, signed_in: Callable[[], Session | None], *, settle_s:
 
 
 def restore(session: Session) -> None:
-    """Decrypt the user's files to where they were. Files for keys from before a key reset are skipped.
+    """Decrypt the user's files to where they were.
 
     Raises:
         DocumentFailed: A file could not be restored. It stays encrypted; the others are restored.
+            Files from before a key reset are reported only once.
     """
-    key, failure = session.keys.sealing, None
+    key, failure, lost_key = session.keys.sealing, None, False
     with _lock, _disk_errors(session.private):
         for owner in list(_vaults(session.private).glob("*/owner")):
             folder = session.private / owner.parent.name
             _claim(folder)
-            if files.read(owner) != key.public:  # after a key reset
+            was_reset = files.read(owner) != key.public
+            if was_reset:
                 write_file(owner, key.public)
             original = _recorded(folder, "original")
             for encrypted in sorted(owner.parent.glob("*.enc"), reverse=True):  # the latest save first
                 try:
                     _restore_file(encrypted, folder, key, original)
                 except TrustError:
+                    lost_key |= was_reset
                     log.warning("a file in %s is damaged or encrypted to an earlier key", folder.name)
                 except OSError as error:
                     failure = error
         if failure is not None:
             raise failure
+    if lost_key:
+        raise DocumentFailed(
+            _("Files that you edited here before your passphrase was reset can no longer be opened."),
+            next_step=_("Submitted work is not affected. Tell your instructor if you need more time."),
+        )
 
 
 def _sweep_folder(folder: Path, settle_s: float) -> None:
