@@ -14,7 +14,6 @@ from lms_desktop.demo.seats import DemoError
 from lms_desktop.demo.tutoring import has_encoder
 from lms_desktop.resources import resource
 from lms_desktop.school import limits
-from lms_desktop.tutor.published import MINILM
 
 
 def write(folder: Path, *names: str) -> None:
@@ -40,7 +39,8 @@ def test_subfolders_become_sections(tmp_path: Path) -> None:
 
 
 def test_each_unusable_file_is_reported_with_its_reason(tmp_path: Path) -> None:
-    write(tmp_path, ".secret.txt", ".git/config", "fake.pdf", "talk.mp3", "out/run-1/notes.txt", "huge.txt")
+    write(tmp_path, ".secret.txt", ".git/config", "fake.pdf", "out/run-1/notes.txt", "huge.txt")
+    (tmp_path / "talk.mp3").write_bytes(b"ID3\x04" + bytes(6) + b"\xff\xfb\x90\x00" + bytes(413))
     (tmp_path / "empty.txt").touch()
     (tmp_path / "cut.pdf").write_bytes(resource("courses", "reefs.pdf").read_bytes()[:5000])
     os.truncate(tmp_path / "huge.txt", limits.FILE_BYTES + 1)
@@ -121,6 +121,5 @@ def test_a_folder_that_links_to_itself_is_an_error(tmp_path: Path) -> None:
         folder_course(loop, None, exclude=loop)
 
 
-def test_an_interrupted_download_does_not_count_as_an_encoder(tmp_path: Path) -> None:
-    write(tmp_path, *(file.name for file in MINILM.files))
-    assert not has_encoder(tmp_path)
+def test_the_installed_encoder_is_recognised() -> None:
+    assert has_encoder()

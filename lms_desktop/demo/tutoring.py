@@ -6,7 +6,6 @@ import shlex
 import subprocess
 import textwrap
 import time
-from pathlib import Path
 
 from lms_desktop.client.courses import sources
 from lms_desktop.client.machines import machines
@@ -26,10 +25,9 @@ POLL_S = 0.25
 LINE_WIDTH = 88
 
 
-def has_encoder(folder: Path = MINILM_FOLDER) -> bool:
-    """Return whether the encoder, which the tutor needs, has been downloaded completely."""
-    sizes = {folder / file.name: file.size for file in MINILM.files}
-    return all(path.is_file() and path.stat().st_size == size for path, size in sizes.items())
+def has_encoder() -> bool:
+    """Return whether the encoder is installed. An unfinished download is kept in another folder."""
+    return all((MINILM_FOLDER / file.name).is_file() for file in MINILM.files)
 
 
 def encoder_advice() -> str:
