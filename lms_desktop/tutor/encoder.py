@@ -86,6 +86,7 @@ def keep(published: Path, folder: Path) -> None:
         names = [name for name in tensors.keys() if name != "embeddings.position_ids"]  # noqa: SIM118
         weights = {name: tensors.get_tensor(name).astype(np.float16) for name in names}
     save_file(weights, folder / WEIGHTS)
+    shutil.copymode(published / WEIGHTS, folder / WEIGHTS)  # safetensors 0.8 ignores the umask
 
 
 def is_kept(folder: Path) -> bool:

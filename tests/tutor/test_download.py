@@ -158,6 +158,8 @@ def test_the_encoder_comes_to_the_installation_with_the_folders_that_it_has(
     assert str(tmp_path / "share" / "minilm") in capsys.readouterr().out
     kept = {path.relative_to(tmp_path / "share" / "minilm") for path in (tmp_path / "share").rglob("*.*")}
     assert kept == {Path(file.name) for file in encoder.files}
+    modes = {(tmp_path / "share" / "minilm" / name).stat().st_mode for name in kept}
+    assert len(modes) == 1, "every account that can read the configuration can read the weights"
     with safe_open(tmp_path / "share" / "minilm" / "model.safetensors", "np") as tensors:
         assert {tensors.get_slice(name).get_dtype() for name in tensors.keys()} == {"F16"}  # noqa: SIM118
     assert not (tmp_path / "data").exists(), "it is no language model to choose"
