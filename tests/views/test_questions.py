@@ -138,6 +138,18 @@ def test_the_newest_reply_is_in_view_below_a_long_question(mia: Actor, omar: Act
     assert not in_view()  # one who scrolls is not pulled back
 
 
+def test_a_private_message_is_not_prefilled_for_the_class(mia: Actor, omar: Actor) -> None:
+    number = ask(mia, "What is a sentinel? Also, I am scared to go home.")
+    go(omar, "answering")
+    shows(omar, number)
+    omar.find("answering.to_class").click()
+    assert omar.find("answering.wording").text() == ""
+    omar.type("answering.reply", "It marks the end.")
+    omar.press("answering.send")
+    omar.reads("Word the question for the class.")
+    assert omar.page.thread_view.shown.card.state is QuestionState.UNANSWERED
+
+
 def test_an_answer_to_the_class_shows_the_wording_and_not_the_name(mia: Actor, omar: Actor, seat) -> None:
     number = ask(mia, "I am Mia and I do not get what a sentinel is for.")
     go(omar, "answering")

@@ -84,6 +84,7 @@ class ReplyForm(Card):
         self.to_class.toggled.connect(lambda _: self._on_audience())
         self.wording = named(QLineEdit(), f"{area}.wording", _("The question as the class will read it"))
         self.wording.setMaxLength(limits.TITLE)
+        self.wording.setPlaceholderText(_("Restate the question without personal details"))
         self._wording_label = label(_("The question as the class will read it, without a name"), "small")
         self._audience = label("", "small", wrap=True)
         self._references = column(gap=4)
@@ -137,8 +138,7 @@ class ReplyForm(Card):
             self.to_one.setText(_("To {name} alone").format(name=as_given(name)))
             self.to_one.setAccessibleName(_("To {name} alone").format(name=thread.card.name))
             self.to_one.setChecked(True)
-            first = thread.posts[0].text if thread.posts else thread.card.text
-            self.wording.setText(" ".join(first.split())[: limits.TITLE])
+            self.wording.clear()  # never prefilled: any private question may be a call for help
             self.problem.say("")
             self._pages.clear()
             self._show_pages()
