@@ -1,6 +1,7 @@
 """An instructor writes solutions, and releases them on time or after a warning."""
 
 import pytest
+from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client.courses import course, drafts
 from lms_desktop.school.assignments import Assignment
@@ -31,6 +32,10 @@ def test_solutions_are_private_until_they_are_released(seat, is_early: bool) -> 
     omar.waits(lambda: dialog.solutions.of.count() == 2)
     dialog.solutions.of.setCurrentIndex(1)
     omar.waits(lambda: dialog.main.text() == "Save &privately")
+    save_as_draft = dialog.findChild(QPushButton, "page_dialog.keep")
+    for choice in (0, 1):
+        dialog.solutions.of.setCurrentIndex(choice)
+        assert save_as_draft.isHidden() is bool(choice)
     omar.press("page_dialog.later")
     assert warning in omar.texts(omar.dialog("later_dialog"))
     omar.dialog("later_dialog").reject()
@@ -40,6 +45,7 @@ def test_solutions_are_private_until_they_are_released(seat, is_early: bool) -> 
     assert omar.page.shown.materials == ()
 
     omar.page.tabs.setCurrentWidget(omar.page.materials)
+    omar.reads("Solutions of “Sheet 3”")
     if is_early:
         choose(omar, f"course.draft.{draft.number}.more", "Release solutions ...")
     else:

@@ -77,6 +77,7 @@ class PublishDialog(FormDialog):
         self._at: int | None = None
         self.release_warning = ""
         """Shown before scheduling. It is set exactly while the form holds unreleased solutions."""
+        self._save_as_draft: QWidget | None = None
         self._main_text = save_text if changes else publish_text
         if self.course:  # the whole school has no key to seal a draft to
             self.say_whom(self.course, self._label)
@@ -89,6 +90,8 @@ class PublishDialog(FormDialog):
     def withhold(self, release_warning: str) -> None:
         """Make the main button save solutions as a draft. An empty warning makes it publish again."""
         self.release_warning = release_warning
+        if self._save_as_draft is not None:
+            self._save_as_draft.setVisible(not release_warning)  # it would duplicate the main button
         self.say_whom(self.course, self._label)
 
     def _offer(self, context: Context) -> None:
@@ -97,13 +100,15 @@ class PublishDialog(FormDialog):
         keep = _("&Save as draft") if planned is None else _("&Save changes")
         if self.draft and planned is not None:
             self.add(Banner(_appears(planned, context.zone)))
-        for text, act, press in (
-            (keep, "keep", lambda: self._save_draft(planned)),
-            (_("Publish lat&er ..."), "later", lambda: LaterDialog(self, planned).open()),
-        ):
-            self.foot.insertWidget(
-                self.foot.count() - 1, button(text, f"{self.objectName()}.{act}", on_click=press)
-            )
+        name = self.objectName()
+        save = button(keep, f"{name}.keep", on_click=lambda: self._save_draft(planned))
+        later = button(
+            _("Publish lat&er ..."), f"{name}.later", on_click=lambda: LaterDialog(self, planned).open()
+        )
+        for choice in (save, later):
+            self.foot.insertWidget(self.foot.count() - 1, choice)
+        if planned is None:
+            self._save_as_draft = save
 
     def accept_work(self) -> None:
         """Publish it at once, unless it holds unreleased solutions."""
@@ -226,7 +231,13 @@ class DraftsCard(Card):
         if solved := api.solutions_of(draft.content):
             deadline = shown.last_deadlines.get(solved)
             is_ready = deadline is not None and deadlines.passed(deadline, now)
-            facts = [_("Solutions"), _deadline_text(deadline, zone), *facts[2:]]
+            titles = solutions.assignment_titles(shown.assignments, shown.drafts)
+            kind = (
+                _("Solutions of “{title}”").format(title=titles[solved])
+                if solved in titles
+                else _("Solutions")
+            )
+            facts = [kind, _deadline_text(deadline, zone), *facts[2:]]
         main: QWidget = list_row(
             name,
             title,
