@@ -86,6 +86,22 @@ def test_later_saves_never_replace_the_version_from_sign_out(tmp_path: Path, mia
     assert restored(mia) == {"week/planets.txt": b"", "week/planets (earlier version).txt": b"Mars"}
 
 
+def test_exporting_a_file_ends_reminders_of_earlier_versions(tmp_path: Path, mia: Any, sheet: Path) -> None:
+    for second, content in enumerate((b"Mars", b"Mars, Venus"), 1_700_000_000):
+        sheet.write_bytes(content)
+        os.utime(sheet, (second, second))
+        sweep(tmp_path)
+    working_copies.restore(mia)
+    latest, earlier = working_copies.edited(mia)
+    assert not earlier.exported
+    working_copies.export(mia, [latest], tmp_path / "stick")
+    sweep(tmp_path)
+    working_copies.restore(mia)
+    assert [file.exported for file in working_copies.edited(mia)] == [True, True]
+    earlier.path.write_bytes(b"Mars, Earth")
+    assert [file.path for file in working_copies.edited(mia) if not file.exported] == [earlier.path]
+
+
 @pytest.mark.parametrize("name", [".~lock.planets.txt#", "~$anets.txt"])
 def test_locked_file_stays_until_the_lock_is_stale(tmp_path: Path, mia: Any, sheet: Path, name: str) -> None:
     sheet.with_name(name).touch()

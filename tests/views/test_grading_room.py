@@ -10,8 +10,9 @@ from typing import Any
 
 import pytest
 from PySide6.QtCore import Qt
+from PySide6.QtGui import QDesktopServices
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QApplication, QMenu
+from PySide6.QtWidgets import QApplication, QMenu, QPushButton
 
 from lms_desktop.client.courses import staff
 from lms_desktop.client.errors import CannotOpen
@@ -471,6 +472,32 @@ def test_work_that_does_not_open_leaves_nobody_elses_beside_the_name(
     assert page.reader.pages == 0
     said = at_work.window.messages.history
     assert said.pop().text == "The file is damaged."
+
+
+def test_a_file_edited_in_another_program_is_returned_to_its_student_only(
+    at_work: Actor, marked: Marked, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    opened: list[str] = []
+    monkeypatch.setattr(QDesktopServices, "openUrl", lambda url: opened.append(url.toLocalFile()) or True)
+    form, status = at_work.page.form, at_work.window.shell.status
+    first, second = handed_in(at_work)
+    pick(at_work, first)
+    submitted = at_work.page.chooser.currentData()
+    at_work.page.findChild(QPushButton, "grading.pdf.elsewhere").click()
+    at_work.waits(lambda: opened)
+    assert form.return_edited.isHidden()
+    annotated = Path(opened[0]).read_bytes() + b"% Well done\n"
+    Path(opened[0]).write_bytes(annotated)
+    at_work.waits(lambda: form.return_edited.isVisible() and "edited file" in status.text())
+    assert faults(at_work.window) == []
+    pick(at_work, second)
+    assert form.return_edited.isHidden()
+    pick(at_work, first)
+    at_work.press("grading.return_edited")
+    class_has(at_work, marked, lambda students: returned(students) == [submitted.name])
+    stored = at_work.run(returns.open_returned(at_work.window.session, form.returned))
+    assert at_work.run(stored.read(stored.files[0])) == annotated
+    at_work.waits(lambda: "Stored on 1 computer" in status.text())
 
 
 def test_a_file_that_is_attached_reaches_its_student_whoever_is_shown_by_then(

@@ -333,6 +333,12 @@ def test_another_person_takes_over_the_seat(mia: Actor, school) -> None:
     assert first.locked
 
 
+def test_clicking_the_current_sidebar_item_keeps_it_highlighted(mia: Actor) -> None:
+    for _click in range(2):
+        mia.press("nav.grades")
+        assert mia.find("nav.grades").isChecked()
+
+
 def test_what_the_app_said_is_kept_until_the_person_leaves(mia: Actor) -> None:
     mia.window.messages.info("The receipt's code is copied")
     mia.window.shell.show_inbox()

@@ -253,6 +253,19 @@ def test_edits_are_encrypted_offered_and_submitted(seat: Seat, tmp_path: Path, o
     zofia.waits(lambda: not sheet.exists())
 
 
+def test_status_and_reminder_say_how_to_submit_edits(seat: Seat, tmp_path: Path, opened: list[Path]) -> None:
+    zofia = seat("A").sign_in("zofia")
+    go(zofia, "brief", publish(zofia, [write(tmp_path / "planets.txt")]))
+    zofia.press("reader.outside")
+    write(opened[0].with_name(".~lock.planets.txt#"))
+    write(opened[0], "Mars")
+    zofia.waits(lambda: "1 edited file" in zofia.window.shell.status.text())
+    zofia.press("header.status")
+    assert "Add a file that you edited" in zofia.texts(zofia.dialog("edited"))
+    zofia.press("edited.ok")
+    sign_out(zofia, "Saving a file does not submit it")
+
+
 @pytest.mark.parametrize("zipped", [False, True])
 def test_opened_file_has_its_siblings(seat: Seat, tmp_path: Path, opened: list[Path], zipped: bool) -> None:
     zofia = seat("A").sign_in("zofia")

@@ -6,6 +6,7 @@
     vault/USER/NAME/original    fingerprints of the files as the app wrote them
     vault/USER/NAME/exported    fingerprints of edits that were submitted or saved elsewhere
     vault/USER/NAME/*.enc       edited files and their unchanged siblings, encrypted to the owner
+    vault/USER/NAME/earlier-*   fingerprints of the restored earlier versions of one file
 
 While the owner is signed out, `sweep` encrypts edited files and removes the plaintext. It needs no secret
 key. The empty directories remain, so that a program that is still running can save again. `restore` puts the
@@ -54,8 +55,8 @@ class EditedFile:
         path: The plaintext file.
         name: Its POSIX path within the working copy.
         saved_at: Modification time, in seconds since the epoch.
-        exported: This content was submitted or saved elsewhere.
         generated: A tool wrote it, such as a cache or build output.
+        exported: This content, or a later version of it, was submitted, returned or saved elsewhere.
     """
 
     path: Path
@@ -70,14 +71,19 @@ class EditedFile:
         return not (self.exported or self.generated)
 
 
+def locate(session: Session, source: bytes) -> Path:
+    """Return the user's folder for the files that `source` identifies. It may not exist yet."""
+    digest = keyed_hash(session.keys.sealing.seed, _FOLDER_TAG, source)
+    return session.private / f"{PREFIX}{digest.hex()[:12]}"
+
+
 def create(session: Session, source: bytes) -> Path:
-    """Return the user's folder for the files that `source` identifies; the same one every time.
+    """Create and return the folder that `locate` names.
 
     Raises:
         DocumentFailed: The disk cannot be written.
     """
-    name = keyed_hash(session.keys.sealing.seed, _FOLDER_TAG, source).hex()[:12]
-    folder = session.private / f"{PREFIX}{name}"
+    folder = locate(session, source)
     protect(session, folder)
     return folder
 
@@ -134,13 +140,26 @@ def edited(session: Session) -> list[EditedFile]:
     return sorted(result, key=lambda file: (file.generated, -file.saved_at))
 
 
+def differs(path: Path, sha256: bytes) -> bool:
+    """Return whether a file is readable and no longer has this SHA-256."""
+    try:
+        return _sha256(path) != sha256
+    except OSError:
+        return False
+
+
 def mark_exported(session: Session, contents: Iterable[tuple[Path, bytes]]) -> None:
-    """Stop reminding the user of these (path, SHA-256) pairs. Paths outside working copies are ignored."""
+    """Stop reminding the user of these (path, SHA-256) pairs and of their earlier versions.
+
+    Paths outside working copies are ignored.
+    """
     folders = set(session.private.glob(f"{PREFIX}*"))
     for path, sha256 in contents:
         for folder in folders.intersection(path.parents):
             with contextlib.suppress(OSError):  # at worst, one reminder too many
-                _record(folder, "exported", _fingerprint(path.relative_to(folder).as_posix(), sha256))
+                name = path.relative_to(folder).as_posix()
+                for fingerprint in (_fingerprint(name, sha256), *_recorded(folder, _earlier_versions(name))):
+                    _record(folder, "exported", fingerprint)
 
 
 def export(session: Session, chosen: Sequence[EditedFile], destination: Path) -> None:
@@ -303,6 +322,8 @@ def _restore_file(encrypted: Path, folder: Path, key: SealingKey, original: Set[
         if not redundant:
             if path.exists():
                 path = _unused(path.with_stem(_("{name} (earlier version)").format(name=path.stem[:50])))
+                renamed = Path(name).with_name(path.name).as_posix()
+                _record(folder, _earlier_versions(name), _fingerprint(renamed, _sha256(partial)))
             path.parent.mkdir(parents=True, exist_ok=True)
             _copy_metadata(encrypted.stat(), partial)
             files.replace(partial, path)
@@ -367,6 +388,10 @@ def _sha256(path: Path) -> bytes:
 
 def _fingerprint(name: str, sha256: bytes) -> str:
     return hashlib.sha256(sha256 + os.fsencode(name)).hexdigest()
+
+
+def _earlier_versions(name: str) -> str:
+    return f"earlier-{_fingerprint(name, b'')[:16]}"
 
 
 def _record(folder: Path, kind: str, fingerprint: str) -> None:

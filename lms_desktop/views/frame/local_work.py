@@ -13,7 +13,7 @@ from PySide6.QtWidgets import QListWidget, QWidget
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.files.file_names import in_short
 from lms_desktop.client.files.open_files import probably_open
-from lms_desktop.client.session import Session
+from lms_desktop.client.session import Role, Session
 from lms_desktop.client.work import unsubmitted, working_copies
 from lms_desktop.client.work.working_copies import EditedFile
 from lms_desktop.translation import _
@@ -33,6 +33,7 @@ class Reminders:
     assignments: dict[int, str]
     open_files: list[str]
     edited_files: list[str]
+    has_edits: bool  # some changes, in open or closed files, exist only on this computer
 
     def __bool__(self) -> bool:
         return bool(self.assignments or self.open_files or self.edited_files)
@@ -50,6 +51,15 @@ async def reminders(session: Session) -> Reminders:
         assignments,
         sorted(path.name for path in still_open),
         [file.name for file in edited if file.needs_reminder and file.path not in still_open],
+        any(file.needs_reminder for file in edited),
+    )
+
+
+def _next_step(session: Session) -> str:
+    if session.person.role is Role.STUDENT:
+        return _("Saving a file does not submit it. Use “Add a file that you edited” on the assignment.")
+    return _(
+        "Students do not see your changes. To return marked work, use “Return edited file” when grading."
     )
 
 
@@ -78,6 +88,8 @@ class ReminderDialog(Dialog):
         ):
             if names:
                 self.add(Banner(text.format(names=in_short(names)), "warning"))
+        if pending.has_edits:
+            self.add(label(_next_step(context.session), wrap=True))
         self.add(label(_("You can continue the next time you sign in on this computer."), wrap=True))
         if pending.assignments:
             place = Place("assignment", *next(iter(pending.assignments.items())))
@@ -109,11 +121,9 @@ class EditedFilesDialog(Dialog):
             _("&Save a copy ..."), "edited.save", symbol="download", on_click=self._ask_folder
         )
         self._delete = button(_("&Delete ..."), "edited.delete", symbol="close", on_click=self._ask_delete)
-        text = _(
-            "Files that you edit in another program stay on this computer until you delete them. "
-            "Saving a file does not submit it."
-        )
-        self.add(label(text, wrap=True), self.list, row(self._open, self._save, self._delete, None))
+        text = _("Files that you edit in another program stay on this computer until you delete them.")
+        self.add(label(f"{text} {_next_step(context.session)}", wrap=True))
+        self.add(self.list, row(self._open, self._save, self._delete, None))
         self._show(files)
 
     def _show(self, files: Sequence[EditedFile]) -> None:

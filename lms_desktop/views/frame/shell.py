@@ -117,6 +117,7 @@ class Shell(QWidget):
         self._unsubmitted: dict[int, str] = {}
         self._edited = 0  # files whose changes exist only on this computer
         self._connected = True
+        self._status_is_edited = False
         self._copies = 0
         self._quorum, self._removed, self._forgot = True, False, False
         self._pages = QStackedWidget()
@@ -162,7 +163,7 @@ class Shell(QWidget):
         self._menu.hide()
         self._back = icon_button("back", "header.back", _("Back (Alt+Left)"), self.back)
         self._title = Elided("", "muted")
-        self.status = button("...", "header.status", kind="pill", on_click=self.show_waiting)
+        self.status = button("...", "header.status", kind="pill", on_click=self._explain_status)
         person = self.session.person
         self.person = button(
             as_given(person.name),
@@ -215,6 +216,7 @@ class Shell(QWidget):
         """Show a screen, and remember where the person came from."""
         self._menu.setChecked(False)
         if place == self._place:
+            self.sidebar.mark(place)  # the click has unchecked its button
             self.refresh()
             return
         if self._place.name:
@@ -447,6 +449,7 @@ class Shell(QWidget):
         self.cut_off.say(standing_text(self.session.checkpoints.words(), status, role), "warning")
 
     def _show_status(self, waiting: int, refused: int = 0, accepted: int = 0) -> None:
+        self._status_is_edited = False
         if not self._connected:
             text, tone = _("Reconnecting ..."), "warning"
         elif waiting:
@@ -469,6 +472,7 @@ class Shell(QWidget):
             text = ngettext("{n} item not copied yet", "{n} items not copied yet", accepted)
             text, tone = text.format(n=accepted), "warning"
         elif self._edited:
+            self._status_is_edited = True
             text = ngettext("{n} edited file", "{n} edited files", self._edited)
             text, tone = text.format(n=self._edited), "warning"
         elif self._copies:
@@ -498,6 +502,12 @@ class Shell(QWidget):
         self.window().activateWindow()
         if not self.session.locked:
             self.show_inbox()
+
+    def _explain_status(self) -> None:
+        if self._status_is_edited:
+            self.offer_edited(always=True)
+        else:
+            self.show_waiting()
 
     def show_waiting(self) -> None:
         """Show what is not safe yet, item by item."""

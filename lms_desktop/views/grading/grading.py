@@ -28,6 +28,7 @@ from lms_desktop.client.grading.grading import GradingRoom, StudentRow, open_wor
 from lms_desktop.client.grading.points import points_text
 from lms_desktop.client.session import Session
 from lms_desktop.client.work import claims as claims_api
+from lms_desktop.client.work import working_copies
 from lms_desktop.client.work.work import OpenedWork
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions import SubmissionRow
@@ -139,7 +140,9 @@ class GradingPage(Page):
         self.list.picked.connect(self._on_pick)
         self._sealed: StoredFiles | None = None  # what is shown one file of
         self._unopened: SubmissionRow | None = None  # what could not be opened as it was then
-        files = FileActions(self, context, self.tasks, lambda: self.file.siblings())
+        self._working_copy: tuple[WorkFile, Path] | None = None  # of the submitted file that is shown
+        self._returning = asyncio.Lock()
+        self._file_actions = files = FileActions(self, context, self.tasks, lambda: self.file.siblings())
         more = files.menu(
             "grading.file", lambda: self.file.copy, lambda: self.file.data(), _("More with this file")
         )
@@ -154,16 +157,7 @@ class GradingPage(Page):
         self.reader = self.file.reader
         self.form = GradingForm(context.zone)
         self.list.chosen.connect(lambda _row: self.form.points.setFocus())
-        self.form.edited.connect(self._on_edit)
-        self.form.go_on.connect(self.keep_and_go_on)
-        self.form.left.connect(self.list.setFocus)
-        self.form.undo.connect(self.undo)
-        self.form.correct.connect(self._correct)
-        self.form.show_history.connect(self._history)
-        self.form.version_chosen.connect(self._show_version)
-        self.form.attach.connect(self._attach)
-        self.form.show_returned.connect(self._show_returned)
-        self.form.settle.connect(self._settle_clash)
+        self._connect_form()
         sides = (self.list, boxed(column(self.chooser, self.file, stretch=1)), self.form)
         for part, least in zip(sides, (230, 300, 250), strict=True):
             part.setMinimumWidth(least)
@@ -194,6 +188,19 @@ class GradingPage(Page):
             "M": self.menu.button.showMenu,
         }.items():
             shortcut(self, key, action)
+
+    def _connect_form(self) -> None:
+        self.form.edited.connect(self._on_edit)
+        self.form.go_on.connect(self.keep_and_go_on)
+        self.form.left.connect(self.list.setFocus)
+        self.form.undo.connect(self.undo)
+        self.form.correct.connect(self._correct)
+        self.form.show_history.connect(self._history)
+        self.form.version_chosen.connect(self._show_version)
+        self.form.attach.connect(self._attach)
+        self.form.return_edited.clicked.connect(self._return_edited)
+        self.form.show_returned.connect(self._show_returned)
+        self.form.settle.connect(self._settle_clash)
 
     async def load(self) -> None:
         """Ask and show; what is being typed is never overwritten."""
@@ -303,6 +310,7 @@ class GradingPage(Page):
         self._look_for_clash(student)
 
     def _show_version(self, version: SubmissionRow | None) -> None:
+        self._forget_working_copy()
         self.tasks.start(self._open(version), key="open")
 
     async def _open(self, version: SubmissionRow | None) -> None:
@@ -443,11 +451,39 @@ class GradingPage(Page):
                 ),
             )
 
-    async def _keep_files(self, student: StudentRow, paths: Sequence[Path]) -> None:
-        """Put files into a student's grade, whoever is shown by the time that they are with the class."""
+    def on_files_edited(self) -> None:
+        """Offer to return the current file if the grader has edited it in another program."""
+        self.tasks.start(self._offer_edited(), key="edited")
+
+    async def _offer_edited(self) -> None:
+        if (copy := self._working_copy) is not None:
+            file, path = copy
+            is_edited = await asyncio.to_thread(working_copies.differs, path, file.sha256)
+            self.form.return_edited.setVisible(is_edited and copy is self._working_copy)
+
+    def _forget_working_copy(self) -> None:
+        self._working_copy = None
+        self.form.return_edited.hide()
+
+    def _return_edited(self) -> None:
+        if self._row is not None and self._working_copy is not None:
+            file, path = self._working_copy
+            self.context.later(self._keep_files(self._row, [path], file.name), busy=self.form.return_edited)
+
+    async def _keep_files(self, student: StudentRow, paths: Sequence[Path], name: str = "") -> None:
+        """Add files to a student's grade, even if the grader moves on. `name` renames a single file."""
+        async with self._returning:  # each upload includes the files of the previous one
+            checked = [await preflight.inspect(path) for path in paths]
+            if name:
+                checked = [replace(checked[0], file=replace(checked[0].file, name=name))]
+            await self._add_returned(student, checked)
+        contents = [(chosen.path, chosen.file.sha256) for chosen in checked]
+        await asyncio.to_thread(working_copies.mark_exported, self.session, contents)
+        self.context.refresh_status()
+
+    async def _add_returned(self, student: StudentRow, checked: Sequence[preflight.Preflight]) -> None:
         shown = self._row is not None and self._row.student == student.student
         earlier = self.form.returned if shown else content_of(self.drafts.newest(student)).returned
-        checked = [await preflight.inspect(path) for path in paths]
         returned = await returns.keep_files(
             self.session, assignment=self._assignment, row=student, files=checked, earlier=earlier
         )
@@ -483,9 +519,13 @@ class GradingPage(Page):
         """Show one of the files that are open; `data` is there where it was read already."""
         if self._sealed is None:
             return
+        self._forget_working_copy()
         if data is None:
             data = await self._sealed.read(file)
         await self.file.show_file(file.name, data, self._copy_of(file), among=self._sealed)
+        if isinstance(self._sealed, OpenedWork):
+            self._working_copy = file, await self._file_actions.working_copy(self._copy_of(file), data)
+            self.on_files_edited()
 
     def _copy_of(self, file: WorkFile) -> WorkFile:
         """A hand-in's file with its student in its name, by which a copy that was written on finds back."""

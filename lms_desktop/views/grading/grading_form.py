@@ -80,6 +80,8 @@ class GradingForm(QWidget):
         self.attach_button = button(
             _("Return &files ..."), "grading.attach", symbol="upload", on_click=self.attach.emit
         )
+        self.return_edited = button(_("Return edited file"), "grading.return_edited", symbol="edit")
+        self.return_edited.hide()
         self._open_returned = button(
             "", "grading.returned", kind="link", symbol="file", on_click=self.show_returned.emit
         )
@@ -118,6 +120,7 @@ class GradingForm(QWidget):
                 points_field,
                 self.problem,
                 field(_("Feedback (&C)"), self.feedback),
+                row(self.return_edited, None),
                 row(self.attach_button, None),
                 row(self._open_returned, self._drop_returned, None),
                 self._kept,

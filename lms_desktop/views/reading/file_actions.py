@@ -120,6 +120,11 @@ class FileActions:
         called, data = file_name(name), await fetch()
         await self._confirm(called, data, partial(self._check_out, called, data, self._siblings()))
 
+    async def working_copy(self, file: WorkFile, data: bytes) -> Path:
+        """Return where `open` puts the current file, whether or not it has been opened."""
+        source, name = _source_and_path(file_name(file), data, self._siblings())
+        return await asyncio.to_thread(working_copies.locate, self._context.session, source) / name
+
     def reopen(self, path: Path) -> None:
         """Open an existing working copy in another program."""
         self._tasks.start(self._reopen(path))
@@ -138,10 +143,8 @@ class FileActions:
             await work()
 
     async def _check_out(self, name: str, data: bytes, siblings: Siblings | None) -> None:
-        source = data if siblings is None else siblings.source
+        source, name = _source_and_path(name, data, siblings)
         folder = await asyncio.to_thread(working_copies.create, self._context.session, source)
-        if siblings is not None:
-            name = str(PurePosixPath(siblings.current).with_name(name))  # a grader's copy names the student
         edited = await asyncio.to_thread(working_copies.add, folder, name, data)
         if siblings is not None:
             self._context.messages.info(_("Opening {name} ...").format(name=name))
@@ -205,6 +208,13 @@ async def show_folder(folder: Path) -> None:
     alone = len(inside) == 1 and inside[0].suffix[1:].lower() in HARMLESS
     if not (alone and QDesktopServices.openUrl(QUrl.fromLocalFile(str(inside[0])))):
         QDesktopServices.openUrl(QUrl.fromLocalFile(str(folder)))
+
+
+def _source_and_path(name: str, data: bytes, siblings: Siblings | None) -> tuple[bytes, str]:
+    if siblings is None:
+        return data, name
+    path = PurePosixPath(siblings.current).with_name(name)  # a grader's copy names the student
+    return siblings.source, str(path)
 
 
 def _warning(called: str, data: bytes) -> YesOrNo | None:
