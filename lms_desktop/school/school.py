@@ -101,7 +101,7 @@ CARE: Final = N_(
     "It is always right to ask for help.\n\n"
     "If you are in danger now, call the emergency number: 112 in all of Europe and in many other countries, "
     "911 in North America.\n\n"
-    "Talk to an adult whom you trust, at school or at home."
+    "Talk to an adult you trust, such as a teacher or the school nurse."
 )
 """What such a child reads where the school has set nothing."""
 
