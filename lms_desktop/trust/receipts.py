@@ -147,7 +147,7 @@ def new_file_nonce() -> bytes:
 def file_commitment(nonce: bytes, files: Sequence[WorkFile]) -> bytes:
     """Return what the submission's body says of its files: a bare hash would let others confirm a guess."""
     assert len(nonce) == 32
-    return hash_(_FILES_TAG, nonce, encode([(file.name, file.size, file.sha256) for file in files]))
+    return hash_(_FILES_TAG, nonce, encode(tuple(files)))
 
 
 def short_code(cluster_id: bytes, envelope: bytes) -> str:

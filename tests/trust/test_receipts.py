@@ -63,7 +63,13 @@ def test_a_receipt_is_kept_with_what_proves_its_file(signer: SigningKey) -> None
     assert kept.signed == given
     assert kept.signed.verify(b"", signer.public)
     assert kept.commitment == file_commitment(nonce, (page, look))
-    for others in ((page,), (look, page), (page, replace(look, name="web/other.css"))):
+    for others in (
+        (page,),
+        (look, page),
+        (page, replace(look, name="web/other.css")),
+        (page, replace(look, damaged=True)),
+        (page, replace(look, executable=True)),
+    ):
         assert kept.commitment != file_commitment(nonce, others)
 
 

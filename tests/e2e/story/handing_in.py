@@ -114,7 +114,7 @@ async def verify(cast: Cast, receipt: Path, seat: Seat) -> None:
 
 
 def _tampered(receipt: Path) -> bytes:
-    """The machine-readable receipt of a PDF with one bit of the file's SHA-256 (its last field) changed."""
+    """The machine-readable receipt of a PDF with one bit of its file list changed."""
     from pypdf import PdfReader
 
     raw = bytearray(PdfReader(receipt).attachments[RECEIPT_ATTACHMENT][0])
