@@ -34,10 +34,10 @@ async def hand_in_screens(camera: Camera, window: AppWindow) -> None:
     context = hand_in.context
     names = [Path(name) for name in FILES]
     await camera.dialog("parts", window, PartsDialog(hand_in, context, names, "Work", lambda _made: None))
-    text = TextDialog(hand_in, context, "Work", "text/picture", lambda _made: None)
+    text = TextDialog(hand_in, context, "Work", hand_in._text_name, lambda _made: None)
     text.text.setPlainText(TEXT)
     await camera.dialog("text-work", window, text)
-    await asyncio.to_thread(context.session.drafts.forget, "text/picture")
+    await asyncio.to_thread(context.session.drafts.forget, hand_in._text_name)
     sample = resource("courses", "sample-halving-1.pdf")
     await camera.dialog("preview", window, PreviewDialog(hand_in, context, sample))
     with tempfile.TemporaryDirectory() as name:

@@ -46,12 +46,12 @@ def stored_row(actor: Actor) -> ExchangeRow:
 
 def test_help_replaces_the_refusal_and_only_the_button_tells_an_instructor(mia: Actor) -> None:
     session = mia.window.session
-    before = mia.run(questions.my_questions(session))
+    before = [card.question for card in mia.run(questions.my_questions(session))]
     send(mia, INDIRECT)
     mia.reads(CARE)
     mia.waits(lambda: mia.page._talk.states[-1].exchange)
     assert "question on this course" not in mia.texts()
-    assert mia.run(questions.my_questions(session)) == before
+    assert [card.question for card in mia.run(questions.my_questions(session))] == before
     stored_row(mia)
     stored = mia.run(conversations.open_conversation(session, conversation=mia.page._talk.conversation))
     assert not of_exchange(stored.exchanges[0]).help_text
