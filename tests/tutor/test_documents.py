@@ -216,19 +216,21 @@ def test_pages_that_nobody_can_read_are_counted(
 
 
 @pytest.mark.parametrize(
-    ("limit", "value", "problem"), [("SECONDS", 0.0, "time"), ("MEMORY", 1, "memory")], ids=["time", "memory"]
+    ("timeout_s", "memory", "problem"),
+    [(0.0, documents.MEMORY, "time"), (90.0, 1, "memory")],
+    ids=["time", "memory"],
 )
 def test_a_child_that_passes_a_limit_is_ended(
     tmp_path: Path,
     cache: TextCache,
     monkeypatch: pytest.MonkeyPatch,
-    limit: str,
-    value: float,
+    timeout_s: float,
+    memory: int,
     problem: str,
 ) -> None:
-    monkeypatch.setattr(documents, limit, value)
+    monkeypatch.setattr(documents, "MEMORY", memory)
     monkeypatch.setattr(processes, "child_command", lambda *_: [sys.executable, "-c", ENDLESS])
-    reading = Extraction(tmp_path / "any.pdf", bytes(32), cache)
+    reading = Extraction(tmp_path / "any.pdf", bytes(32), cache, timeout_s)
     while reading.result is None:
         reading.poll(0.001)
     assert reading.result.problem == problem
