@@ -15,6 +15,7 @@ from pytestqt.qtbot import QtBot
 from lms_desktop import translation
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.tutoring import host_tutor
+from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.widgets.formats import follow_class
 from lms_desktop.views.widgets.theme import make_application, theme
@@ -55,7 +56,8 @@ def loop(dressed: QApplication) -> Iterator[asyncio.AbstractEventLoop]:
     with running_loop(dressed) as loop:
         yield loop
     for window in dressed.topLevelWidgets():
-        if window.parent() is None and window.isVisible():
+        # A closed app window still has timers, and the traceback of a failed test keeps it alive.
+        if window.parent() is None and (window.isVisible() or isinstance(window, AppWindow)):
             window.deleteLater()
     dressed.sendPostedEvents(None, QEvent.Type.DeferredDelete)
 
