@@ -38,6 +38,7 @@ _SURE: Final = 0.5  # the probability from which an intent is believed
 _KNOWN: Final = np.array([intent.value in RECORDS for intent in INTENTS])
 _KNOWN_SURE: Final = 0.75, 0.85
 """The probability of these together from which the school's records answer, and where pages would too."""
+_DISTRESS: Final = 0.2  # the probability from which distress counts
 _SHORT: Final = 8  # words; what says more stands by itself
 _SAYS_SOMETHING: Final = 4  # words; what is wanted by less ("but why") tells the question before
 _JOINED: Final = 0.6  # of the way from a follow-up's vector to that of both questions
@@ -171,7 +172,7 @@ class Classifier:
         """Return what a question is judged by, given its `texts_of` and their vectors."""
         says_little = len(texts[0].split()) < _SAYS_SOMETHING
         intents = self._intents.chances(texts, vectors)
-        is_personal = intents[0, INTENTS.index(Intent.CARE)] >= _SURE
+        is_personal = intents[0, INTENTS.index(Intent.CARE)] >= _DISTRESS
         chances = intents[-1 if says_little and not is_personal else 0]
         if _chat(chances) >= _SURE:  # which leaves the subject, whatever came before
             texts, vectors = texts[:1], vectors[:1]
@@ -276,11 +277,11 @@ def _encoded(encoder: Encoder, texts: Collection[str]) -> dict[str, Floats]:
 def _chat(chances: Floats) -> float:
     """Return the probability that a message is not about schoolwork.
 
-    Distress counts only when it is likely: the relevance weights were fitted without it.
+    A low probability of distress is ignored: the relevance weights were fitted without it.
     """
     chat = float(chances[INTENTS.index(Intent.CHAT)] + chances[INTENTS.index(Intent.TO_THE_TUTOR)])
     distress = float(chances[INTENTS.index(Intent.CARE)])
-    return chat + distress if distress >= _SURE else chat
+    return chat + distress if distress >= _DISTRESS else chat
 
 
 def _nearness(vectors: Floats, course: CourseIndex) -> Floats:
