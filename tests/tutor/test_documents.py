@@ -217,7 +217,7 @@ def test_pages_that_nobody_can_read_are_counted(
 
 @pytest.mark.parametrize(
     ("timeout_s", "memory", "problem"),
-    [(0.0, documents.MEMORY, "time"), (90.0, 1, "memory")],
+    [(0.0, 1 << 40, "time"), (90.0, 1, "memory")],
     ids=["time", "memory"],
 )
 def test_a_child_that_passes_a_limit_is_ended(
