@@ -3,9 +3,12 @@
 A ZeroMQ ROUTER cannot disconnect a single peer, but each message names the TCP socket it arrived on
 (`ZMQ_SRCFD`). Shutting that socket down looks like a hang-up to libzmq, which then closes it as usual.
 Peers send an empty probe when they connect (`ZMQ_PROBE_ROUTER`), so idle connections are known too.
+
+On Windows, libzmq aborts the process after such a shutdown (pyzmq 27.3 under Wine), so the port is rebound.
 """
 
 import contextlib
+import os
 import socket
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
@@ -39,14 +42,21 @@ class IncomingConnections:
                 if remote_address[:1] == (frames[-1].get("Peer-Address"),):
                     self._connections[descriptor] = _PeerConnection(key, routing_id, remote_address)
 
-    def close(self, key: bytes) -> None:
-        """Shut down every recorded connection of this CURVE key."""
+    def close(self, key: bytes) -> bool:
+        """Shut down every recorded connection of this CURVE key.
+
+        Returns:
+            False if one is still open, which happens only on Windows. The caller must rebind the port.
+        """
         for descriptor in [fd for fd, connection in self._connections.items() if connection.key == key]:
             remote_address = self._connections.pop(descriptor).remote_address
             with contextlib.suppress(OSError), _borrow(descriptor) as tcp:
                 # The descriptor may have been closed and reused since it was recorded.
                 if tcp.getpeername() == remote_address and tcp.getsockname()[1:2] == (self._port,):
+                    if os.name == "nt":
+                        return False
                     tcp.shutdown(socket.SHUT_RDWR)
+        return True
 
 
 @contextlib.contextmanager

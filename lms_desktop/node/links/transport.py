@@ -349,6 +349,7 @@ class PeerLinks:
         self._listeners: dict[str, Listener] = {}
         self._addresses: dict[str, str] = {}
         self._incoming: dict[str, IncomingConnections] = {}
+        self._rebinds: dict[str, asyncio.Task[None]] = {}
         self._peers: dict[int, Peer] = {}
         self._dialers: dict[int, zmq.Socket[bytes]] = {}
         self._dialled: dict[int, float] = {}
@@ -435,10 +436,13 @@ class PeerLinks:
             await self._listeners[name].rebind()
 
     def disconnect(self, key: bytes) -> None:
-        """Close the incoming connections of this CURVE key, and no others."""
+        """Close the incoming connections of this CURVE key. On Windows, other peers then reconnect."""
         self._headers.pop(key, None)
-        for connections in self._incoming.values():
-            connections.close(key)
+        for port, connections in self._incoming.items():
+            if not connections.close(key) and (port not in self._rebinds or self._rebinds[port].done()):
+                task = self._rebinds[port] = self._loop.create_task(self.rebind(port))
+                self._tasks.add(task)
+                task.add_done_callback(self._tasks.discard)
 
     def charge(self, machine: int, *, commands: int = 0, thread_s: float = 0.0) -> None:
         """Add forwarded commands, or CPU seconds spent outside a message handler, to a peer's costs."""
