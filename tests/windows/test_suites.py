@@ -10,12 +10,12 @@ from tests.windows.computer import ROOT, Computer, path_on
 pytestmark = pytest.mark.windows
 
 SUITES = ("trust", "school", "protocol", "node", "client", "backup", "tutor")
-SIDE_BY_SIDE = ("-n", "2", "--dist", "loadfile")
+SIDE_BY_SIDE = ("-n", "2", "--dist", "loadfile", "--max-worker-restart", "0")
 TEST_S = 120
 SUITES_S = 1_800
 
 
-@pytest.mark.timeout(SUITES_S)
+@pytest.mark.timeout(2 * SUITES_S)  # Longer than the subprocess timeout, which kills the child.
 def test_they_pass_on_windows(tmp_path: Path) -> None:
     import windows
 

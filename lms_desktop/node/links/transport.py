@@ -435,11 +435,18 @@ class PeerLinks:
         for name in ports or (CONSENSUS, FILES):
             await self._listeners[name].rebind()
 
-    def disconnect(self, key: bytes) -> None:
-        """Close the incoming connections of this CURVE key. On Windows, other peers then reconnect."""
+    def disconnect(self, key: bytes, *, may_rebind: bool = True) -> None:
+        """Close the incoming connections of this CURVE key.
+
+        Args:
+            may_rebind: Windows can close a connection only by rebinding its port, after which the other
+                peers reconnect. If False, the connection stays open there until its next message.
+        """
         self._headers.pop(key, None)
         for port, connections in self._incoming.items():
-            if not connections.close(key) and (port not in self._rebinds or self._rebinds[port].done()):
+            if connections.close(key) or not may_rebind:
+                continue
+            if port not in self._rebinds or self._rebinds[port].done():
                 task = self._rebinds[port] = self._loop.create_task(self.rebind(port))
                 self._tasks.add(task)
                 task.add_done_callback(self._tasks.discard)

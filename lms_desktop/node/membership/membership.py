@@ -144,9 +144,11 @@ class Membership:
             else:
                 peers.pop(record.number, None)
         self._links.set_peers(peers)
-        self._admit(peers)
+        active_guests = {(row.room, row.name) for row in records if row.room is not None and row.active}
+        rebooted = {row.curve_public for row in records if (row.room, row.name) in active_guests}
+        self._admit(peers, rebooted)
 
-    def _admit(self, peers: Mapping[int, Peer]) -> None:
+    def _admit(self, peers: Mapping[int, Peer], rebooted: set[bytes]) -> None:
         machines = {peer.curve_public: number for number, peer in peers.items()}
         tokens = {curve: number for number, curve in self._ledger.token_curve_keys()}
         tokens[notice_keys(self._school.cluster_id).public] = NOTICES_KEY
@@ -158,7 +160,8 @@ class Membership:
         self._links.admission.allow(allowed)
         if before is not None:
             for key in before.machines.keys() - machines.keys():
-                self._links.disconnect(key)
+                # A rebooted guest's old connection is dead already, and TCP keepalive removes it.
+                self._links.disconnect(key, may_rebind=key not in rebooted)
 
     def _remember(self) -> None:
         """Keep `school.json` up to date, once a second at most: a machine may say every second that it
