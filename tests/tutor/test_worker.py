@@ -129,10 +129,10 @@ def test_a_long_scan_holds_no_other_course_up(reader: Reader, tmp_path: Path) ->
     path = scans.scan(tmp_path / "scan.pdf", [scans.page(HEAP)] * 30)
     scan = DocumentFile(0, str(path), hashlib.sha256(path.read_bytes()).digest())
     reader.thread.open(Open(1, 1, (Document(1, "material", "Heaps", REEF, (scan,)),), False))
-    until(lambda: reader.thread.course(1) is not None)
+    until(lambda: (course := reader.thread.course(1)) is not None and course.whole)
     course = reader.thread.course(1)
     assert course is not None
-    assert (course.whole, course.complete) == (True, False)
+    assert not course.complete
     reader.thread.open(told(2, REEF))
     until(lambda: reader.ready(2))
     assert not reader.ready(1)

@@ -45,6 +45,7 @@ def run_child(verb: str, request: bytes, bounds: Bounds, stop: threading.Event |
         # A thread of its own: `communicate` writes no more of a long request once it has timed out.
         threading.Thread(target=_write, args=(child.stdin, request), name="request", daemon=True).start()
         child.stdin = None
+        baseline_s = _worked(child.pid)  # Not zero under Wine, which reports the CPU time of the caller.
         deadline = time.monotonic() + PATIENCE * bounds.seconds
         while True:
             with suppress(subprocess.TimeoutExpired):
@@ -52,7 +53,7 @@ def run_child(verb: str, request: bytes, bounds: Bounds, stop: threading.Event |
             error: type[Exception] | None = None
             if stop is not None and stop.is_set():
                 error = Stopped
-            elif time.monotonic() > deadline or _exceeds(child.pid, bounds):
+            elif time.monotonic() > deadline or _exceeds(child.pid, bounds, baseline_s):
                 error = OutOfBounds
             if error is not None:
                 child.kill()
