@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# On a processor with AVX2 but no VNNI, OpenVINO's product of 8-bit numbers is wrong in silence: 1 x 127 gives 1.004.
+# On a CPU with AVX2 but no VNNI, OpenVINO's int8 multiplication saturates silently: 1 x 127 gives 1.004.
 #
-# OpenVINO 2026.4.1 from PyPI. The inputs are quantised symmetrically round 0, the weights are valid int8. The plugin
-# moves the inputs to unsigned bytes all the same, and adds each two products in 16 bits, where they are cut off. No
-# warning comes, and typical numbers are only a little off, so a model seems to work. Weights up to 63 are right.
-# The script limits the plugin to AVX2, so that it shows on newer x86 processors too.
+# OpenVINO 2026.4.1. The inputs are quantized symmetrically and the weights are valid int8. The CPU plugin shifts the
+# inputs to unsigned bytes and sums pairs of products in 16 bits, which saturate. Typical values are only slightly
+# wrong, so a model appears to work. Weights up to 63 are exact. The script restricts the plugin to AVX2 so that it
+# also reproduces on newer x86 CPUs.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# PDFium draws a pen stroke that has no appearance of its own, but flattening the page erases it and reports success.
+# PDFium renders an ink annotation that has no appearance stream, but flattening erases it and reports success.
 #
-# pypdfium2 5.15.2 (PDFium 159.0.8149.0). Evince, Okular and others leave out the appearance (/AP) of ink, highlights,
-# boxes and notes, since a reader can make it from the mark's own numbers. FPDF_RenderPageBitmap does so;
-# FPDFPage_Flatten does not: it drops the mark, removes it from the page's list, and returns 1 (FLATTEN_SUCCESS). So
-# flattening a worksheet "to keep what was written on it" loses just that. A form environment gives each mark
-# an appearance when it loads the page (FORM_OnAfterLoadPage); then flattening keeps it.
+# pypdfium2 5.15.2 (PDFium 159.0.8149.0). Evince, Okular and others omit the appearance stream (/AP) of ink,
+# highlight, box and note annotations, because a viewer can generate it. FPDF_RenderPageBitmap does. FPDFPage_Flatten
+# removes the annotation and returns FLATTEN_SUCCESS, so flattening a worksheet loses what was written on it. A form
+# environment generates the streams on page load (FORM_OnAfterLoadPage), after which flattening keeps them.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# A program that PyInstaller froze loads Qt in every process, also in those that never import it.
+# A PyInstaller program loads Qt in every process, even those that never import it.
 #
-# PyInstaller 6.22.3 adds its hook for PySide6 to a program that mentions PySide6 anywhere, and runs it before the
-# program's own first line. The hook imports QtCore, to tell Qt where its plugins are. So a service, a worker or
-# `--version` of one program with a window pays for Qt too, here 15 MB of memory and 80 of 130 ms, and also Python's own
-# `__import__` is replaced by then. PySide6 6.11.3 from PyPI finds its plugins without that hook: the `.spec` can take
-# "pyi_rth_pyside6" out of `analysis.scripts`.
+# PyInstaller 6.22.3 runs its PySide6 runtime hook before the first line of any program that mentions PySide6. The
+# hook imports QtCore to set the plugin path, so a service, a worker or `--version` pays for Qt too: here 15 MB and 80
+# of 130 ms. PySide6 6.11.3 finds its plugins without the hook, so the spec file can remove "pyi_rth_pyside6" from
+# `analysis.scripts`.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

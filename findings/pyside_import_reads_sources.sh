@@ -1,12 +1,9 @@
 #!/usr/bin/env bash
-# After PySide6 was imported, Python reads the source of every module that is imported later.
+# After PySide6 is imported, Python reads the source of every module imported later.
 #
-# PySide6 6.11.3 (shiboken6 6.11.3) replaces `builtins.__import__` when QtCore is loaded. Its own looks for the text
-# "PySide6" in the source of each new module (inspect.getsource), to know whether the module may switch on snake_case
-# or true_property by `from __feature__ import ...`. So an import of a large pure Python package takes longer after Qt
-# than before it, and in a program without sources (PyInstaller) each module costs several searches for files that are
-# not there, which shows where opening files is slow. Who uses no `__feature__` can keep Python's own `__import__`, and
-# put it back after the first import of PySide6.
+# PySide6 6.11.3 replaces `builtins.__import__` when QtCore loads. The replacement searches the source of each new
+# module for "PySide6", to support `from __feature__ import ...`. Imports become slower, and a frozen program searches
+# for source files that do not exist. A program that does not use `__feature__` can restore the original `__import__`.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# A wait of 25 days or more raises OverflowError on qasync's loop; asyncio's own loop takes it.
+# A timeout of 25 days or more raises OverflowError on qasync's event loop, but not on asyncio's.
 #
-# qasync 0.28.0 with PySide6 6.11.3. Each call_later becomes a Qt timer, whose milliseconds are a signed number of
-# 32 bits: 24 days 20 hours. asyncio.sleep, asyncio.timeout and asyncio.wait_for rest on call_later, so a deadline of
-# a month ends a task at once, though what it waits for takes a moment. Wait in shorter steps and look at the date again.
+# qasync 0.28.0 with PySide6 6.11.3. Each call_later becomes a Qt timer, whose interval is a signed 32-bit number of
+# milliseconds (24 days 20 hours). asyncio.sleep, timeout and wait_for all use call_later, so a deadline a month away
+# fails immediately. Wait in shorter steps.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# safetensors writes a transposed numpy array scrambled, in silence; its earlier releases wrote the same array right.
+# safetensors silently scrambles a transposed numpy array that earlier releases saved correctly.
 #
-# safetensors 0.8.0 and 0.5.3 from PyPI. 0.8.0 writes an array's memory as it lies, under the array's shape, so whatever is
-# stored by columns comes back with its numbers in other places. Such arrays come unasked: `.T`, or the factors of torch's
-# SVD, and `astype` keeps the order. Shape, type and norm are right, so weights load and a model merely gets worse.
-# `astype(..., order="C")` or `np.ascontiguousarray` before saving mends it.
+# safetensors 0.8.0 and 0.5.3. Version 0.8.0 writes the raw buffer under the array's shape, so a column-major array
+# comes back permuted. `.T` and torch's SVD produce such arrays, and `astype` keeps the order. Shape, dtype and norm
+# are correct, so the weights load and the model only gets worse. Call `np.ascontiguousarray` before saving.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

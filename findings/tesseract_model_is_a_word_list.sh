@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# Tesseract's model for all languages of the Latin script is 89 MB, of which 88.5 MB are a word list that it hardly needs.
+# Tesseract's Latin-script model is 89 MB, of which 88.5 MB is a dictionary that it hardly needs.
 #
-# `script/Latin` of tessdata_fast 4.1.0 (Debian's package tesseract-ocr-script-latn) reads more than a hundred languages,
-# and looks too large to ship with a program. Without its part `lstm-word-dawg` it has 0.6 MB, loads in a moment, and reads
-# clean print as well: `combine_tessdata -u`, then `combine_tessdata` over the other parts, or the few lines below. Letters
-# that only a word could tell apart (l, I, 1) are lost: about one word in two hundred on our scans.
-# Needs Debian or Ubuntu, for the package.
+# `script/Latin` from tessdata_fast 4.1.0 (Debian's tesseract-ocr-script-latn) covers over a hundred languages.
+# Without its `lstm-word-dawg` component it is 0.6 MB, loads quickly and reads clean print equally well. Remove the
+# component with `combine_tessdata` or the code below. Ambiguous characters (l, I, 1) suffer: about one word in 200 on
+# our scans. Requires Debian or Ubuntu.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

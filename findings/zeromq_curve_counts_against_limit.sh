@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# With CURVE, a ZeroMQ socket does not take a message of exactly `MAXMSGSIZE` bytes, nor one of 32 fewer.
+# With CURVE, a ZeroMQ socket drops a message of exactly `MAXMSGSIZE` bytes, or up to 32 fewer.
 #
-# libzmq 4.3.5 (in pyzmq 27.3.0) holds the limit against the encrypted frame, which is 33 bytes longer than what the
-# sender gave. Without CURVE the same message arrives. Neither end gets an error: the connection ends, and the message
-# is lost. So a sender that fills its messages up to the receiver's limit works in every test without encryption, and
-# fails with it only when a message is within 33 bytes of full. Set `MAXMSGSIZE` 33 above the largest message.
+# libzmq 4.3.5 (pyzmq 27.3.0) applies the limit to the encrypted frame, which is 33 bytes longer than the payload.
+# Without CURVE the same message arrives. Neither side gets an error: the connection closes and the message is lost.
+# Set `MAXMSGSIZE` 33 bytes above the largest payload.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,6 +1,6 @@
-"""The app's process: Qt, the node it finds or starts, one window, and a good end.
+"""Start-up and shutdown of the desktop app: Qt, the main window and the embedded node.
 
-Nothing heavy is imported before the first window is on the screen.
+Expensive imports are deferred until the first window has been painted.
 """
 
 from __future__ import annotations
@@ -33,139 +33,155 @@ from PySide6.QtCore import (
 )
 from PySide6.QtWidgets import QApplication, QWidget
 
-from lms_desktop.config import machine_data, service_data, user_data
-from lms_desktop.files import is_writable
-from lms_desktop.processes import child_command
-from lms_desktop.qtcheck import ENDING_SIGNALS
-from lms_desktop.translation import _, use_environment
-from lms_desktop.views.frame.crash import CrashReports, LastRun, details_of, last_crash_dialog
-from lms_desktop.views.frame.language import speak
-from lms_desktop.views.frame.loop import Loop
-from lms_desktop.views.frame.window import AppWindow
+from lms_desktop.config import machine_data_dir, service_data_dir, user_data_dir
+from lms_desktop.i18n import _, set_language_from_environment
+from lms_desktop.system.filesystem import is_writable
+from lms_desktop.system.qt_check import TERMINATION_SIGNALS
+from lms_desktop.system.subprocesses import subprocess_command
+from lms_desktop.views.shell.crash import (
+    CrashMarker,
+    CrashReporter,
+    create_previous_crash_dialog,
+    format_traceback,
+)
+from lms_desktop.views.shell.event_loop import QtEventLoop
+from lms_desktop.views.shell.language import apply_language
+from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.theme import make_application, theme
 
 if TYPE_CHECKING:
-    from lms_desktop.client.link import Link
+    from lms_desktop.client.node_client import NodeClient
     from lms_desktop.demo.school import DemoSchool
 
-SHUTDOWN_MS = 4000  # Windows waits for 5 s
-NODE_STOP_MS = 3000
-NODE_ANSWER_MS = 5000
-NODE_STEADY_S = 10.0
-CONNECT_MS = 500
-ANSWER_MS = 3000
-AGAIN_MS = 50
-MAX_SAID = 20
-SCALE = "QT_SCALE_FACTOR"
+SHUTDOWN_TIMEOUT_MS = 4000  # Windows waits for 5 s
+NODE_STOP_TIMEOUT_MS = 3000
+NODE_RESPONSE_TIMEOUT_MS = 5000
+NODE_MIN_UPTIME_S = 10.0
+CONNECT_TIMEOUT_MS = 500
+ACTIVATION_TIMEOUT_MS = 3000
+RETRY_DELAY_MS = 50
+MAX_STDERR_LINES = 20
+SCALE_ENV_VAR = "QT_SCALE_FACTOR"
 
 log = logging.getLogger(__name__)
 
 
 def main(
-    arguments: Sequence[str] | None = None, asked: Sequence[int] = (), *, shutdown_ms: int = SHUTDOWN_MS
+    arguments: Sequence[str] | None = None,
+    pending_signals: Sequence[int] = (),
+    *,
+    shutdown_ms: int = SHUTDOWN_TIMEOUT_MS,
 ) -> int:
-    """Open the app; returns the exit status. `asked` has the signals that asked for its end already.
+    """Run the app and return its exit status.
 
-    `shutdown_ms` is how long the app may go on saving after the system has announced a log-off.
+    Args:
+        arguments: Command-line arguments. Defaults to `sys.argv[1:]`.
+        pending_signals: Termination signals received during start-up. If there are any, the app closes.
+        shutdown_ms: Time allowed for saving after the OS announces a log-off.
     """
-    use_environment()
+    set_language_from_environment()
     parser = argparse.ArgumentParser(prog="lms-desktop", description=_("Open LMS Desktop."))
-    parser.add_argument("--data", type=Path, help=_("the folder of this machine's node"))
+    parser.add_argument("--data", type=Path, help=_("data folder"))
     parser.add_argument(
-        "--attach", action="store_true", help=_("use a node that runs already, never start one")
+        "--attach",
+        action="store_true",
+        help=_("connect to a running background service instead of starting one"),
     )
     options = parser.parse_args(arguments)
-    data = (options.data or machine_data()).absolute()
-    preferences = Preferences(user_data())
-    app = _application(preferences.size)
-    speak(app, preferences.language)
-    instance = SingleInstance(data)
-    if not instance.begin():
-        print(_("LMS Desktop is open already; its window was brought to the front."), file=sys.stderr)
+    data_dir = (options.data or machine_data_dir()).absolute()
+    preferences = Preferences(user_data_dir())
+    app = _create_application(preferences.scale_percent)
+    apply_language(app, preferences.language)
+    instance = SingleInstance(data_dir)
+    if not instance.acquire():
+        print(_("LMS Desktop is already running. Switching to its window."), file=sys.stderr)
         return 0
     if os.name == "nt":
-        from lms_desktop.windows import session
+        from lms_desktop.system.windows import session
 
-        session.come_back()
+        session.register_restart()
     theme.apply(preferences.scheme)
     theme.follow_system()
-    last_run = LastRun(user_data(), instance.name)
+    crash_marker = CrashMarker(user_data_dir(), instance.name)
     try:
         return _run(
             app,
-            _session(
+            _run_main_window(
                 app,
-                data,
+                data_dir,
                 preferences,
                 instance,
-                last_run,
-                asked,
+                crash_marker,
+                pending_signals,
                 attach=options.attach,
                 shutdown_ms=shutdown_ms,
             ),
         )
     except BaseException as error:
-        last_run.note(details_of(error))
+        crash_marker.record(format_traceback(error))
         raise
 
 
-def run_demo(school: DemoSchool, asked: Sequence[int] = ()) -> int:
-    """Open the seat chooser of a demo school and fill the school; close its machines at the end. `asked` has
-    the signals that asked for the end already."""
-    app = _application()
-    speak(app, "")
+def run_demo(school: DemoSchool, pending_signals: Sequence[int] = ()) -> int:
+    """Show the demo launcher, populate the demo school and return the exit status.
+
+    Args:
+        school: Its nodes are stopped on exit.
+        pending_signals: Termination signals received during start-up.
+    """
+    app = _create_application()
+    apply_language(app, "")
     theme.apply("system")
-    return _run(app, _demo(app, school, asked))
+    return _run(app, _run_demo_launcher(app, school, pending_signals))
 
 
-def _application(size: int = 100) -> QApplication:
-    """The application, with all that it shows so many percent as large as the computer would have it."""
+def _create_application(scale_percent: int = 100) -> QApplication:
+    """Create the QApplication, scaled relative to the system's own scale factor."""
     if os.name == "nt":
-        from lms_desktop.windows import session
+        from lms_desktop.system.windows import session
 
-        session.take_name()
-    scale = os.environ.get(SCALE)
-    os.environ[SCALE] = str(float(scale or 1) * size / 100)  # Qt reads it here alone, and has no other way
+        session.set_app_id()
+    scale = os.environ.get(SCALE_ENV_VAR)
+    os.environ[SCALE_ENV_VAR] = str(float(scale or 1) * scale_percent / 100)  # Qt has no API for this
     app = make_application()
     if scale is None:
-        del os.environ[SCALE]  # nor is it for what we start
+        del os.environ[SCALE_ENV_VAR]  # subprocesses must not inherit it
     else:
-        os.environ[SCALE] = scale
+        os.environ[SCALE_ENV_VAR] = scale
     app.setApplicationName("LMS Desktop")
     app.setDesktopFileName("lms-desktop")
     app.setWindowIcon(icon("lms-desktop"))
     return app
 
 
-def _run(app: QApplication, work: Coroutine[Any, Any, None]) -> int:
-    loop = Loop(app)
+def _run(app: QApplication, coroutine: Coroutine[Any, Any, None]) -> int:
+    loop = QtEventLoop(app)
     asyncio.set_event_loop(loop)
-    crashes = CrashReports()
-    sys.excepthook = crashes.take
-    threading.excepthook = lambda args: crashes.take(
+    crashes = CrashReporter()
+    sys.excepthook = crashes.handle_exception
+    threading.excepthook = lambda args: crashes.handle_exception(
         args.exc_type, args.exc_value or args.exc_type(), args.exc_traceback
     )
 
     def on_loop_error(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         error = context.get("exception") or RuntimeError(context["message"])
-        crashes.take(type(error), error, error.__traceback__)
+        crashes.handle_exception(type(error), error, error.__traceback__)
 
     loop.set_exception_handler(on_loop_error)
     with loop:
-        task = loop.create_task(work)
+        task = loop.create_task(coroutine)
         try:
             loop.run_until_complete(task)
         except RuntimeError:
             if task.done():
                 raise
-            log.warning("the system ended the app before it was done")  # which is no crash to report
+            log.warning("event loop was stopped by the OS before shutdown finished")  # not a crash
     return 0
 
 
-def _closed(app: QApplication) -> asyncio.Future[None]:
-    """Be done once the last window is closed."""
+def _last_window_closed(app: QApplication) -> asyncio.Future[None]:
     done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
     def finish() -> None:
@@ -176,86 +192,89 @@ def _closed(app: QApplication) -> asyncio.Future[None]:
     return done
 
 
-async def _session(  # noqa: PLR0913
+async def _run_main_window(  # noqa: PLR0913
     app: QApplication,
-    data: Path,
+    data_dir: Path,
     preferences: Preferences,
     instance: SingleInstance,
-    last_run: LastRun,
-    asked: Sequence[int],
+    crash_marker: CrashMarker,
+    pending_signals: Sequence[int],
     *,
     attach: bool,
     shutdown_ms: int,
 ) -> None:
-    closed = _closed(app)
-    left = last_run.begin()
-    window = AppWindow(user_data(), preferences, known=(data / "ledger.db").exists())
-    instance.asked_for.connect(lambda: _bring_to_front(window))
+    closed = _last_window_closed(app)
+    last_crash = crash_marker.start()
+    window = AppWindow(user_data_dir(), preferences, has_school=(data_dir / "ledger.db").exists())
+    instance.activation_requested.connect(lambda: _bring_to_front(window))
     window.show()
-    _end_when_asked(app, window.close, asked, shutdown_ms)
-    await window.painted.wait()  # the sign-in is on the screen before anything else is imported
+    _install_shutdown_handlers(app, window.close, pending_signals, shutdown_ms)
+    await window.painted.wait()  # show the sign-in page before the slow imports
     instance.listen()
-    if left:
-        last_crash_dialog(window, left).open()
-    elif left is not None:
-        window.messages.info(
-            _("The app was ended in the middle of its work last time. What you were typing is there again.")
-        )
-    from lms_desktop.client.link import Link
-    from lms_desktop.logs import APP_LOG, log_to
+    if last_crash:
+        create_previous_crash_dialog(window, last_crash).open()
+    elif last_crash is not None:
+        window.messages.info(_("The app closed unexpectedly last time. Your unsaved text has been restored."))
+    from lms_desktop.client.node_client import NodeClient
+    from lms_desktop.system.logs import APP_LOG, configure_logging
 
-    with contextlib.suppress(OSError):  # a disk that is full: the app works without its log
-        log_to(user_data(), APP_LOG)
-    link = Link(data)
+    with contextlib.suppress(OSError):  # run without a log if the disk is full
+        configure_logging(user_data_dir(), APP_LOG)
+    link = NodeClient(data_dir)
     link.start()
-    node = None if attach else EmbeddedNode(data, link)
+    node = None if attach else EmbeddedNode(data_dir, link)
     if node is not None:
-        node.failed.connect(lambda reason: window.node_failed(reason, node.start))
-        node.started.connect(window.node_restarted)
+        node.failed.connect(lambda reason: window.on_node_failed(reason, node.start))
+        node.started.connect(window.on_node_restarted)
         node.find_or_start()
-    window.begin(link)
+    window.start(link)
     await closed
-    await window.finish()
+    await window.shutdown()
     await asyncio.to_thread(link.close)
     if node is not None:
         node.stop()
-    last_run.end()
+    crash_marker.clear()
 
 
-async def _demo(app: QApplication, school: DemoSchool, asked: Sequence[int]) -> None:
-    closed = _closed(app)
-    _end_when_asked(app, lambda: chooser.close(), asked)
-    from lms_desktop.views.machines.chooser import ChooserWindow
+async def _run_demo_launcher(app: QApplication, school: DemoSchool, pending_signals: Sequence[int]) -> None:
+    closed = _last_window_closed(app)
+    _install_shutdown_handlers(app, lambda: launcher.close(), pending_signals)
+    from lms_desktop.demo.launcher import DemoLauncherWindow
 
-    chooser = ChooserWindow(school)
-    chooser.show()
-    chooser.fill()
+    launcher = DemoLauncherWindow(school)
+    launcher.show()
+    launcher.seed_school()
     await closed
-    chooser.finish()
+    launcher.shutdown()
     await asyncio.to_thread(school.close)
 
 
-def _end_when_asked(
-    app: QApplication, close: Callable[[], object], asked: Sequence[int], shutdown_ms: int = SHUTDOWN_MS
+def _install_shutdown_handlers(
+    app: QApplication,
+    close: Callable[[], object],
+    pending_signals: Sequence[int],
+    shutdown_ms: int = SHUTDOWN_TIMEOUT_MS,
 ) -> None:
-    """End the current task well when the system asks for it: by a signal, which may have `asked` while the
-    app started, or by Qt's last word. So Windows announces a log-off, a shut-down and an upgrade, and the
-    process may be gone once that is answered."""
+    """Call `close` on a termination signal or `aboutToQuit`, and let the current task finish.
+
+    Windows reports log-off, shutdown and upgrade through `aboutToQuit`, and may kill the process as soon as
+    the handler returns.
+    """
     loop = asyncio.get_running_loop()
-    work = asyncio.current_task()
+    task = asyncio.current_task()
 
-    def end_now() -> None:
-        if work is not None and not work.done():
+    def on_about_to_quit() -> None:
+        if task is not None and not task.done():
             close()
-            rest = QEventLoop()  # ends with the task, which ends the app's own
-            QTimer.singleShot(shutdown_ms, rest.quit)
-            rest.exec()
+            nested_loop = QEventLoop()  # exits with the main loop when the task finishes
+            QTimer.singleShot(shutdown_ms, nested_loop.quit)
+            nested_loop.exec()
 
-    app.aboutToQuit.connect(end_now)
-    for name in ENDING_SIGNALS:
+    app.aboutToQuit.connect(on_about_to_quit)
+    for name in TERMINATION_SIGNALS:
         if hasattr(signal, name):
             signal.signal(getattr(signal, name), lambda *ignored: loop.call_soon_threadsafe(close))
-    if asked:
+    if pending_signals:
         loop.call_soon(close)
 
 
@@ -266,85 +285,88 @@ def _bring_to_front(window: QWidget) -> None:
 
 
 class SingleInstance(QObject):
-    """One app for each data folder and OS user, on Windows for each of their sessions: a second one shows the
-    first's window, and ends. Qt's part for that is loaded once there is a window."""
+    """Allows one app per data folder, OS user and, on Windows, logon session.
 
-    asked_for = Signal()
-    """Another one was started."""
+    A second instance activates the window of the first and exits. QtNetwork is imported lazily to keep
+    start-up fast.
+    """
 
-    def __init__(self, data: Path) -> None:
+    activation_requested = Signal()
+    """Emitted when a second instance is launched."""
+
+    def __init__(self, data_dir: Path) -> None:
         super().__init__()
-        where = f"{user_data()}\0{data}".encode()
-        digest = QCryptographicHash.hash(where, QCryptographicHash.Algorithm.Blake2b_160)
+        identity = f"{user_data_dir()}\0{data_dir}".encode()
+        digest = QCryptographicHash.hash(identity, QCryptographicHash.Algorithm.Blake2b_160)
         self.name = "lms-desktop-" + bytes(digest.data()).hex()
-        self._place = self.name
+        self._socket_name = self.name
         if os.name == "nt":
-            from lms_desktop.windows import session
+            from lms_desktop.system.windows import session
 
-            self._place += f"-{session.number()}"  # pipes are the whole computer's
-        self._lock = QLockFile(QDir.temp().filePath(f"{self._place}.lock"))
-        self._lock.setStaleLockTime(0)  # an app may be open for weeks; a dead one's lock is taken over
+            self._socket_name += f"-{session.session_id()}"  # named pipes are machine-wide
+        self._lock = QLockFile(QDir.temp().filePath(f"{self._socket_name}.lock"))
+        self._lock.setStaleLockTime(0)  # never expire by age; a dead process's lock is still reclaimed
 
-    def begin(self) -> bool:
-        """Be the one app, or ask for the other's window and return False."""
-        return self._lock.tryLock(0) or not self._ask()
+    def acquire(self) -> bool:
+        """Become the primary instance, or activate the existing one and return False."""
+        return self._lock.tryLock(0) or not self._activate_existing()
 
-    def _ask(self) -> bool:
-        """Whether another one answers: it may be about to show its window, and not listen yet."""
+    def _activate_existing(self) -> bool:
+        """Return whether another instance responded. Retries, since it may not be listening yet."""
         from PySide6.QtNetwork import QLocalSocket
 
         if os.name == "nt":
-            from lms_desktop.windows import session
+            from lms_desktop.system.windows import session
 
-            session.give_way()
-        deadline = QDeadlineTimer(ANSWER_MS)
+            session.allow_foreground_change()
+        deadline = QDeadlineTimer(ACTIVATION_TIMEOUT_MS)
         while not deadline.hasExpired():
             socket = QLocalSocket()
-            socket.connectToServer(self._place)
-            if socket.waitForConnected(CONNECT_MS):
+            socket.connectToServer(self._socket_name)
+            if socket.waitForConnected(CONNECT_TIMEOUT_MS):
                 socket.disconnectFromServer()
                 return True
-            QThread.msleep(AGAIN_MS)
+            QThread.msleep(RETRY_DELAY_MS)
         return False
 
     def listen(self) -> None:
-        """Hear from now on of those that are started later."""
+        """Start accepting activation requests from later instances."""
         from PySide6.QtNetwork import QLocalServer
 
         server = QLocalServer(self)
         server.setSocketOptions(QLocalServer.SocketOption.UserAccessOption)
 
-        def on_asked() -> None:
+        def on_connection() -> None:
             while server.hasPendingConnections():
-                visitor = server.nextPendingConnection()
-                visitor.close()
-                visitor.deleteLater()
-            self.asked_for.emit()
+                connection = server.nextPendingConnection()
+                connection.close()
+                connection.deleteLater()
+            self.activation_requested.emit()
 
-        server.newConnection.connect(on_asked)
-        QLocalServer.removeServer(self._place)  # what a crash left behind
-        server.listen(self._place)
+        server.newConnection.connect(on_connection)
+        QLocalServer.removeServer(self._socket_name)  # remove a stale socket left by a crash
+        server.listen(self._socket_name)
 
 
 class EmbeddedNode(QObject):
-    """This machine's node as a child of the app, where none runs yet.
+    """Runs the local node as a subprocess of the app if none is running.
 
-    The child stops by itself when its standard input ends: also when the app is killed. One that dies after
-    it has run for `steady_s` is started again; one that dies at once has a reason, which `failed` tells.
+    The node exits when its stdin closes, so it cannot outlive the app. A node that crashes after
+    `min_uptime_s` is restarted. An earlier exit emits `failed` with the reason.
     """
 
     failed = Signal(str)
     started = Signal()
 
-    def __init__(self, data: Path, link: Link, *, steady_s: float = NODE_STEADY_S) -> None:
+    def __init__(self, data_dir: Path, link: NodeClient, *, min_uptime_s: float = NODE_MIN_UPTIME_S) -> None:
         super().__init__()
-        self._steady_s = steady_s
-        self._data = data
+        self._min_uptime_s = min_uptime_s
+        self._data = data_dir
         self._link = link
-        self._said: deque[str] = deque(maxlen=MAX_SAID)
+        self._stderr_lines: deque[str] = deque(maxlen=MAX_STDERR_LINES)
         self._process = QProcess(self)
         self._process.setStandardOutputFile(QProcess.nullDevice())
-        self._process.readyReadStandardError.connect(self._on_said)
+        self._process.readyReadStandardError.connect(self._on_stderr)
         self._process.finished.connect(self._on_finished)
         self._process.errorOccurred.connect(self._on_error)
         self._started_at = 0.0
@@ -352,79 +374,82 @@ class EmbeddedNode(QObject):
         self._restarted = False
 
     def find_or_start(self) -> None:
-        """Start a node unless one answers at the address that the data folder names."""
-        if not self._answers():
+        """Start a node unless one is listening at the address recorded in the data folder."""
+        if not self._is_listening():
             self._start()
             return
-        # Something listens; if it proves not to be our node, start one after all.
-        QTimer.singleShot(NODE_ANSWER_MS, self, self._start_if_alone)
+        # The port may belong to another program. Start a node if no connection is established.
+        QTimer.singleShot(NODE_RESPONSE_TIMEOUT_MS, self, self._start_unless_connected)
 
-    def _start_if_alone(self) -> None:
+    def _start_unless_connected(self) -> None:
         if not self._link.connected:
             self._start()
 
     def start(self) -> None:
-        """Start it again after a failure."""
+        """Start the node again after a failure."""
         self._restarted = True
         self._start()
 
     def _start(self) -> None:
         if self._process.state() != QProcess.ProcessState.NotRunning:
             return
-        if self._is_a_services():
-            if not self._answers():
+        if self._is_service_managed():
+            if not self._is_listening():
                 self.failed.emit(
-                    _("It is not running. Restart the computer, or ask IT to start it (service lms-desktop).")
+                    _(
+                        "The service is not running. Restart the computer or ask IT to start the "
+                        "lms-desktop service."
+                    )
                 )
             elif self._restarted:
                 self.started.emit()
             return
-        self._said.clear()
+        self._stderr_lines.clear()
         self._started_at = time.monotonic()
-        program, *arguments = child_command("node", "--data", str(self._data), "--embedded")
+        program, *arguments = subprocess_command("node", "--data", str(self._data), "--embedded")
         self._process.start(program, arguments)
         if self._restarted:
             self.started.emit()
 
     def stop(self) -> None:
-        """Let it hand over and stop; end it if it does not."""
+        """Stop the node gracefully, killing it after a timeout."""
         self._stopping = True
         if self._process.state() == QProcess.ProcessState.NotRunning:
             return
         self._process.closeWriteChannel()
-        if not self._process.waitForFinished(NODE_STOP_MS):
+        if not self._process.waitForFinished(NODE_STOP_TIMEOUT_MS):
             self._process.kill()
-            self._process.waitForFinished(NODE_STOP_MS)
+            self._process.waitForFinished(NODE_STOP_TIMEOUT_MS)
 
-    def _is_a_services(self) -> bool:
-        """Whether the folder is a service's, or another account's: then its node is not ours to start."""
-        return self._data.is_dir() and (self._data == service_data() or not is_writable(self._data))
+    def _is_service_managed(self) -> bool:
+        """Return whether the data folder belongs to the system service or another user."""
+        return self._data.is_dir() and (self._data == service_data_dir() or not is_writable(self._data))
 
-    def _answers(self) -> bool:
-        from lms_desktop.client.link import is_listening
+    def _is_listening(self) -> bool:
+        from lms_desktop.client.node_client import is_listening
 
         return is_listening(self._data)
 
-    def _on_said(self) -> None:
+    def _on_stderr(self) -> None:
         text = bytes(self._process.readAllStandardError().data()).decode("utf-8", "replace")
-        self._said.extend(line for line in text.splitlines() if line.strip())
+        self._stderr_lines.extend(line for line in text.splitlines() if line.strip())
 
     def _on_finished(self, status: int) -> None:
         if self._stopping:
             return
-        if time.monotonic() - self._started_at > self._steady_s:
-            log.error("the node ended with status %s and is started again", status)
+        if time.monotonic() - self._started_at > self._min_uptime_s:
+            log.error("node exited with status %s; restarting", status)
             self._start()
         else:
             reason = (
-                _(self._said[-1].removeprefix("lms-desktop node: "))
-                if self._said
-                else _("It ended with status {status} and said nothing.").format(status=status)
+                _(self._stderr_lines[-1].removeprefix("lms-desktop node: "))
+                if self._stderr_lines
+                else _("The service stopped with exit code {status}.").format(status=status)
             )
-            log.error("the node ended: %s", " / ".join(self._said))
+            log.error("node exited: %s", " / ".join(self._stderr_lines))
             self.failed.emit(reason)
 
     def _on_error(self, error: QProcess.ProcessError) -> None:
         if error == QProcess.ProcessError.FailedToStart:
             reason = self._process.errorString()
-            self.failed.emit(_("Its program cannot be started: {reason}.").format(reason=reason))
+            self.failed.emit(_("The service could not be started: {reason}.").format(reason=reason))

@@ -1,4 +1,4 @@
-"""Settings of this machine and the provisioning file with which a machine joins a school."""
+"""Data folder locations and the provisioning file that a machine uses to join a cluster."""
 
 import base64
 import binascii
@@ -11,25 +11,25 @@ from typing import Any
 
 import platformdirs
 
-from lms_desktop.translation import _
+from lms_desktop.i18n import _
 
 APP_NAME = "lms-desktop"
 DEFAULT_PORT = 47400
 DEFAULT_FILES_PORT = 47401
 PROVISIONING_FILE = "provision.json"
-"""In the data folder: read at the first start, removed once the machine has joined; a guest seat's stays."""
+"""Read from the data folder on first start and deleted after joining, except on guest machines."""
 MAX_PROVISIONING_BYTES = 16 * 1024
 MAX_SEEDS = 16
 TOKEN_BYTES = 32
 
 
 class ConfigError(Exception):
-    """A setting or a provisioning file that cannot be used; the message says why and what to do."""
+    """A setting or provisioning file is invalid. The message is user-facing."""
 
 
 @dataclass(frozen=True, slots=True)
 class Seed:
-    """A machine of the school that a newcomer may ask: address, both ports, CURVE public key."""
+    """Address and CURVE public key of a cluster member that a joining machine can contact."""
 
     host: str
     port: int
@@ -39,11 +39,13 @@ class Seed:
 
 @dataclass(frozen=True, slots=True)
 class Provisioning:
-    """What a joining machine is given: which school, whom to ask, and a token that only lets it join.
+    """The contents of a provisioning file.
 
-    `guest`: the token is a room's whose seats are reset at boot, so the file stays on the machine.
-    `discovery`: whether machines may find each other by mDNS (UDP 5353); on, unless the file says
-    `"discovery": false`. `expires`: when the token ends, in ms since 1970; 0 where the file does not say.
+    Attributes:
+        token: Join token. It grants no other permission.
+        guest: The token is for machines whose disks are reset at boot, so the file is not deleted.
+        discovery: Whether mDNS discovery (UDP 5353) is enabled.
+        expires: Token expiry in Unix milliseconds, or 0 if unspecified.
     """
 
     cluster_id: bytes
@@ -54,7 +56,7 @@ class Provisioning:
     expires: int = 0
 
     def to_json(self) -> bytes:
-        """The file's bytes: JSON for people's editors, keys and ids as text."""
+        """Serialise to indented JSON, with keys and IDs in hex and the token in base32."""
         document = {
             "format": "lms-desktop-provisioning",
             "version": 1,
@@ -79,16 +81,22 @@ class Provisioning:
 
     @classmethod
     def from_json(cls, data: bytes) -> "Provisioning":
-        """Read a provisioning file; raises ConfigError for anything but exactly the documented fields."""
+        """Parse a provisioning file.
+
+        Raises:
+            ConfigError: The file is too large, or has missing, unknown or invalid fields.
+        """
         if len(data) > MAX_PROVISIONING_BYTES:
-            raise ConfigError(_("The provisioning file is too large. Ask for it again."))
+            raise ConfigError(_("The provisioning file is too large. Ask your administrator for a new one."))
         try:
-            document = _json(data)
+            document = _parse_json_object(data)
             if document["format"] != "lms-desktop-provisioning":
-                raise ConfigError(_("This is not a provisioning file of LMS Desktop. Ask for it again."))
+                raise ConfigError(
+                    _("This is not an LMS Desktop provisioning file. Ask your administrator for a new one.")
+                )
             if document["version"] != 1:
                 raise ConfigError(
-                    _("The provisioning file is of a newer version. Update LMS Desktop on this machine.")
+                    _("The provisioning file requires a newer version. Update LMS Desktop on this computer.")
                 )
             if set(document) - {"discovery", "expires"} != {
                 "format",
@@ -100,71 +108,77 @@ class Provisioning:
             }:
                 raise ValueError("unexpected fields")
             if not isinstance(guest := document["guest"], bool):
-                raise ValueError("guest is neither true nor false")
+                raise ValueError("guest must be true or false")
             if not isinstance(discovery := document.get("discovery", True), bool):
-                raise ValueError("discovery is neither true nor false")
+                raise ValueError("discovery must be true or false")
             if type(expires := document.get("expires", 0)) is not int:
-                raise ValueError("expires is no time")
-            seeds = tuple(_seed(item) for item in document["seeds"])
-            token = _base32(document["token"])
+                raise ValueError("expires must be an integer")
+            seeds = tuple(_parse_seed(item) for item in document["seeds"])
+            token = _decode_base32(document["token"])
             cluster_id = bytes.fromhex(document["cluster_id"])
         except (ValueError, KeyError, TypeError, UnicodeDecodeError, binascii.Error) as error:
             raise ConfigError(
-                _("The provisioning file is damaged ({error}). Ask for it again.").format(error=error)
+                _("The provisioning file is damaged ({error}). Ask your administrator for a new one.").format(
+                    error=error
+                )
             ) from error
         if len(cluster_id) != 32 or len(token) != TOKEN_BYTES or not 1 <= len(seeds) <= MAX_SEEDS:
-            raise ConfigError(_("The provisioning file is incomplete. Ask for it again."))
+            raise ConfigError(_("The provisioning file is incomplete. Ask your administrator for a new one."))
         return cls(cluster_id, seeds, token, guest, discovery, expires)
 
 
-def _json(data: bytes) -> dict[str, Any]:
+def _parse_json_object(data: bytes) -> dict[str, Any]:
     try:
         document = json.loads(data)
     except ValueError:
         document = None
     if not isinstance(document, dict):
-        raise ConfigError(_("This is not a provisioning file of LMS Desktop. Ask for it again."))
+        raise ConfigError(
+            _("This is not an LMS Desktop provisioning file. Ask your administrator for a new one.")
+        )
     return document
 
 
-def _seed(item: dict[str, object]) -> Seed:
+def _parse_seed(item: dict[str, object]) -> Seed:
     host, port, files_port, key = item["host"], item["port"], item["files_port"], item["curve_public"]
     if not (isinstance(host, str) and host and isinstance(key, str) and len(key) == 64):
-        raise ValueError("seed address or key")
+        raise ValueError("invalid seed address or key")
     for number in (port, files_port):
         if type(number) is not int or not 0 < number < 65536:
-            raise ValueError("seed port")
+            raise ValueError("invalid seed port")
     assert isinstance(port, int)
     assert isinstance(files_port, int)
     return Seed(host, port, files_port, bytes.fromhex(key))
 
 
-def _base32(text: str) -> bytes:
+def _decode_base32(text: str) -> bytes:
     return base64.b32decode(text + "=" * (-len(text) % 8))
 
 
-def service_data() -> Path:
-    """The machine-wide folder, whose node is a service; the installer makes it."""
+def service_data_dir() -> Path:
+    """Return the machine-wide data folder that the installer creates for the system service."""
     shared = Path(platformdirs.site_data_dir(APP_NAME, appauthor=False))
     if sys.platform.startswith("linux"):
         shared = Path("/var/lib") / APP_NAME
     return shared
 
 
-def machine_data() -> Path:
-    """Where this machine's node keeps its data: `LMS_DESKTOP_DATA`, else the machine-wide folder where the
-    installer made one (its node is a service, which the app attaches to), else this OS user's own.
+def machine_data_dir() -> Path:
+    """Return the node's data folder.
+
+    In order of precedence: `LMS_DESKTOP_DATA`, the system service's folder if it exists, a folder of the
+    current OS user.
     """
     override = os.environ.get("LMS_DESKTOP_DATA")
     if override:
         return Path(override)
-    if (shared := service_data()).is_dir():
+    if (shared := service_data_dir()).is_dir():
         return shared
     return Path(platformdirs.user_data_dir(APP_NAME, appauthor=False, roaming=False)) / "machine"
 
 
-def user_data() -> Path:
-    """Where the app keeps what belongs to this OS user only: sealed drafts, window geometry."""
+def user_data_dir() -> Path:
+    """Return the OS user's private folder for encrypted drafts and window geometry."""
     override = os.environ.get("LMS_DESKTOP_USER_DATA")
     if override:
         return Path(override)

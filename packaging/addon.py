@@ -1,7 +1,7 @@
-"""The tutor's add-on: what language models need on a processor, in a folder beside the program's libraries.
+"""The tutor add-on: libraries for LLM inference on a CPU.
 
-The program finds it there by itself (`frozen/environment.py`). It is a package of its own, because most
-computers of a school never run a language model.
+It is packaged separately because most computers never run a language model. `frozen/environment.py` adds its
+folder to `sys.path`.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import licences
 
 FOLDER = "addon"
 PACKAGES = ("jinja2", "markupsafe", "openvino", "tokenizers")
-LEFT_OUT = (
+EXCLUDED_FILES = (
     "LICENSE",
     "openvino/cmake/*",
     "openvino/frontend/*/*",
@@ -35,16 +35,16 @@ LEFT_OUT = (
     "*.pyc",
     "*.pyi",
 )
-"""What converts models of other makers, and what computes elsewhere than on the processor."""
+"""Model converters, non-CPU device plugins and development files."""
 
 
-def gather(target: Path, installed: list[str] = sys.path) -> Path:
-    """Copy the packages that are installed in one of these folders into a new one; returns it."""
+def gather(target: Path, search_path: list[str] = sys.path) -> Path:
+    """Copy the add-on's packages and licences from `search_path` into `target`, and return it."""
     shutil.rmtree(target, ignore_errors=True)
-    packages = [next(iter(distributions(name=name, path=installed))) for name in PACKAGES]
+    packages = [next(iter(distributions(name=name, path=search_path))) for name in PACKAGES]
     for package in packages:
         for file in package.files or ():
-            if not any(fnmatch(file.as_posix(), pattern) for pattern in LEFT_OUT):
+            if not any(fnmatch(file.as_posix(), pattern) for pattern in EXCLUDED_FILES):
                 (target / file).parent.mkdir(parents=True, exist_ok=True)
                 shutil.copyfile(Path(str(file.locate())), target / file)
     licences.write(target, [licences.distribution(package) for package in packages])

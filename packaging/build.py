@@ -1,13 +1,12 @@
-"""Build what is installed on computers: standard library and PyInstaller, one command each.
+"""Build the frozen app and its installers.
 
-    python packaging/build.py frozen                 build/frozen/lms-desktop/: a folder that needs no Python
-    python packaging/build.py deb [--revision N]     build/lms-desktop_VERSION-N_ARCH.deb: Debian and Ubuntu
-    python packaging/build.py tutor [--revision N]   build/lms-desktop-tutor_VERSION-N_ARCH.deb: its add-on
-    python packaging/build.py windows                both for Windows, made on Debian: build/*_VERSION.msi
+    python packaging/build.py frozen                 build/frozen/lms-desktop/, which needs no Python
+    python packaging/build.py deb [--revision N]     build/lms-desktop_VERSION-N_ARCH.deb
+    python packaging/build.py tutor [--revision N]   build/lms-desktop-tutor_VERSION-N_ARCH.deb
+    python packaging/build.py windows                build/*_VERSION.msi, cross-built on Debian
 
-Any Python 3.11 to 3.13 that has a shared library will do. Where PyInstaller is not installed beside it, the
-project's own `.venv` is set up first, as `bootstrap.py` does. What was built from the same files is not built
-again. Exit status 0; 2 where it cannot be built, with one sentence that says what to do.
+Requires Python 3.11 to 3.13 with a shared libpython. If PyInstaller is missing, the project's `.venv` is set
+up first. The frozen app is rebuilt only if its sources have changed. Exits with 2 on failure.
 """
 
 from __future__ import annotations
@@ -29,12 +28,12 @@ BUILD = ROOT / "build"
 FROZEN = BUILD / ("windows" if os.name == "nt" else "frozen")
 BUNDLE = FROZEN / "lms-desktop"
 WORK = FROZEN / "work"
-STAMP = FROZEN / "lms-desktop.sha256"
+FINGERPRINT_FILE = FROZEN / "lms-desktop.sha256"
 SPEC = ROOT / "packaging" / "frozen" / "lms-desktop.spec"
 
 
 def sources() -> Iterator[Path]:
-    """Yield every file that the frozen program is made of."""
+    """Yield every input file of the frozen build."""
     yield from (ROOT / "pyproject.toml", ROOT / "packaging" / "constraints.txt", ROOT / "LICENSE")
     yield from (ROOT / "packaging" / name for name in ("contents.py", "elf.py", "licences.py"))
     for folder in ("lms_desktop", "resources", "packaging/frozen"):
@@ -43,7 +42,7 @@ def sources() -> Iterator[Path]:
 
 
 def fingerprint() -> str:
-    """A hash that changes when the frozen program would."""
+    """Return a hash of the frozen build's inputs."""
     digest = hashlib.sha256(f"{sys.version} {ROOT}".encode())
     for path in sources():
         digest.update(f"{path.relative_to(ROOT)} {path.stat().st_size}\n".encode())
@@ -52,10 +51,12 @@ def fingerprint() -> str:
 
 
 def source_date() -> int:
-    """When the sources were last changed, in seconds: SOURCE_DATE_EPOCH, else of the last commit, else of
-    CHANGELOG.md. See https://reproducible-builds.org/specs/source-date-epoch/."""
-    if given := os.environ.get("SOURCE_DATE_EPOCH"):
-        return int(given)
+    """Return the build date in Unix seconds, from SOURCE_DATE_EPOCH, the last commit or CHANGELOG.md.
+
+    See https://reproducible-builds.org/specs/source-date-epoch/.
+    """
+    if override := os.environ.get("SOURCE_DATE_EPOCH"):
+        return int(override)
     if shutil.which("git"):
         commit = subprocess.run(
             ["git", "log", "-1", "--format=%ct"], cwd=ROOT, capture_output=True, text=True
@@ -66,44 +67,41 @@ def source_date() -> int:
 
 
 def build_frozen() -> Path:
-    """Build the frozen program unless it is there already; returns its folder. Raises SetupError."""
+    """Build the frozen app unless it is up to date, and return its folder."""
     wanted = fingerprint()
-    if STAMP.exists() and STAMP.read_text("ascii") == wanted and BUNDLE.exists():
+    if FINGERPRINT_FILE.exists() and FINGERPRINT_FILE.read_text("ascii") == wanted and BUNDLE.exists():
         return BUNDLE
     import licences
 
-    STAMP.unlink(missing_ok=True)
+    FINGERPRINT_FILE.unlink(missing_ok=True)
     command = [sys.executable, "-m", "PyInstaller", "--noconfirm", "--log-level", "ERROR"]
     command += ["--distpath", str(BUNDLE.parent), "--workpath", str(WORK), str(SPEC)]
     environment = {**os.environ, "PYTHONHASHSEED": "0", "SOURCE_DATE_EPOCH": str(source_date())}
     print(f"Building {BUNDLE}; this takes half a minute.", flush=True)
     if subprocess.run(command, cwd=ROOT, env=environment).returncode:
-        raise SetupError("PyInstaller could not build the program; what it said stands above.")
+        raise SetupError("PyInstaller failed. See its output above.")
     if sys.platform.startswith("linux"):
-        ask_less()
+        lower_glibc_requirement()
     licences.gather(BUNDLE, WORK)
-    STAMP.write_text(wanted, "ascii")
+    FINGERPRINT_FILE.write_text(wanted, "ascii")
     return BUNDLE
 
 
-def ask_less() -> None:
-    """Let the bundle's binaries run on the oldest glibc that they can, and say which one that is."""
+def lower_glibc_requirement() -> None:
+    """Patch the bundle's binaries for the oldest possible glibc, and print that version."""
     import elf
 
     binaries = elf.binaries(BUNDLE)
     for path in binaries:
-        elf.need_less(path)
+        elf.downgrade_symbols(path)
     oldest = max(map(elf.oldest_glibc, binaries))
-    raising = [path.name for path in binaries if elf.oldest_glibc(path) == oldest]
-    shown = ", ".join(raising[:3]) + (", ..." if len(raising) > 3 else "")
-    print(f"It runs on glibc {'.'.join(map(str, oldest))} and newer (asked for by {shown}).")
+    limiting = [path.name for path in binaries if elf.oldest_glibc(path) == oldest]
+    names = ", ".join(limiting[:3]) + (", ..." if len(limiting) > 3 else "")
+    print(f"Requires glibc {'.'.join(map(str, oldest))} or newer (because of {names}).")
 
 
 def prepare(arguments: list[str]) -> int | None:
-    """Where this Python lacks PyInstaller, set the project's environment up and go on in it.
-
-    Returns the exit status from there, None where this Python will do. Raises SetupError.
-    """
+    """If PyInstaller is missing, set up `.venv`, rerun this script in it and return its exit status."""
     if importlib.util.find_spec("PyInstaller") is not None:
         return None
     bootstrap.set_up(frozenset({"dev"}))
@@ -115,43 +113,43 @@ def prepare(arguments: list[str]) -> int | None:
 
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="build.py", description=__doc__.partition("\n")[0])
-    verbs = parser.add_subparsers(dest="verb", required=True)
-    verbs.add_parser("frozen", help="a folder with the program and all that it needs")
-    package = verbs.add_parser("deb", help="a package for Debian and Ubuntu, from that folder")
-    package.add_argument("--revision", type=int, default=1, metavar="N", help="of the package alone")
-    package.add_argument("--bundle", type=Path, metavar="DIR", help="pack this folder, built before")
-    more = verbs.add_parser("tutor", help="a package with what language models need, for Debian and Ubuntu")
-    more.add_argument("--revision", type=int, default=1, metavar="N", help="of the package alone")
-    installer = verbs.add_parser("windows", help="installers of both for Windows, made on Debian under Wine")
+    subparsers = parser.add_subparsers(dest="command", required=True)
+    subparsers.add_parser("frozen", help="build a self-contained folder")
+    package = subparsers.add_parser("deb", help="build a package for Debian and Ubuntu")
+    package.add_argument("--revision", type=int, default=1, metavar="N", help="package revision")
+    package.add_argument("--bundle", type=Path, metavar="DIR", help="package an existing frozen build")
+    tutor = subparsers.add_parser("tutor", help="build the tutor add-on for Debian and Ubuntu")
+    tutor.add_argument("--revision", type=int, default=1, metavar="N", help="package revision")
+    installer = subparsers.add_parser("windows", help="build both Windows installers under Wine")
     installer.add_argument("--python", type=Path, metavar="DIR", help="an official Python for Windows")
     installer.add_argument("--certificate", type=Path, metavar="FILE", help="sign with this PKCS #12 file")
-    installer.add_argument("--lock", action="store_true", help="only write the wheels' hashes anew")
+    installer.add_argument("--lock", action="store_true", help="only regenerate the wheel hashes")
     options = parser.parse_args(arguments)
     try:
         status = prepare(arguments)
         if status is not None:
             return status
-        if options.verb == "deb":
+        if options.command == "deb":
             import deb
 
-            made = [deb.build(options.bundle or build_frozen(), BUILD, options.revision, source_date())]
-        elif options.verb == "tutor":
+            artifacts = [deb.build(options.bundle or build_frozen(), BUILD, options.revision, source_date())]
+        elif options.command == "tutor":
             import addon
             import deb
 
             gathered = addon.gather(FROZEN / addon.FOLDER)
-            made = [deb.build_addon(gathered, BUILD, options.revision, source_date())]
-        elif options.verb == "windows":
+            artifacts = [deb.build_addon(gathered, BUILD, options.revision, source_date())]
+        elif options.command == "windows":
             import windows
 
-            made = (
+            artifacts = (
                 [windows.lock()]
                 if options.lock
                 else windows.build(options.python, options.certificate, source_date())
             )
         else:
-            made = [build_frozen()]
-        print(*made, sep="\n")
+            artifacts = [build_frozen()]
+        print(*artifacts, sep="\n")
     except SetupError as error:
         print(error, file=sys.stderr)
         return 2

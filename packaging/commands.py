@@ -1,4 +1,4 @@
-"""Other programs of this computer that a build runs."""
+"""Run external build tools."""
 
 from __future__ import annotations
 
@@ -10,19 +10,19 @@ from pathlib import Path
 from bootstrap import SetupError
 
 
-def need(program: str, package: str) -> str:
-    """The path of a program of this computer. Raises SetupError, which names Debian's package that has it."""
-    found = shutil.which(program)
-    if found is None:
+def require_program(program: str, package: str) -> str:
+    """Return a program's path, or raise SetupError naming the Debian package that provides it."""
+    path = shutil.which(program)
+    if path is None:
         raise SetupError(f"{program} is missing. On Debian: sudo apt-get install {package}")
-    return found
+    return path
 
 
 def run(*command: str, folder: Path | None = None, **environment: str) -> str:
-    """Run a program, in a folder if one is given; what it printed. Raises SetupError with its complaint."""
-    done = subprocess.run(
+    """Run a program with extra environment variables and return its stdout. Raises SetupError on failure."""
+    result = subprocess.run(
         command, cwd=folder, capture_output=True, text=True, env={**os.environ, **environment}
     )
-    if done.returncode:
-        raise SetupError(f"{Path(command[0]).name} failed: {(done.stderr or done.stdout).strip()}")
-    return done.stdout.strip()
+    if result.returncode:
+        raise SetupError(f"{Path(command[0]).name} failed: {(result.stderr or result.stdout).strip()}")
+    return result.stdout.strip()

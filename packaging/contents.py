@@ -1,4 +1,4 @@
-"""What goes into the frozen program and what stays out, as the spec file asks for it."""
+"""Select the modules, libraries and resources for the PyInstaller spec file."""
 
 from __future__ import annotations
 
@@ -13,9 +13,8 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 ROOT = Path(__file__).resolve().parents[1]
-NOT_TAKEN_ALONG = frozenset({"huggingface-hub", "openvino-telemetry"})
-"""What a library asks for and our use of it never imports: tokenizers would download with the one, OpenVINO
-tell its maker with the other."""
+UNUSED_DEPENDENCIES = frozenset({"huggingface-hub", "openvino-telemetry"})
+"""Declared by tokenizers (downloads) and OpenVINO (telemetry), but never imported by this app."""
 
 STANDARD_LIBRARY_UNUSED = (
     "curses",
@@ -29,16 +28,14 @@ STANDARD_LIBRARY_UNUSED = (
     "turtledemo",
 )
 
-HOOKS_LEFT_OUT = ("pyi_rth_inspect", "pyi_rth_pkgutil", "pyi_rth_pyside6")
-"""What PyInstaller runs at each start: the first two so that a program finds source code and packages in
-itself, the third so that Qt finds its plugins. Qt does so alone, and this loads it into the node as well."""
+EXCLUDED_HOOKS = ("pyi_rth_inspect", "pyi_rth_pkgutil", "pyi_rth_pyside6")
+"""Unnecessary PyInstaller runtime hooks. The PySide6 hook would also load Qt into the node."""
 
-RESOURCES_LEFT_OUT = ("README.md", "*.po", "*.pot", "screenshots/*", "screenshots/*/*")
+EXCLUDED_RESOURCES = ("README.md", "*.po", "*.pot")
 
-# Of Qt, by patterns of a path's end inside the bundle. Our screens are widgets in Qt's own style: what exists
-# for QML's keyboard on touch screens, for GTK's style, or for displays without a window system stays out, and
-# with it the libraries that nothing else needs (`without_orphans`).
-QT_LEFT_OUT = (
+# Path suffixes in the bundle. The app uses only Qt Widgets with Qt's own style, so the virtual keyboard, the
+# GTK theme and embedded platforms are excluded. `without_orphans` then drops their libraries.
+EXCLUDED_QT_FILES = (
     "PySide6/opengl32sw.dll",
     "plugins/egldeviceintegrations/*",
     "plugins/generic/*",
@@ -55,11 +52,12 @@ QT_LEFT_OUT = (
     "plugins/tls/*certonly*",
 )
 QT_TRANSLATIONS = ("PySide6/Qt/translations", "PySide6/translations")
+BABEL_LOCALES = "babel/locale-data"
 LIBRARY_FOLDERS = frozenset({".", "PySide6/Qt/lib", "PySide6"})
-"""Where PyInstaller puts what programs are linked with; on Windows the last."""
+"""Where PyInstaller puts shared libraries. The last is used on Windows."""
 
-# Libraries that belong to the computer: drivers, the C++ runtime and what speaks to its services.
-# Carrying a copy breaks graphics on a newer system (freedesktop's and AppImage's excluded libraries).
+# Must come from the system: bundled copies break graphics on newer distributions. See the freedesktop and
+# AppImage exclusion lists.
 SYSTEM_LIBRARIES = (
     "libc.so*", "libm.so*", "libdl.so*", "libpthread.so*", "librt.so*", "libresolv.so*", "ld-linux*",
     "libstdc++.so*", "libgcc_s.so*",
@@ -69,31 +67,34 @@ SYSTEM_LIBRARIES = (
 )  # fmt: skip
 
 
-def requirements(computer: Mapping[str, str] | None = None, more: Iterable[str] = ()) -> frozenset[str]:
-    """Names of the distributions that the program, and `more`, need without any extra.
+def requirements(
+    target_markers: Mapping[str, str] | None = None, additional: Iterable[str] = ()
+) -> frozenset[str]:
+    """Return the names of all transitive runtime dependencies, without extras.
 
-    `computer`: what differs on the computer that they are for, in the words of environment markers
-    (https://packaging.python.org/specifications/dependency-specifiers/#environment-markers).
+    Args:
+        target_markers: PEP 508 environment markers that differ on the target platform.
+        additional: Further requirements to resolve.
     """
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
-    markers = {**(computer or {}), "extra": ""}
-    found: set[str] = set()
-    waiting = [Requirement(line) for line in (*project["dependencies"], *more)]
-    while waiting:
-        requirement = waiting.pop()
+    markers = {**(target_markers or {}), "extra": ""}
+    names: set[str] = set()
+    pending = [Requirement(line) for line in (*project["dependencies"], *additional)]
+    while pending:
+        requirement = pending.pop()
         name = canonicalize_name(requirement.name)
-        if name in found | NOT_TAKEN_ALONG or (
+        if name in names | UNUSED_DEPENDENCIES or (
             requirement.marker and not requirement.marker.evaluate(markers)
         ):
             continue
-        found.add(name)
-        with suppress(importlib.metadata.PackageNotFoundError):  # another system's alone
-            waiting += map(Requirement, importlib.metadata.requires(name) or ())
-    return frozenset(found)
+        names.add(name)
+        with suppress(importlib.metadata.PackageNotFoundError):  # needed only on another platform
+            pending += map(Requirement, importlib.metadata.requires(name) or ())
+    return frozenset(names)
 
 
-def left_out_packages() -> list[str]:
-    """Top-level modules of everything installed here that the program does not need: torch, pytest, ..."""
+def excluded_modules() -> list[str]:
+    """Return the installed top-level modules that the app does not need, such as torch and pytest."""
     needed = requirements() | {"lms-desktop"}
     return sorted(
         module
@@ -103,63 +104,64 @@ def left_out_packages() -> list[str]:
 
 
 def resources() -> Iterator[tuple[str, str]]:
-    """Yield (file, folder in the bundle) for what `lms_desktop.resources` is asked for at run time."""
+    """Yield (source file, folder in the bundle) for each runtime resource."""
     for path in sorted((ROOT / "resources").rglob("*")):
-        within = path.relative_to(ROOT / "resources")
-        if path.is_file() and not any(within.match(pattern) for pattern in RESOURCES_LEFT_OUT):
-            yield str(path), str(Path("resources") / within.parent)
+        relative = path.relative_to(ROOT / "resources")
+        if path.is_file() and not any(relative.match(pattern) for pattern in EXCLUDED_RESOURCES):
+            yield str(path), str(Path("resources") / relative.parent)
 
 
 def languages() -> frozenset[str]:
-    """The languages of the program's own catalogues, and English."""
+    """Return the tags of the supported languages."""
     return frozenset(
         path.name for path in (ROOT / "resources" / "translations").iterdir() if path.is_dir()
     ) | {"en"}
 
 
 def is_wanted(destination: str) -> bool:
-    """Whether a collected file, by its path inside the bundle, goes into it."""
+    """Return whether the file with this bundle path should be included."""
     path = PurePosixPath(destination)
     if sys.platform.startswith("linux") and any(path.match(name) for name in SYSTEM_LIBRARIES):
         return False
     if path.parent.as_posix() in QT_TRANSLATIONS:
         module, _, language = path.stem.partition("_")
         return module in ("qt", "qtbase") and language in languages()
-    return not any(path.match(pattern) for pattern in QT_LEFT_OUT)
+    if path.parent.as_posix() == BABEL_LOCALES and path.suffix == ".dat":
+        return path.stem in languages() | {"root"}  # every locale inherits from root
+    return not any(path.match(pattern) for pattern in EXCLUDED_QT_FILES)
 
 
 Entry = tuple[str, str, str]
-"""A collected file as PyInstaller has it: path inside the bundle, source, kind ("BINARY", "SYMLINK", ...)."""
+"""A PyInstaller TOC entry: bundle path, source and type code ("BINARY", "SYMLINK", ...)."""
 
 
 def without_orphans(entries: Iterable[Entry], linked: Callable[[str], Iterable[str]]) -> list[Entry]:
-    """Drop what is not wanted, shared libraries that nothing needs any more, and links to what is not there.
+    """Remove excluded files, then unreferenced shared libraries and dangling links.
 
-    `linked` tells the file names of the libraries that a binary (by its source) was linked with, as Windows
-    does in any case.
+    `linked` returns the libraries that a binary depends on. Names are compared case-insensitively.
     """
     entries = [(PurePath(destination).as_posix(), source, kind) for destination, source, kind in entries]
-    kept = [entry for entry in entries if is_wanted(entry[0])]
+    retained = [entry for entry in entries if is_wanted(entry[0])]
     while True:
         needed = {
             name.lower()
-            for _, source, kind in kept
+            for _, source, kind in retained
             if kind in ("BINARY", "EXTENSION")
             for name in linked(source)
         }
-        places = {destination for destination, _, _ in kept}
-        left = [entry for entry in kept if _has_a_use(entry, needed, places)]
-        if len(left) == len(kept):
-            return kept
-        kept = left
+        destinations = {destination for destination, _, _ in retained}
+        used = [entry for entry in retained if _is_used(entry, needed, destinations)]
+        if len(used) == len(retained):
+            return retained
+        retained = used
 
 
-def _has_a_use(entry: Entry, needed: set[str], places: set[str]) -> bool:
+def _is_used(entry: Entry, needed: set[str], destinations: set[str]) -> bool:
     destination, source, kind = entry
     path = PurePosixPath(destination)
     if kind == "SYMLINK":
-        return (path.parent / source).as_posix() in places
-    opened_by_name = path.name.startswith(("libpython", "python3")) or (
+        return (path.parent / source).as_posix() in destinations
+    is_loaded_dynamically = path.name.startswith(("libpython", "python3")) or (
         path.parent.as_posix() not in LIBRARY_FOLDERS
     )
-    return kind != "BINARY" or opened_by_name or path.name.lower() in needed
+    return kind != "BINARY" or is_loaded_dynamically or path.name.lower() in needed

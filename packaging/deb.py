@@ -1,7 +1,7 @@
-"""The Debian package: the frozen program in /opt, a service, a menu entry. Made by dpkg-deb alone.
+"""Build the Debian package with dpkg-deb: the frozen app in /opt, a service and a menu entry.
 
-The same bundle, revision and date give the same bytes. Who builds it is named by DEBFULLNAME and DEBEMAIL, as
-Debian's own tools have it.
+The output is reproducible for a given bundle, revision and date. The maintainer comes from DEBFULLNAME and
+DEBEMAIL.
 """
 
 from __future__ import annotations
@@ -49,64 +49,74 @@ Description: {description}
 """
 DESCRIPTION = """\
 learning management system for a computer lab that has no server
- Every workstation runs the app and a node; the nodes keep the school together: courses, materials,
+ Every workstation runs the app and a node; the nodes replicate the school's data: courses, materials,
  submissions with signed receipts, grades, and a tutor that answers from the course's own pages.
  .
- The package carries its own Python and Qt, and runs this machine's node as a service."""
+ The package bundles Python and Qt, and runs this machine's node as a service."""
 ADDON = """\
 language models for LMS Desktop's tutor
- For the one computer whose tutor answers in its own words, on its processor. The others need it not."""
+ Libraries for generating tutor answers on a CPU. Needed only on the computer that hosts the tutor."""
 COPYRIGHT = """\
 LMS Desktop is licensed under the Apache License 2.0: /usr/share/common-licenses/Apache-2.0
 
-It carries the work of others, listed here as in /opt/lms-desktop/THIRD-PARTY.txt, each with its version and
+It includes third-party code, listed here as in /opt/lms-desktop/THIRD-PARTY.txt, each with its version and
 licence; the texts are in /opt/lms-desktop/licences.
 
 """
 
 
 def build(bundle: Path, folder: Path, revision: int, date: int) -> Path:
-    """Make the package of a bundle in a folder; returns its path. `date`: of every file in it, in seconds.
+    """Build the package in `folder` and return its path.
 
-    Raises SetupError where Debian's tools are missing or fail.
+    `date` is the mtime of all files, in Unix seconds.
+
+    Raises:
+        SetupError: dpkg-deb is missing or failed.
     """
     version = f"{__version__}-{revision}"
-    root = _empty(folder)
-    _fill(root, bundle, version, date)
+    root = _staging_folder(folder)
+    _stage_files(root, bundle, version, date)
     meta = root / "DEBIAN"
     meta.mkdir()
     for script in SCRIPTS:
         shutil.copyfile(FILES / script, meta / script)
-    settings = sorted(f"/{place}\n" for place in INSTALLED.values() if place.startswith("etc/"))
+    settings = sorted(
+        f"/{destination}\n" for destination in INSTALLED.values() if destination.startswith("etc/")
+    )
     (meta / "conffiles").write_text("".join(settings), "utf-8")
     return _pack(root, NAME, version, depends(bundle), DESCRIPTION, date)
 
 
 def build_addon(addon: Path, folder: Path, revision: int, date: int) -> Path:
-    """Make the package of the tutor's add-on, as `build` does."""
-    root, name, version = _empty(folder), f"{NAME}-tutor", f"{__version__}-{revision}"
+    """Build the package of the tutor add-on. See `build`."""
+    root, name, version = _staging_folder(folder), f"{NAME}-tutor", f"{__version__}-{revision}"
     shutil.copytree(addon, root / "opt" / NAME / addon.name)
     documents = root / "usr" / "share" / "doc" / name
     documents.mkdir(parents=True)
     shutil.copyfile(addon / licences.LIST, documents / "copyright")
     (root / "DEBIAN").mkdir()
-    needs = [f"{NAME} (= {version})", *outside(addon)]  # its libraries are for that program's Python
-    return _pack(root, name, version, needs, ADDON, date)
+    dependencies = [f"{NAME} (= {version})", *library_dependencies(addon)]  # built for that version's Python
+    return _pack(root, name, version, dependencies, ADDON, date)
 
 
-def _empty(folder: Path) -> Path:
-    """A new folder for what is installed."""
-    commands.need("dpkg-deb", "dpkg")
+def _staging_folder(folder: Path) -> Path:
+    commands.require_program("dpkg-deb", "dpkg")
     root = folder / "deb"
     shutil.rmtree(root, ignore_errors=True)
     return root
 
 
-def _pack(root: Path, name: str, version: str, needs: Sequence[str], description: str, date: int) -> Path:
-    """Make a package of what lies under `root`, which goes; returns its path."""
+def _pack(
+    root: Path, name: str, version: str, dependencies: Sequence[str], description: str, date: int
+) -> Path:
+    """Build a package from the staging folder `root`, delete the folder and return the package's path."""
     architecture, meta = commands.run("dpkg", "--print-architecture"), root / "DEBIAN"
     files = [path for path in sorted(root.rglob("*")) if path.is_file() and not path.is_symlink()]
-    sums = [f"{_md5(path)}  {path.relative_to(root)}\n" for path in files if not _kept_apart(path, root)]
+    sums = [
+        f"{_md5(path)}  {path.relative_to(root)}\n"
+        for path in files
+        if not _is_exempt_from_md5sums(path, root)
+    ]
     (meta / "md5sums").write_text("".join(sums), "utf-8")
     control = CONTROL.format(
         name=name,
@@ -114,13 +124,13 @@ def _pack(root: Path, name: str, version: str, needs: Sequence[str], description
         architecture=architecture,
         maintainer=_maintainer(),
         size=sum(path.stat().st_size for path in files) // 1024,
-        depends=", ".join(needs),
+        depends=", ".join(dependencies),
         description=description,
     )
     (meta / "control").write_text(control, "utf-8")
-    _settle(root, date)
+    _normalize_metadata(root, date)
     package = root.parent / f"{name}_{version}_{architecture}.deb"
-    # zstd is known to every dpkg on a glibc that the bundle runs on. Most of the bundle is hard to press.
+    # Every supported dpkg has zstd. The bundle compresses poorly, so a low level is enough.
     command = ("dpkg-deb", "--root-owner-group", "-Zzstd", "-z3", "--build", str(root), str(package))
     commands.run(*command, SOURCE_DATE_EPOCH=str(date))
     shutil.rmtree(root)
@@ -128,53 +138,54 @@ def _pack(root: Path, name: str, version: str, needs: Sequence[str], description
 
 
 def depends(bundle: Path) -> list[str]:
-    """What the program's package needs."""
+    """Return the package's Depends entries."""
     # libxss1 is loaded with ctypes, for the desktop's idle time.
-    return [*outside(bundle), "libxss1", "adduser", "init-system-helpers (>= 1.54)"]
+    return [*library_dependencies(bundle), "libxss1", "adduser", "init-system-helpers (>= 1.54)"]
 
 
-def outside(folder: Path) -> list[str]:
-    """The packages of the libraries that a folder's binaries were linked with and it does not carry."""
+def library_dependencies(folder: Path) -> list[str]:
+    """Return the packages that provide the unbundled libraries used by the binaries in `folder`."""
     binaries = elf.binaries(folder)
-    carried = {path.name for path in folder.rglob("*.so*")}
-    wanted = {name for path in binaries for name in elf.libraries(path)} - carried
+    bundled = {path.name for path in folder.rglob("*.so*")}
+    wanted = {name for path in binaries for name in elf.libraries(path)} - bundled
     needed = {name for name in wanted if not FROM_GLIBC.match(name)}
     known = licences.packages_of(needed)
-    packages = {known.get(name) or package_named_after(name) for name in needed}
+    packages = {known.get(name) or guess_package(name) for name in needed}
     glibc = ".".join(map(str, max(map(elf.oldest_glibc, binaries))))
     return [f"libc6 (>= {glibc})", *sorted(packages)]
 
 
-def package_named_after(library: str) -> str:
-    """The package that a library is in by Debian's rule for names (Policy 8.1): `libwayland-egl.so.1` is in
-    libwayland-egl1. For those that only a plugin for another desktop than the build computer's needs."""
+def guess_package(library: str) -> str:
+    """Derive the package name of a library that is not installed here (Debian Policy 8.1).
+
+    For example, `libwayland-egl.so.1` is in libwayland-egl1.
+    """
     name, _, number = library.partition(".so.")
     return f"{name}{'-' if name[-1:].isdigit() else ''}{number}".lower().replace("_", "-")
 
 
-def _fill(root: Path, bundle: Path, version: str, date: int) -> None:
-    """Lay the files out as they are installed."""
+def _stage_files(root: Path, bundle: Path, version: str, date: int) -> None:
     shutil.copytree(bundle, root / "opt" / NAME, symlinks=True)
-    for name, place in INSTALLED.items():
-        (root / place).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copyfile(FILES / name, root / place)
+    for name, destination in INSTALLED.items():
+        (root / destination).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(FILES / name, root / destination)
     (root / "usr" / "bin").mkdir()
     (root / "usr" / "bin" / NAME).symlink_to(f"../../opt/{NAME}/{NAME}")
     documents = root / "usr" / "share" / "doc" / NAME
     documents.mkdir(parents=True)
     (documents / "copyright").write_text(COPYRIGHT + (bundle / licences.LIST).read_text("utf-8"), "utf-8")
-    shutil.copyfile(ROOT / "packaging" / "README.md", documents / "README.md")
+    shutil.copyfile(ROOT / "docs" / "guides" / "install-debian.md", documents / "README.md")
     shutil.copyfile(FILES / "provision.json", documents / "provision.json.example")
     changes = (ROOT / "CHANGELOG.md").read_bytes()
     (documents / "changelog.gz").write_bytes(gzip.compress(changes, mtime=0))
 
 
-def _settle(root: Path, date: int) -> None:
-    """The modes and the date of all files, whatever the umask and the clock of the build were."""
+def _normalize_metadata(root: Path, date: int) -> None:
+    """Make modes and mtimes independent of the build's umask and clock."""
     for path in (root, *root.rglob("*")):
         if not path.is_symlink():
-            runs = path.is_dir() or path.name in SCRIPTS or path == root / "opt" / NAME / NAME
-            path.chmod(0o755 if runs else 0o644)
+            is_executable = path.is_dir() or path.name in SCRIPTS or path == root / "opt" / NAME / NAME
+            path.chmod(0o755 if is_executable else 0o644)
         os.utime(path, (date, date), follow_symlinks=False)
 
 
@@ -183,8 +194,8 @@ def _maintainer() -> str:
     return f"{name} <{os.environ.get('DEBEMAIL', 'root@localhost')}>"
 
 
-def _kept_apart(path: Path, root: Path) -> bool:
-    """Whether dpkg checks a file by other means: settings, and its own notes."""
+def _is_exempt_from_md5sums(path: Path, root: Path) -> bool:
+    """dpkg tracks conffiles and control files separately."""
     return path.relative_to(root).parts[0] in ("etc", "DEBIAN")
 
 

@@ -1,9 +1,9 @@
-"""What a Linux binary asks of the computer: libraries, and the oldest glibc; and asking for an older one.
+"""Read the library and glibc requirements of ELF binaries, and lower the latter where it is safe.
 
-A symbol of glibc carries the version that introduced it, and the loader refuses a file that names a version
-newer than the computer's. A Python built on Debian 12 asks for one symbol newer than all that Qt's wheels ask
-for: `hypot` of GLIBC_2.35, which differs from the first `hypot` only in how errors were once reported (SVID's
-matherr, which Python does not use). Formats: elf.h, and "Symbol Versioning" of the Linux Standard Base.
+The loader rejects a binary that references a glibc symbol version newer than the system's. Python built on
+Debian 12 has one symbol newer than anything in the Qt wheels, `hypot@GLIBC_2.35`. It differs from the
+original only in SVID error handling (matherr), which Python does not use. See elf.h and "Symbol Versioning"
+in the Linux Standard Base.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-SAME_AS_FIRST = {("libm.so.6", "GLIBC_2.35"): frozenset({"hypot"})}
-"""Symbols whose newer version does for us what the first one does, by library and newer version."""
+DOWNGRADABLE_SYMBOLS = {("libm.so.6", "GLIBC_2.35"): frozenset({"hypot"})}
+"""Symbols whose base version is equivalent for our purposes, by (library, newer version)."""
 
-FIRST = {62: "GLIBC_2.2.5", 183: "GLIBC_2.17"}  # by ELF machine: x86-64, AArch64
+BASE_VERSIONS = {62: "GLIBC_2.2.5", 183: "GLIBC_2.17"}  # by ELF machine: x86-64, AArch64
 _DYNAMIC, _VERSYM, _VERNEED = 6, 0x6FFFFFFF, 0x6FFFFFFE
 _NEEDED = 1
 _SECTION = struct.Struct("<IIQQQQIIQQ")  # name type flags address offset size link info align entry size
@@ -29,8 +29,8 @@ Version = tuple[int, ...]
 
 
 @dataclass(frozen=True, slots=True)
-class Need:
-    """A version that a binary asks of a library. `number` marks its symbols; `offset` is where it stands."""
+class VersionNeed:
+    """An Elf64_Vernaux record. `number` is its version index and `offset` its position in the file."""
 
     library: str
     version: str
@@ -45,7 +45,7 @@ def is_elf(path: Path) -> bool:
 
 
 def binaries(folder: Path) -> list[Path]:
-    """Every binary in a folder, links left out."""
+    """Return all ELF files under a folder, excluding symlinks."""
     return [
         path
         for path in sorted(folder.rglob("*"))
@@ -54,24 +54,24 @@ def binaries(folder: Path) -> list[Path]:
 
 
 def libraries(path: Path) -> frozenset[str]:
-    """The libraries that a binary was linked with, by their file names."""
+    """Return a binary's DT_NEEDED entries."""
     return frozenset(_Binary(path.read_bytes()).libraries())
 
 
 def oldest_glibc(path: Path) -> Version:
-    """The oldest glibc that the loader accepts for a binary, as (2, 34); (0,) where it names none."""
+    """Return the minimum glibc version of a binary, such as (2, 34), or (0,) if it has none."""
     versions = [_version(need.version) for need in _Binary(path.read_bytes()).needs()]
     return max(versions, default=(0,))
 
 
-def need_less(path: Path) -> bool:
-    """Let a binary take the first version of the symbols in SAME_AS_FIRST; returns whether it changed."""
+def downgrade_symbols(path: Path) -> bool:
+    """Rebind `DOWNGRADABLE_SYMBOLS` to their base version in place. Returns whether the file changed."""
     binary = _Binary(path.read_bytes())
     changed = False
     for need in list(binary.needs()):
-        harmless = SAME_AS_FIRST.get((need.library, need.version), frozenset())
+        harmless = DOWNGRADABLE_SYMBOLS.get((need.library, need.version), frozenset())
         if harmless and set(binary.symbols(need.number)) <= harmless:
-            binary.rename(need)
+            binary.downgrade(need)
             changed = True
     if changed:
         path.write_bytes(binary.data)
@@ -85,7 +85,7 @@ def _version(name: str) -> Version:
 
 
 class _Binary:
-    """The version records of an ELF binary's bytes."""
+    """The dynamic linking and symbol version sections of an ELF file."""
 
     def __init__(self, data: bytes) -> None:
         self.data = bytearray(data)
@@ -94,56 +94,60 @@ class _Binary:
         size, count = struct.unpack_from("<HH", data, 58)
         self._sections = [_SECTION.unpack_from(data, start + number * size) for number in range(count)]
 
-    def needs(self) -> Iterator[Need]:
-        """Yield each version of each library that it asks for."""
+    def needs(self) -> Iterator[VersionNeed]:
+        """Yield each required library version."""
         for section in self._of_kind(_VERNEED):
-            place, texts = section[4], self._sections[section[6]][4]
+            offset, string_table = section[4], self._sections[section[6]][4]
             for _ in range(section[7]):
-                _, count, file, aux, following = _NEED.unpack_from(self.data, place)
-                at = place + aux
+                _, count, file, aux, next_offset = _NEED.unpack_from(self.data, offset)
+                aux_offset = offset + aux
                 for _ in range(count):
-                    _, _, number, name, next_aux = _AUX.unpack_from(self.data, at)
-                    yield Need(self._text(texts + file), self._text(texts + name), number & 0x7FFF, at)
-                    at += next_aux
-                place += following
+                    _, _, number, name, next_aux = _AUX.unpack_from(self.data, aux_offset)
+                    yield VersionNeed(
+                        self._text(string_table + file),
+                        self._text(string_table + name),
+                        number & 0x7FFF,
+                        aux_offset,
+                    )
+                    aux_offset += next_aux
+                offset += next_offset
 
     def libraries(self) -> Iterator[str]:
-        """Yield the names of the libraries that the loader opens for it."""
         for section in self._of_kind(_DYNAMIC):
-            texts = self._sections[section[6]][4]
-            for place in range(section[4], section[4] + section[5], _TAG.size):
-                tag, value = _TAG.unpack_from(self.data, place)
+            string_table = self._sections[section[6]][4]
+            for offset in range(section[4], section[4] + section[5], _TAG.size):
+                tag, value = _TAG.unpack_from(self.data, offset)
                 if tag == _NEEDED:
-                    yield self._text(texts + value)
+                    yield self._text(string_table + value)
 
     def symbols(self, number: int) -> Iterator[str]:
-        """Yield the names of the symbols that take the version with this number."""
+        """Yield the names of the symbols with this version index."""
         for versions in self._of_kind(_VERSYM):
             table = self._sections[versions[6]]
-            texts = self._sections[table[6]][4]
-            for place in range(versions[5] // 2):
-                (found,) = struct.unpack_from("<H", self.data, versions[4] + 2 * place)
-                if found & 0x7FFF == number:
+            string_table = self._sections[table[6]][4]
+            for index in range(versions[5] // 2):
+                (version_index,) = struct.unpack_from("<H", self.data, versions[4] + 2 * index)
+                if version_index & 0x7FFF == number:
                     yield self._text(
-                        texts + _SYMBOL.unpack_from(self.data, table[4] + place * _SYMBOL.size)[0]
+                        string_table + _SYMBOL.unpack_from(self.data, table[4] + index * _SYMBOL.size)[0]
                     )
 
-    def rename(self, need: Need) -> None:
-        """Ask for the library's first version instead. Raises ValueError where its name is not at hand."""
-        first = FIRST[self._machine].encode("ascii")
+    def downgrade(self, need: VersionNeed) -> None:
+        """Require the base version instead. Raises ValueError if its name is not in the string table."""
+        first = BASE_VERSIONS[self._machine].encode("ascii")
         (section,) = self._of_kind(_VERNEED)
         _, _, _, _, start, size, *_ = self._sections[section[6]]
-        place = self.data.find(b"\0" + first + b"\0", start, start + size)
-        if place < 0:
+        offset = self.data.find(b"\0" + first + b"\0", start, start + size)
+        if offset < 0:
             raise ValueError(f"the binary does not name {first.decode()}")
-        _, flags, number, _, following = _AUX.unpack_from(self.data, need.offset)
-        _AUX.pack_into(self.data, need.offset, _hash(first), flags, number, place + 1 - start, following)
+        _, flags, number, _, next_offset = _AUX.unpack_from(self.data, need.offset)
+        _AUX.pack_into(self.data, need.offset, _hash(first), flags, number, offset + 1 - start, next_offset)
 
     def _of_kind(self, kind: int) -> Iterator[tuple[int, ...]]:
         return (section for section in self._sections if section[1] == kind)
 
-    def _text(self, place: int) -> str:
-        return bytes(self.data[place : self.data.index(0, place)]).decode("ascii")
+    def _text(self, offset: int) -> str:
+        return bytes(self.data[offset : self.data.index(0, offset)]).decode("ascii")
 
 
 def _hash(name: bytes) -> int:

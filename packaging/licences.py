@@ -1,7 +1,6 @@
-"""The licences of all that the frozen program carries: texts in `licences/`, a list in THIRD-PARTY.txt.
+"""Collect third-party licences into `licences/` and list them in THIRD-PARTY.txt.
 
-Three sources: what pip installed tells its own; Python's lies beside its library; a library of the build
-computer belongs to a Debian package, which brings a copyright file.
+They come from Python itself, from the metadata of pip packages and from Debian's copyright files.
 """
 
 from __future__ import annotations
@@ -20,16 +19,16 @@ from pathlib import Path
 import contents
 from packaging.utils import canonicalize_name
 
-from lms_desktop.tutor.published import MINILM
+from lms_desktop.tutor.model_catalog import MINILM
 
 FOLDER = "licences"
 LIST = "THIRD-PARTY.txt"
 _TEXT_KINDS = ("", ".txt", ".md", ".rst", ".APACHE", ".BSD")
 _TEXT = re.compile(r"(licen[cs]e|copying|notice|authors)", re.IGNORECASE)
 _HEADING = """\
-LMS Desktop is licensed under the Apache License 2.0. This program also contains what others made, each
-under its own licence. Texts are in the folder `licences`; where an author's package brings no text, the name
-of the licence is all that it told.
+LMS Desktop is licensed under the Apache License 2.0. This program also contains third-party code, each
+under its own licence. Texts are in the folder `licences`; if a package ships no licence text, only the name
+of the licence is listed.
 
 Qt for Python and Qt are used under the LGPL 3, as shared libraries in `_internal/PySide6`: you may replace
 them by your own builds of the same version. Their source is at https://download.qt.io/official_releases/.
@@ -39,8 +38,8 @@ So are libheif and libde265, in `_internal/pi_heif.libs`: https://github.com/str
 
 
 @dataclass(frozen=True, slots=True)
-class Part:
-    """Somebody's work in the bundle: its name, version, licence in a few words, and where the texts are."""
+class Component:
+    """A third-party component, with the name of its licence and the paths of the licence texts."""
 
     name: str
     version: str
@@ -48,43 +47,48 @@ class Part:
     texts: tuple[Path, ...]
 
 
-_TESSERACT = Part("tesseract-ocr", "5.5", "Apache-2.0", (contents.ROOT / "LICENSE",))
+_TESSERACT = Component("tesseract-ocr", "5.5", "Apache-2.0", (contents.ROOT / "LICENSE",))
 """The library in tesserocr's wheels, and its model in `resources/tutor`."""
 
 
 def gather(bundle: Path, work: Path) -> None:
-    """Write the list and the texts into a bundle that PyInstaller built in the work folder `work`."""
+    """Add licence information to a bundle. `work` is PyInstaller's work folder."""
     installed = map(importlib.metadata.distribution, sorted(contents.requirements()))
-    parts = [_python(), _encoder(), _TESSERACT, *map(distribution, installed), *_system(work)]
-    write(bundle, parts)
+    components = [_python(), _encoder(), _TESSERACT, *map(distribution, installed), *_system(work)]
+    write(bundle, components)
 
 
-def write(bundle: Path, parts: Sequence[Part]) -> None:
-    """Write the list of these parts and their texts into a folder."""
+def write(bundle: Path, components: Sequence[Component]) -> None:
+    """Write the list of components and their licence texts into `bundle`."""
     shutil.rmtree(bundle / FOLDER, ignore_errors=True)
-    for part in parts:
-        for number, text in enumerate(part.texts):
-            place = bundle / FOLDER / part.name / (f"{number}-{text.name}" if number else text.name)
-            place.parent.mkdir(parents=True, exist_ok=True)
-            place.write_bytes(text.read_bytes())
+    for component in components:
+        for number, text in enumerate(component.texts):
+            destination = (
+                bundle / FOLDER / component.name / (f"{number}-{text.name}" if number else text.name)
+            )
+            destination.parent.mkdir(parents=True, exist_ok=True)
+            destination.write_bytes(text.read_bytes())
     shutil.copyfile(contents.ROOT / "LICENSE", bundle / "LICENSE")
-    width = max(len(part.name) for part in parts)
-    lines = [f"{part.name:<{width}}  {part.version:<12}  {part.licence}\n" for part in parts]
+    width = max(len(component.name) for component in components)
+    lines = [
+        f"{component.name:<{width}}  {component.version:<12}  {component.licence}\n"
+        for component in components
+    ]
     (bundle / LIST).write_text(_HEADING + "".join(lines), "utf-8")
 
 
-def _python() -> Part:
+def _python() -> Component:
     text = Path(sysconfig.get_path("stdlib")) / "LICENSE.txt"
-    return Part("python", platform.python_version(), "PSF-2.0", (text,) if text.exists() else ())
+    return Component("python", platform.python_version(), "PSF-2.0", (text,) if text.exists() else ())
 
 
-def _encoder() -> Part:
+def _encoder() -> Component:
     name = MINILM.repository.rpartition("/")[2].lower()
-    return Part(name, MINILM.revision[:12], "Apache-2.0", (contents.ROOT / "LICENSE",))
+    return Component(name, MINILM.revision[:12], "Apache-2.0", (contents.ROOT / "LICENSE",))
 
 
-def distribution(installed: importlib.metadata.Distribution) -> Part:
-    """What pip installed."""
+def distribution(installed: importlib.metadata.Distribution) -> Component:
+    """Describe a package installed by pip."""
     metadata = installed.metadata
     [short] = (*metadata.get_all("License-Expression", []), *metadata.get_all("License", []), "")[:1]
     classified = [
@@ -98,36 +102,40 @@ def distribution(installed: importlib.metadata.Distribution) -> Part:
     if "LGPL" in licence:
         texts += [Path("/usr/share/common-licenses", kind) for kind in ("LGPL-3", "GPL-3")]
     name = canonicalize_name(installed.name)
-    return Part(name, installed.version, licence or "see its text", tuple(filter(Path.is_file, texts)))
+    return Component(
+        name, installed.version, licence or "see licence text", tuple(filter(Path.is_file, texts))
+    )
 
 
-def _system(work: Path) -> Iterator[Part]:
-    """Libraries of the build computer, by the Debian packages that they come from."""
+def _system(work: Path) -> Iterator[Component]:
+    """Yield the Debian packages whose libraries PyInstaller copied from the build host."""
     collected = ast.literal_eval((work / "lms-desktop" / "COLLECT-00.toc").read_text("utf-8"))[0]
-    names = {Path(source).name for _, source, kind in collected if kind == "BINARY" and _is_of_system(source)}
+    names = {
+        Path(source).name for _, source, kind in collected if kind == "BINARY" and _is_system_library(source)
+    }
     for package in sorted(set(packages_of(names).values())):
         text = Path("/usr/share/doc", package, "copyright")
-        version = _said("dpkg-query", "-W", "-f", "${Version}", package)
-        yield Part(package, version, "see its text", (text,) if text.exists() else ())
+        version = _output("dpkg-query", "-W", "-f", "${Version}", package)
+        yield Component(package, version, "see licence text", (text,) if text.exists() else ())
 
 
-def _is_of_system(source: str) -> bool:
+def _is_system_library(source: str) -> bool:
     return source.startswith(("/lib", "/usr/lib"))
 
 
 def packages_of(libraries: set[str]) -> dict[str, str]:
-    """The Debian package that each library of this computer comes from; those of no package are left out."""
+    """Map library names to the installed Debian packages that own them, omitting unowned ones."""
     if not libraries or shutil.which("dpkg-query") is None:
         return {}
-    architecture = _said("dpkg", "--print-architecture")
-    found: dict[str, str] = {}
-    for line in _said("dpkg-query", "-S", *(f"*/{name}" for name in sorted(libraries))).splitlines():
+    architecture = _output("dpkg", "--print-architecture")
+    packages: dict[str, str] = {}
+    for line in _output("dpkg-query", "-S", *(f"*/{name}" for name in sorted(libraries))).splitlines():
         owners, _, path = line.partition(": ")
-        package, _, of = owners.partition(", ")[0].partition(":")
-        if of in ("", architecture) and Path(path).parent.name.endswith("-linux-gnu"):
-            found[Path(path).name] = package
-    return found
+        package, _, package_architecture = owners.partition(", ")[0].partition(":")
+        if package_architecture in ("", architecture) and Path(path).parent.name.endswith("-linux-gnu"):
+            packages[Path(path).name] = package
+    return packages
 
 
-def _said(*command: str) -> str:
+def _output(*command: str) -> str:
     return subprocess.run(command, capture_output=True, text=True, check=False).stdout.strip()

@@ -1,9 +1,9 @@
-"""What the program says, for its translators: extract it, merge it into each language, compile.
+"""Extract translatable strings with Babel, merge them into each catalogue and compile the catalogues.
 
-    python packaging/strings.py            bring the catalogues of `resources/translations` up to date
-    python packaging/strings.py --check    change nothing; tell what is stale, missing or wrong
+    python packaging/strings.py            update `resources/translations`
+    python packaging/strings.py --check    only report stale, missing or invalid translations
 
-Exit status 1 where a language is not complete. Translators edit `messages.po` between runs. Needs Babel.
+Exits with 1 if a language is incomplete. Translators edit `messages.po` between runs.
 """
 
 import argparse
@@ -23,43 +23,32 @@ from babel.messages.pofile import read_po, write_po
 ROOT = Path(__file__).resolve().parent.parent
 TRANSLATIONS = ROOT / "resources" / "translations"
 TEMPLATE = TRANSLATIONS / "messages.pot"
-KEYWORDS = {"_": None, "N_": None, "ngettext": (1, 2)}
-ERRORS = dict.fromkeys(
-    (
-        "CannotOpen",
-        "DeriveFailed",
-        "GenesisError",
-        "KeyringError",
-        "RecoveryKeyError",
-        "SecretKeyNeeded",
-        "WrongPassphrase",
-    )
-)
-"""Errors of `trust`, which knows no catalogue: the client translates what they say."""
+KEYWORDS = {"_": None, "N_": None, "translatable": None, "ngettext": (1, 2)}
 
 UNDATED = datetime(1970, 1, 1, tzinfo=UTC)
-"""Catalogues carry no dates: the same strings give the same bytes."""
+"""A fixed date keeps the catalogues reproducible."""
 HEADERS = re.compile(r'"(Project|POT-Creation|PO-Revision|Last-Translator|Language-Team|Report|Generated-By)')
 
 
 def extracted() -> Catalog:
-    """Every string that the program marks, and the errors of `trust`, with the files that say it."""
-    catalog = Catalog(header_comment="# What LMS Desktop says.", creation_date=UNDATED, fuzzy=False)
-    for folder, keywords in (("lms_desktop", KEYWORDS), ("lms_desktop/trust", ERRORS)):
-        found = extract_from_dir(
-            ROOT / folder,
-            method_map=[("**.py", "python")],
-            keywords=keywords,
-            comment_tags=("Translators:",),
-            strip_comment_tags=True,
-        )
-        for file, _line, message, comments, _context in found:
-            catalog.add(message, locations=[(f"{folder}/{file}", 0)], auto_comments=comments)
+    """Return a template with every marked string and the files that use it."""
+    catalog = Catalog(
+        header_comment="# Translation template for LMS Desktop.", creation_date=UNDATED, fuzzy=False
+    )
+    messages = extract_from_dir(
+        ROOT / "lms_desktop",
+        method_map=[("**.py", "python")],
+        keywords=KEYWORDS,
+        comment_tags=("Translators:",),
+        strip_comment_tags=True,
+    )
+    for file, _line, message, comments, _context in messages:
+        catalog.add(message, locations=[(f"lms_desktop/{file}", 0)], auto_comments=comments)
     return catalog
 
 
 def text_of(catalog: Catalog) -> str:
-    """A catalogue as it stands in a file: in the order of its messages, without dates and line numbers."""
+    """Serialise a catalogue in PO format, sorted and without dates or line numbers."""
     file = io.BytesIO()
     write_po(file, catalog, width=100, sort_output=True, ignore_obsolete=True, include_lineno=False)
     lines = file.getvalue().decode().splitlines(keepends=True)
@@ -67,19 +56,19 @@ def text_of(catalog: Catalog) -> str:
 
 
 def compiled(catalog: Catalog) -> bytes:
-    """A language as gettext reads it."""
+    """Serialise a catalogue in MO format."""
     file = io.BytesIO()
     write_mo(file, catalog)
     return file.getvalue()
 
 
 def languages() -> Iterator[Path]:
-    """The file of each language."""
+    """Yield the PO file of each language."""
     yield from sorted(TRANSLATIONS.glob("*/LC_MESSAGES/messages.po"))
 
 
 def read(path: Path) -> Catalog:
-    """The catalogue of one language."""
+    """Load a PO file and normalise its header."""
     with path.open("rb") as file:
         catalog = read_po(file, locale=path.parts[-3])
     catalog.creation_date = catalog.revision_date = UNDATED
@@ -88,7 +77,7 @@ def read(path: Path) -> Catalog:
 
 
 def update() -> None:
-    """Write the template, and every language with what is new in it and without what is gone."""
+    """Regenerate the template, then merge and compile every catalogue."""
     template = extracted()
     TEMPLATE.write_text(text_of(template), "utf-8")
     for path in languages():
@@ -99,11 +88,11 @@ def update() -> None:
 
 
 def problems() -> Iterator[str]:
-    """What is stale, missing or wrong, one sentence each."""
+    """Yield a message for each stale file and each missing or invalid translation."""
     template = extracted()
-    again = "Run: python packaging/strings.py"
+    hint = "Run: python packaging/strings.py"
     if not TEMPLATE.exists() or TEMPLATE.read_text("utf-8") != text_of(template):
-        yield f"{TEMPLATE.name} is not what the program says. {again}"
+        yield f"{TEMPLATE.name} is out of date. {hint}"
     for path in languages():
         catalog = read(path)
         tag = str(catalog.locale)
@@ -112,28 +101,28 @@ def problems() -> Iterator[str]:
                 yield from _problems(tag, message, catalog.get(message.id))
         compiled_path = path.with_suffix(".mo")
         if not compiled_path.exists() or compiled_path.read_bytes() != compiled(catalog):
-            yield f"{tag}: {compiled_path.name} is not compiled from {path.name}. {again}"
+            yield f"{tag}: {compiled_path.name} is not compiled from {path.name}. {hint}"
 
 
-def _problems(tag: str, wanted: Message, found: Message | None) -> Iterator[str]:
-    texts = _texts(wanted.id)
+def _problems(tag: str, source: Message, translated: Message | None) -> Iterator[str]:
+    texts = _texts(source.id)
     name = f"{tag}: “{texts[0]}”"
-    said = _texts(found.string) if found is not None else []
-    if found is None or not said or not all(said):
+    translations = _texts(translated.string) if translated is not None else []
+    if translated is None or not translations or not all(translations):
         yield f"{name} is not translated."
         return
-    if found.fuzzy:
-        yield f"{name} is only guessed (fuzzy)."
+    if translated.fuzzy:
+        yield f"{name} is marked fuzzy."
     fields = set().union(*map(_fields, texts))
-    for text in said:
+    for text in translations:
         if not _fields(text) <= fields or (len(texts) == 1 and _fields(text) != fields):
-            yield f"{name} has other placeholders: “{text}”."
+            yield f"{name} has different placeholders: “{text}”."
         if _mnemonics(text) != _mnemonics(texts[0]):
-            yield f"{name} has another number of mnemonics (&): “{text}”."
+            yield f"{name} has a different number of mnemonics (&): “{text}”."
 
 
-def _texts(given: str | Sequence[str] | None) -> list[str]:
-    return [given] if isinstance(given, str) else list(given or ())
+def _texts(value: str | Sequence[str] | None) -> list[str]:
+    return [value] if isinstance(value, str) else list(value or ())
 
 
 def _fields(text: str) -> set[str]:
@@ -145,14 +134,13 @@ def _mnemonics(text: str) -> int:
 
 
 def main() -> int:
-    """Update or check; returns the exit status."""
-    parser = argparse.ArgumentParser(description="Bring the catalogues of texts up to date.")
-    parser.add_argument("--check", action="store_true", help="change nothing")
+    parser = argparse.ArgumentParser(description="Update the translation catalogues.")
+    parser.add_argument("--check", action="store_true", help="report problems without changing files")
     if not parser.parse_args().check:
         update()
-    found = list(problems())
-    print("\n".join(found) if found else f"All of {len(extracted())} texts are translated.")
-    return 1 if found else 0
+    errors = list(problems())
+    print("\n".join(errors) if errors else f"All {len(extracted())} strings are translated.")
+    return 1 if errors else 0
 
 
 if __name__ == "__main__":

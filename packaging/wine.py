@@ -1,7 +1,7 @@
-"""Wine, by which Debian runs Windows programs: Python, PyInstaller, and the installer in its tests.
+"""Run Windows programs under Wine, for building and testing.
 
-It must be Wine 9 or newer. Debian 13 has that. On Debian 12 the files of Debian 13's are unpacked into
-`build/wine`, and a Windows program sees them in place of /usr, in a mount namespace of its own (unshare(1)).
+Requires Wine 9 or newer. On Debian 12, Debian 13's packages are unpacked into `build/wine` and mounted over
+/usr in a private mount namespace.
 """
 
 from __future__ import annotations
@@ -14,52 +14,52 @@ import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
-import winegaps
+import wine_shims
 from bootstrap import ROOT
-from commands import need, run
+from commands import require_program, run
 
-OLDEST = 9
+MIN_VERSION = 9
 RELEASE = "trixie"
 UNPACKED = ROOT / "build" / "wine"
 PROGRAM = "/usr/lib/wine/wine64"
 SERVER = "/usr/lib/wine/wineserver"
 ZLIB = Path("usr/x86_64-w64-mingw32/lib/zlib1.dll")
-"""Wine's own libraries need it; Debian keeps it where Wine finds it by WINEDLLPATH, and a new prefix not."""
+"""Needed by Wine's libraries. Debian installs it on WINEDLLPATH, where a new prefix does not look."""
 LIBRARIES = Path("usr/lib/x86_64-linux-gnu/wine")
 SETTINGS = {
     "WINEDEBUG": "-all",
-    # No questions about .NET or a browser, no debugger that waits for somebody; ours before Wine's; and no
-    # library for C++ but what a program brings along: not every Windows has one.
+    # Disable the Mono and Gecko prompts and the debugger, and prefer our shims. Use only a bundled C++
+    # runtime, since not every Windows has one.
     "WINEDLLOVERRIDES": "mscoree=;mshtml=;winedbg.exe=d;ucrtbase,ws2_32=n,b;msvcp140=n",
     "LC_ALL": "C.UTF-8",
 }
-START_S = 300
-LOOK_S = 1.0
+DEFAULT_TIMEOUT_S = 300
+POLL_INTERVAL_S = 1.0
 
 
 def installed_version() -> int:
-    """The number of this computer's own Wine; 0 where there is none."""
+    """Return the major version of the system's Wine, or 0 if it is not installed."""
     if not Path(PROGRAM).exists():
         return 0
-    said = subprocess.run([PROGRAM, "--version"], capture_output=True, text=True).stdout
-    found = re.match(r"wine-(\d+)", said)
-    return int(found[1]) if found else 0
+    output = subprocess.run([PROGRAM, "--version"], capture_output=True, text=True).stdout
+    match = re.match(r"wine-(\d+)", output)
+    return int(match[1]) if match else 0
 
 
 @dataclass(frozen=True)
 class Wine:
-    """One Windows computer: a Wine prefix, made at once. Raises SetupError."""
+    """A Wine prefix, initialised on construction. Raises SetupError if a required tool is missing."""
 
     prefix: Path
-    _before: tuple[str, ...] = field(init=False, default=())
+    _wrapper: tuple[str, ...] = field(init=False, default=())
 
     def __post_init__(self) -> None:
         files = Path("/")
-        if installed_version() < OLDEST:
-            files = unpacked()
+        if installed_version() < MIN_VERSION:
+            files = ensure_unpacked()
             mount = 'mount --bind "$0" /usr && exec "$@"'
             namespace = ("unshare", "--map-root-user", "--mount", "sh", "-c", mount, str(files / "usr"))
-            object.__setattr__(self, "_before", namespace)
+            object.__setattr__(self, "_wrapper", namespace)
         system = self.prefix / "drive_c" / "windows" / "system32"
         if (system / "icuuc.dll").exists():
             return
@@ -67,56 +67,57 @@ class Wine:
         self.run("wineboot", "--init")
         shutil.copyfile(files / ZLIB, system / ZLIB.name)
         self.run("winecfg", "-v", "win10")
-        need("x86_64-w64-mingw32-gcc", "gcc-mingw-w64-x86-64-win32")
-        winegaps.fill(files / LIBRARIES, system, self.prefix / "own")
+        require_program("x86_64-w64-mingw32-gcc", "gcc-mingw-w64-x86-64-win32")
+        wine_shims.install_shims(files / LIBRARIES, system, self.prefix / "own")
 
-    def command(self, *words: str) -> list[str]:
-        """The command line that runs a Windows program here."""
-        return [*self._before, PROGRAM, *words]
+    def command(self, *arguments: str) -> list[str]:
+        """Return the argv that runs a Windows program in this prefix."""
+        return [*self._wrapper, PROGRAM, *arguments]
 
-    def environment(self, **more: str) -> dict[str, str]:
-        """What a Windows program is told of this computer: none of what is meant for Linux' Python."""
-        ours = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "PIP_"))}
+    def environment(self, **overrides: str) -> dict[str, str]:
+        """Return the environment for Wine, without the host's Python and pip variables."""
+        inherited = {
+            name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "PIP_"))
+        }
         libraries = f"/{ZLIB.parent}:{self.prefix / 'own'}"
-        place = str(self.prefix)
+        prefix = str(self.prefix)
         return {
-            **ours,
+            **inherited,
             **SETTINGS,
-            "WINEPREFIX": place,
-            "XDG_RUNTIME_DIR": place,
+            "WINEPREFIX": prefix,
+            "XDG_RUNTIME_DIR": prefix,
             "WINEDLLPATH": libraries,
-            **more,
+            **overrides,
         }
 
     def run(
-        self, *words: str, timeout_s: float = START_S, **environment: str
+        self, *arguments: str, timeout_s: float = DEFAULT_TIMEOUT_S, **environment: str
     ) -> subprocess.CompletedProcess[str]:
-        """Run a Windows program to its end; what it prints comes back together. Raises TimeoutExpired.
+        """Run a Windows program and capture its combined output. Raises TimeoutExpired.
 
-        Under Wine all that a program starts keeps its standard error open, whatever it was given instead. So
-        the end is that of the program, not that of its output.
+        Waits for the process rather than for EOF, because under Wine all its descendants keep stderr open.
         """
         deadline = time.monotonic() + timeout_s
-        with self.start(*words, **environment) as program:
+        with self.start(*arguments, **environment) as program:
             while True:
-                ended = program.poll() is not None
+                has_exited = program.poll() is not None
                 try:
-                    said = program.communicate(timeout=LOOK_S)[0]
+                    output = program.communicate(timeout=POLL_INTERVAL_S)[0]
                     break
-                except subprocess.TimeoutExpired as waited:
-                    said = waited.output or b""
-                if ended:
+                except subprocess.TimeoutExpired as timeout:
+                    output = timeout.output or b""
+                if has_exited:
                     break
                 if time.monotonic() > deadline:
                     program.kill()
-                    raise subprocess.TimeoutExpired(words, timeout_s, said)
-        text = said.decode("utf-8", "replace").replace("\r\n", "\n")
-        return subprocess.CompletedProcess(words, program.returncode, text)
+                    raise subprocess.TimeoutExpired(arguments, timeout_s, output)
+        text = output.decode("utf-8", "replace").replace("\r\n", "\n")
+        return subprocess.CompletedProcess(arguments, program.returncode, text)
 
-    def start(self, *words: str, **environment: str) -> subprocess.Popen[bytes]:
-        """Start a Windows program with pipes, which `communicate` reads: its output must be one."""
+    def start(self, *arguments: str, **environment: str) -> subprocess.Popen[bytes]:
+        """Start a Windows program with piped stdin and combined, piped output."""
         return subprocess.Popen(
-            self.command(*words),
+            self.command(*arguments),
             env=self.environment(**environment),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
@@ -124,22 +125,23 @@ class Wine:
         )
 
     def close(self) -> None:
-        """End all that runs in this prefix, and wait for Wine's server: left alone, it writes the registry
-        there some time after the last program has ended. Raises TimeoutExpired."""
-        for order in ("--kill", "--wait"):
-            subprocess.run([*self._before, SERVER, order], env=self.environment(), timeout=START_S)
+        """Kill everything in the prefix and wait for wineserver, which writes the registry on exit."""
+        for option in ("--kill", "--wait"):
+            subprocess.run(
+                [*self._wrapper, SERVER, option], env=self.environment(), timeout=DEFAULT_TIMEOUT_S
+            )
 
 
-def path_on(path: Path) -> str:
-    """How a Windows program here names a file of this computer."""
+def windows_path(path: Path) -> str:
+    """Convert a host path to a path on Wine's Z: drive."""
     return "Z:" + str(path.resolve()).replace("/", "\\")
 
 
-def unpacked() -> Path:
-    """The folder with Debian 13's Wine, unpacked if it is not there. Raises SetupError."""
+def ensure_unpacked() -> Path:
+    """Return the folder with Debian 13's Wine, unpacking it on first use."""
     if (UNPACKED / "done").exists():
         return UNPACKED
-    need("mmdebstrap", "mmdebstrap")
+    require_program("mmdebstrap", "mmdebstrap")
     shutil.rmtree(UNPACKED, ignore_errors=True)
     UNPACKED.parent.mkdir(exist_ok=True)
     print(f"Unpacking Debian 13's Wine into {UNPACKED}", flush=True)

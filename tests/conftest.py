@@ -11,31 +11,31 @@ import pytest
 import zmq
 from hypothesis import HealthCheck, settings
 
-from lms_desktop import processes
-from lms_desktop.demo import seats
-from lms_desktop.loop import selector_loop
+from lms_desktop.demo import nodes
+from lms_desktop.system import subprocesses
+from lms_desktop.system.zmq_loop import new_selector_loop
 from lms_desktop.views import load_qt
-from tests.quick_children import Forked
-from tests.quick_keys import derive_once, derive_quickly, use
-from tests.templates import Templates
+from tests.support.fast_kdf import derive_cached, derive_quickly, use_kdf
+from tests.support.fork_server import ForkedPopen
+from tests.support.templates import Templates
 
-gc.set_threshold(50_000)  # imports make much, and little of it is garbage
+gc.set_threshold(50_000)  # imports allocate many objects but little garbage
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 load_qt()
-for _products in ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS"):
-    os.environ.setdefault(_products, "1")  # threads of products spin while other files' tests have the cores
-os.environ |= {"LANGUAGE": "en", "LC_ALL": "C.UTF-8"}  # tests read English, whoever runs them
-signal.signal(signal.SIGINT, signal.default_int_handler)  # else children of tests in the background ignore it
-if sys.platform == "win32":  # as the product has it: the default loop cannot wait for ZeroMQ's sockets
+for _variable in ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS"):
+    os.environ.setdefault(_variable, "1")  # idle BLAS threads spin and starve the other test workers
+os.environ |= {"LANGUAGE": "en", "LC_ALL": "C.UTF-8"}  # tests assert on English text
+signal.signal(signal.SIGINT, signal.default_int_handler)  # background jobs inherit SIG_IGN
+if sys.platform == "win32":  # the default proactor loop cannot watch ZeroMQ sockets
 
-    class _Loops(asyncio.DefaultEventLoopPolicy):
+    class _SelectorLoopPolicy(asyncio.DefaultEventLoopPolicy):
         def new_event_loop(self) -> asyncio.AbstractEventLoop:
-            return selector_loop()
+            return new_selector_loop()
 
-    asyncio.set_event_loop_policy(_Loops())
+    asyncio.set_event_loop_policy(_SelectorLoopPolicy())
 
-# A test that fails may leave a ZeroMQ context to the collector, together with its open sockets; pyzmq's
-# finalizer then waits for them for ever. Such a context ends with the process instead.
+# A failing test can leak a ZeroMQ context with open sockets, and pyzmq's finalizer would then block forever.
+# Leave such contexts to process exit.
 zmq.Context.__del__ = lambda context: None  # type: ignore[method-assign]
 
 DEFAULT_SEED = 1
@@ -66,8 +66,8 @@ def pytest_configure(config: pytest.Config) -> None:
 @pytest.fixture(scope="session")
 def seed(pytestconfig: pytest.Config) -> int:
     """The seed for randomised tests. It is fixed unless `--seed` is given."""
-    given: int | None = pytestconfig.getoption("seed")
-    return DEFAULT_SEED if given is None else given
+    override: int | None = pytestconfig.getoption("seed")
+    return DEFAULT_SEED if override is None else override
 
 
 def pytest_collection_finish() -> None:
@@ -79,10 +79,10 @@ def pytest_collection_finish() -> None:
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Select the key derivation function and the subprocess launcher that the test's markers ask for."""
     markers = {marker.name for marker in item.iter_markers()}
-    use(derive_once if "real_kdf" in markers else derive_quickly)
+    use_kdf(derive_cached if "real_kdf" in markers else derive_quickly)
     forks = sys.platform == "linux" and not markers & {"real_subprocesses", "slow", "installer"}
-    for module in (processes, seats):
-        vars(module)["Popen"] = Forked if forks else subprocess.Popen
+    for module in (subprocesses, nodes):
+        vars(module)["Popen"] = ForkedPopen if forks else subprocess.Popen
 
 
 @pytest.fixture(scope="session")

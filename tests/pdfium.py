@@ -1,8 +1,8 @@
-"""A PDF's pages as PDFium itself draws them, with their marks and fields.
+"""Reference renderer: plain PDFium with annotations and form fields.
 
     python -m tests.pdfium FILE FOLDER DPI PAGES
 
-writes the first PAGES of them as pictures into FOLDER.
+Writes the first PAGES pages to FOLDER as images.
 """
 
 import sys
@@ -14,8 +14,8 @@ import pypdfium2
 from pypdfium2 import raw
 
 
-def opened(path: Path) -> Any:
-    """A document that a form environment knows: without one, PDFium leaves out most marks."""
+def open_with_forms(path: Path) -> Any:
+    """Open a PDF with a form environment, without which PDFium omits most annotations."""
     document = pypdfium2.PdfDocument(path)
     config = raw.FPDF_FORMFILLINFO(version=2)
     document.formenv = pypdfium2.PdfFormEnv(raw.FPDFDOC_InitFormFillEnvironment(document, config), config)
@@ -23,12 +23,12 @@ def opened(path: Path) -> Any:
 
 
 def main(file: str, folder: str, dpi: str, pages: str) -> None:
-    """Draw what can be drawn, as `page-1.ppm` and so on."""
-    document = opened(Path(file))
+    """Write `page-N.ppm` for each page that renders."""
+    document = open_with_forms(Path(file))
     for number in range(min(len(document), int(pages))):
         with suppress(pypdfium2.PdfiumError, ValueError):
-            picture = document[number].render(scale=int(dpi) / 72, rev_byteorder=True).to_pil()
-            picture.save(Path(folder) / f"page-{number + 1}.ppm")
+            image = document[number].render(scale=int(dpi) / 72, rev_byteorder=True).to_pil()
+            image.save(Path(folder) / f"page-{number + 1}.ppm")
 
 
 if __name__ == "__main__":

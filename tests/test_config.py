@@ -1,4 +1,4 @@
-"""The provisioning file holds the school's id, seed addresses with keys, and a token: nothing else."""
+"""Serialisation and validation of the provisioning file."""
 
 import json
 from dataclasses import replace
@@ -15,16 +15,16 @@ FILE = Provisioning(
 )
 
 
-def test_a_file_is_read_as_it_was_written() -> None:
+def test_round_trip() -> None:
     assert Provisioning.from_json(FILE.to_json()) == FILE
 
 
-def test_it_may_tell_when_it_ends() -> None:
-    ending = replace(FILE, expires=1_767_225_600_000)
-    assert Provisioning.from_json(ending.to_json()) == ending
+def test_expiry_round_trip() -> None:
+    expiring = replace(FILE, expires=1_767_225_600_000)
+    assert Provisioning.from_json(expiring.to_json()) == expiring
 
 
-def test_it_holds_only_what_a_newcomer_needs() -> None:
+def test_file_contains_only_the_documented_fields() -> None:
     document = json.loads(FILE.to_json())
     assert set(document) == {"format", "version", "cluster_id", "seeds", "token", "guest"}
     assert set(document["seeds"][0]) == {"host", "port", "files_port", "curve_public"}
@@ -35,13 +35,13 @@ def _changed(**changes: Any) -> bytes:
 
 
 @pytest.mark.parametrize(
-    ("data", "words"),
+    ("data", "message"),
     [
-        (b"", "not a provisioning file"),
-        (b"[]", "not a provisioning file"),
+        (b"", "not an LMS Desktop provisioning file"),
+        (b"[]", "not an LMS Desktop provisioning file"),
         (b"{}", "damaged"),
-        (b"\xff\xfe", "not a provisioning file"),
-        (_changed(format="something"), "not a provisioning file"),
+        (b"\xff\xfe", "not an LMS Desktop provisioning file"),
+        (_changed(format="something"), "not an LMS Desktop provisioning file"),
         (_changed(version=2), "newer version"),
         (_changed(extra=1), "damaged"),
         (_changed(guest=1), "damaged"),
@@ -58,6 +58,6 @@ def _changed(**changes: Any) -> bytes:
         (b" " * 20_000, "too large"),
     ],
 )
-def test_anything_else_is_refused_with_what_to_do(data: bytes, words: str) -> None:
-    with pytest.raises(ConfigError, match=words):
+def test_invalid_file_is_rejected(data: bytes, message: str) -> None:
+    with pytest.raises(ConfigError, match=message):
         Provisioning.from_json(data)

@@ -1,17 +1,19 @@
-"""What the documents say is so: links lead somewhere, and commands that they name exist."""
+"""The links, commands and paths in the documentation are valid."""
 
 import importlib.util
 import re
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from lms_desktop import cli
+from lms_desktop.cli import main
 
 ROOT = Path(__file__).parents[1]
-DOCUMENTS = [*sorted(ROOT.glob("*.md")), ROOT / "resources" / "README.md"]
-VERBS = {line.split()[0] for line in cli.USAGE.splitlines() if line.startswith("  ") and line.strip()}
+DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted(ROOT.glob("docs/**/*.md")), ROOT / "resources" / "README.md"]
+SUBCOMMANDS = set(main.SUBCOMMANDS)
 BOOTSTRAP = (ROOT / "packaging" / "bootstrap.py").read_text("utf-8")
 
 
@@ -35,7 +37,7 @@ def anchors(document: Path) -> set[str]:
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=name)
-def test_links_lead_somewhere(document: Path) -> None:
+def test_links_resolve(document: Path) -> None:
     text = document.read_text("utf-8")
     for target in re.findall(r"\]\(([^)\s]+)\)", text) + re.findall(r'src(?:set)?="([^"]+)"', text):
         if target.startswith(("http://", "https://", "mailto:")):
@@ -50,28 +52,35 @@ def test_links_lead_somewhere(document: Path) -> None:
 @pytest.mark.parametrize("document", DOCUMENTS, ids=name)
 def test_commands_exist(document: Path) -> None:
     for words in commands(document.read_text("utf-8")):
-        where = f"{name(document)}: {' '.join(words)}"
+        context = f"{name(document)}: {' '.join(words)}"
         program, arguments = words[0], words[1:]
         if program == "lms-desktop" and arguments and arguments[0][0].islower():
-            assert arguments[0] in VERBS, where
+            assert arguments[0] in SUBCOMMANDS, context
         if any(word.endswith("bootstrap.py") for word in words[:2]):
-            position = next(place for place, word in enumerate(words) if word.endswith("bootstrap.py"))
+            position = next(index for index, word in enumerate(words) if word.endswith("bootstrap.py"))
             if position + 1 < len(words):
-                assert f'"{words[position + 1]}"' in BOOTSTRAP, where
+                assert f'"{words[position + 1]}"' in BOOTSTRAP, context
         if "-m" in arguments and "python" in program and arguments[arguments.index("-m") + 1 :]:
             module = arguments[arguments.index("-m") + 1]
-            assert importlib.util.find_spec(module) is not None, where
+            assert importlib.util.find_spec(module) is not None, context
         for word in words:
             if re.fullmatch(r"(lms_desktop|tests|packaging|resources)/[\w./-]+", word):
-                assert (ROOT / word).exists(), where
+                assert (ROOT / word).exists(), context
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=name)
-def test_modules_that_are_named_exist(document: Path) -> None:
-    """A path below the program's package is written without it: `node/raft/core.py`."""
+def test_referenced_modules_exist(document: Path) -> None:
+    """Paths may be relative to the package, as in `node/raft/core.py`."""
     for path in re.findall(r"`([\w/]+/\w+\.py)`", document.read_text("utf-8")):
-        places = (ROOT / path, ROOT / "lms_desktop" / path, document.parent / path)
-        assert any(place.exists() for place in places), f"{name(document)} names {path}"
+        candidates = (ROOT / path, ROOT / "lms_desktop" / path, document.parent / path)
+        assert any(candidate.exists() for candidate in candidates), f"{name(document)} names {path}"
+
+
+def test_site_builds_in_strict_mode(tmp_path: Path) -> None:
+    command = [sys.executable, "-m", "mkdocs", "build", "--strict", "--site-dir", str(tmp_path)]
+    result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
+    assert result.returncode == 0, result.stderr
+    assert (tmp_path / "guides" / "student.html").exists()
 
 
 def test_the_readme_begins_with_the_two_commands() -> None:

@@ -1,1 +1,1 @@
-"""Backups off the room: their format; writing, checking and reading a folder of them. Knows `trust` only."""
+"""Encrypted, incremental off-site backups: their format, writer and reader. Depends only on `trust`."""

@@ -1,39 +1,39 @@
-"""What keeps a backup from being made, checked or restored, in words for people."""
+"""Errors raised while creating, verifying or restoring a backup."""
 
-from lms_desktop.errors import PlainError
+from lms_desktop.errors import UserFacingError
 
 
-class BackupError(PlainError):
-    """`code` is the error in a word, for programs."""
+class BackupError(UserFacingError):
+    """Base class of backup errors. `code` is machine-readable."""
 
     code = "backup_failed"
 
 
-class FolderGone(BackupError):
-    """The folder cannot be reached, read or written, or went away on the way."""
+class BackupFolderUnavailableError(BackupError):
+    """The backup folder cannot be reached, read or written."""
 
-    code = "backup_gone"
+    code = "backup_unavailable"
 
 
-class FolderFull(BackupError):
-    """The folder has no room for the backup."""
+class BackupFolderFullError(BackupError):
+    """The backup folder has too little free space."""
 
     code = "backup_full"
 
 
-class FolderBusy(BackupError):
+class BackupFolderLockedError(BackupError):
     """Another backup is being written into this folder."""
 
     code = "backup_busy"
 
 
-class Damaged(BackupError):
-    """A backup, or a part of it, is not what was written."""
+class CorruptBackupError(BackupError):
+    """A backup or one of its parts is missing, corrupt or tampered with."""
 
     code = "backup_damaged"
 
 
-class OtherFormat(BackupError):
-    """A backup of a format that this version does not read."""
+class UnsupportedBackupFormatError(BackupError):
+    """The backup has a format version that this program cannot read."""
 
     code = "backup_format"

@@ -1,11 +1,11 @@
-"""A folder of backups: where its files lie, which backups it has, and whether they are whole.
+"""The layout of a backup folder, and listing, verifying and locking the backups in it.
 
-    FOLDER/lms-backup-<school>/             <school>: the first 16 hex digits of its cluster id
-      backup-<UTC time>-<id>.list           one for each backup; it is there only once the backup is whole
-      parts/ab/<hash in hex>                what the lists name, shared by all of them
-      writing                               while a backup is being written: by which machine and process
+    FOLDER/lms-backup-<school>/       <school>: the first 16 hex digits of the cluster ID
+      backup-<UTC time>-<id>.list     one index per backup, written last
+      parts/ab/<hash in hex>          encrypted parts, shared between backups
+      writing                         the lock file, naming the writer's host and process
 
-All functions block on the disk: call them from a thread or a child process.
+All functions block on the disk: call them from a thread or subprocess.
 """
 
 import contextlib
@@ -20,260 +20,305 @@ from typing import Final
 
 import psutil
 
-from lms_desktop import files
-from lms_desktop.advice import OPEN_BACKUPS, SERVICE_REACHES
 from lms_desktop.backup import format as layout
-from lms_desktop.backup.errors import BackupError, Damaged, FolderBusy, FolderGone, OtherFormat
-from lms_desktop.backup.format import BackupHeader, BackupList, BackupPart, PartKind
-from lms_desktop.translation import _
-from lms_desktop.trust.primitives import SealingKey
+from lms_desktop.backup.errors import (
+    BackupError,
+    BackupFolderLockedError,
+    BackupFolderUnavailableError,
+    CorruptBackupError,
+    UnsupportedBackupFormatError,
+)
+from lms_desktop.backup.format import BackupHeader, BackupIndex, BackupPart, PartKind
+from lms_desktop.errors import Text, join_texts, translatable
+from lms_desktop.system import filesystem
+from lms_desktop.system.platform_hints import GRANT_BACKUP_ACCESS, SERVICE_PATH_LIMITS
+from lms_desktop.trust.primitives import EncryptionKey
 
 PREFIX: Final = "lms-backup-"
-LOCK: Final = "writing"
+LOCK_FILE: Final = "writing"
 LOCK_STALE_S: Final = 600.0
-"""A lock that its writer has not touched for so long is left from one that died on another machine."""
+"""Another machine's lock is considered abandoned after this long without a refresh."""
 
-_CLOSED = {errno.EACCES, errno.EPERM, errno.EROFS}
+_PERMISSION_ERRNOS = {errno.EACCES, errno.EPERM, errno.EROFS}
 
-Progress = Callable[[int, int], None]
-"""Called with the bytes done and the bytes in all; what it raises ends the backup."""
+ProgressCallback = Callable[[int, int], None]
+"""Called with (bytes done, total bytes). It may raise to abort the operation."""
 
 
 @dataclass(frozen=True, slots=True)
-class FoundBackup:
-    """A backup in a folder: its list's path, and what it says of itself; `problem`: why it cannot be used.
-    `parts_unknown`: it may be a good one all the same, of another format or on a disk that did not answer."""
+class BackupListing:
+    """A backup found in a folder.
+
+    Attributes:
+        path: Its index file.
+        header: None if the backup is unusable, in which case `problem` says why.
+        parts_unknown: The index is unreadable or has another format but may be valid, so no parts may be
+            pruned.
+    """
 
     path: Path
     header: BackupHeader | None
-    problem: str = ""
+    problem: Text = ""
     parts_unknown: bool = False
 
 
 def school_folder(folder: Path, cluster_id: bytes) -> Path:
-    """Where this school's backups are within a folder that may have those of several."""
+    """Return a school's subfolder within a backup folder, which several schools may share."""
     return folder / f"{PREFIX}{cluster_id.hex()[:16]}"
 
 
-def list_name(header: BackupHeader) -> str:
-    """The file name of a backup's list; names sort as the backups were made."""
-    made = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(header.created / 1000))
-    return f"backup-{made}-{header.id.hex()[:8]}.list"
+def index_file_name(header: BackupHeader) -> str:
+    """Return the file name of a backup's index. Names sort chronologically."""
+    created = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(header.created / 1000))
+    return f"backup-{created}-{header.id.hex()[:8]}.list"
 
 
-def part_path(school: Path, hash_of_part: bytes) -> Path:
-    """Where a part lies in a school's folder."""
+def part_path(school_dir: Path, hash_of_part: bytes) -> Path:
+    """Return the path of a part within a school's subfolder."""
     digits = hash_of_part.hex()
-    return school / "parts" / digits[:2] / digits
+    return school_dir / "parts" / digits[:2] / digits
 
 
-def find(folder: Path) -> list[FoundBackup]:
-    """All backups in a folder (or in one school's folder within it): first what reaches furthest, of those
-    alike the latest; last what cannot be used. Raises FolderGone.
+def list_backups(folder: Path) -> list[BackupListing]:
+    """List the backups in a backup folder or one school's subfolder, most up to date first.
 
-    When one was made says little: a machine that was taken out of the school, or cut off, goes on with what
-    it had, and clocks are wrong.
+    They are ordered by epoch, log index and then creation time, with unusable ones last. Creation time alone
+    would mislead: clocks can be wrong, and a disconnected machine keeps backing up stale data.
+
+    Raises:
+        BackupFolderUnavailableError: The folder cannot be read.
     """
     paths: list[Path] = []
-    closed: FolderGone | None = None
+    failure: BackupFolderUnavailableError | None = None
     try:
-        schools = [path for path in _within(folder, f"{PREFIX}*") if path.is_dir()] or [folder]
+        school_dirs = [path for path in _glob_strict(folder, f"{PREFIX}*") if path.is_dir()] or [folder]
     except OSError as error:
-        raise gone(folder, error) from error
-    for school in schools:
+        raise unavailable_error(folder, error) from error
+    for school_dir in school_dirs:
         try:
-            paths += _within(school, "backup-*.list")
+            paths += _glob_strict(school_dir, "backup-*.list")
         except OSError as error:
-            closed = gone(school, error)
-    if closed is not None and not paths:
-        raise closed
-    return sorted(map(_look, paths), key=_reach, reverse=True)
+            failure = unavailable_error(school_dir, error)
+    if failure is not None and not paths:
+        raise failure
+    return sorted(map(_inspect, paths), key=_sort_key, reverse=True)
 
 
-def _reach(found: FoundBackup) -> tuple[int, int, str]:
-    header = found.header
-    return (header.epoch, header.index, found.path.name) if header is not None else (0, 0, found.path.name)
+def _sort_key(listing: BackupListing) -> tuple[int, int, str]:
+    header = listing.header
+    return (
+        (header.epoch, header.index, listing.path.name) if header is not None else (0, 0, listing.path.name)
+    )
 
 
-def _within(folder: Path, pattern: str) -> list[Path]:
-    """What has such a name there. Raises OSError, where `Path.glob` finds nothing in a closed folder."""
+def _glob_strict(folder: Path, pattern: str) -> list[Path]:
+    """Like `Path.glob`, but raise `OSError` for an unreadable folder instead of finding nothing."""
     return [path for path in folder.iterdir() if path.match(pattern)]
 
 
-def newest(folder: Path) -> Path:
-    """The list of the whole backup that reaches furthest. Raises BackupError: there is none, or of more than
-    one school."""
-    found = find(folder)
-    usable = [each for each in found if each.header is not None]
+def latest_backup(folder: Path) -> Path:
+    """Return the index path of the most up-to-date usable backup.
+
+    Raises:
+        BackupError: There is none, or the folder has backups of several schools.
+    """
+    listings = list_backups(folder)
+    usable = [listing for listing in listings if listing.header is not None]
     if not usable:
-        raise Damaged(
-            found[0].problem if found else _("There is no backup of LMS Desktop in this folder"),
-            where=str(folder),
-            next_step=_("Choose the folder in which the backups are."),
+        raise CorruptBackupError(
+            listings[0].problem if listings else translatable("This folder contains no LMS Desktop backups"),
+            location=str(folder),
+            hint=translatable("Choose the folder that contains your backups."),
         )
-    if len({each.header.cluster_id for each in usable if each.header is not None}) > 1:
+    if len({listing.header.cluster_id for listing in usable if listing.header is not None}) > 1:
         raise BackupError(
-            _("This folder has backups of more than one school"),
-            where=str(folder),
-            next_step=_("Choose one of the folders {PREFIX}... in it.").format(PREFIX=PREFIX),
+            translatable("This folder has backups of more than one school"),
+            location=str(folder),
+            hint=translatable("Choose one of its {prefix}... subfolders.", prefix=PREFIX),
         )
     return usable[0].path
 
 
-def read_list(path: Path) -> BackupList:
-    """Raises Damaged, OtherFormat, FolderGone."""
+def read_index(path: Path) -> BackupIndex:
+    """Read a backup's index file and verify its signature.
+
+    Raises:
+        BackupError: The index is unreadable, is corrupt or has an unsupported format.
+    """
     try:
-        with files.patiently(path.open, "rb") as file:
-            raw = file.read(layout.MAX_LIST + 1)
+        with filesystem.retry_if_locked(path.open, "rb") as file:
+            raw = file.read(layout.MAX_INDEX_BYTES + 1)
     except OSError as error:
-        raise gone(path, error) from error
-    if len(raw) > layout.MAX_LIST:
-        raise Damaged(_("This backup's list is too long"), where=str(path))
+        raise unavailable_error(path, error) from error
+    if len(raw) > layout.MAX_INDEX_BYTES:
+        raise CorruptBackupError(translatable("The backup index is too large"), location=str(path))
     try:
-        return layout.decode_list(raw)
+        return layout.decode_index(raw)
     except BackupError as error:
-        error.where = error.where or path.name
+        error.location = error.location or path.name
         raise
 
 
-def read_part(school: Path, part: BackupPart) -> bytes:
-    """A part's sealed bytes, checked against its hash. Raises Damaged, FolderGone."""
-    path = part_path(school, part.hash)
-    try:
-        with files.patiently(path.open, "rb") as file:
-            sealed = file.read(part.size + 1)
-    except FileNotFoundError as error:
-        if not school.is_dir():
-            raise gone(school, error) from error
-        raise _damaged_part(_("A part of the backup is missing"), path) from error
-    except OSError as error:
-        raise gone(path, error) from error
-    if len(sealed) != part.size or layout.part_hash(sealed) != part.hash:
-        raise _damaged_part(_("A part of the backup is damaged"), path)
-    return sealed
+def read_part(school_dir: Path, part: BackupPart) -> bytes:
+    """Read a part's ciphertext and verify its size and hash.
 
-
-def open_part(school: Path, header: BackupHeader, part: BackupPart, key: SealingKey) -> bytes:
-    """A part's content; `key` is the recovery key. Raises BackupError."""
-    return layout.open_part(key, header.cluster_id, part, read_part(school, part))
-
-
-def check(path: Path, progress: Progress, key: SealingKey | None = None) -> BackupList:
-    """Read a whole backup and compare every part with its list; with the recovery key, open each as well.
-
-    Returns the list. Raises Damaged at the first part that is not as it was written, and FolderGone.
+    Raises:
+        CorruptBackupError: The part is missing or does not match.
+        BackupFolderUnavailableError: The folder cannot be read.
     """
-    backup = read_list(path)
+    path = part_path(school_dir, part.hash)
+    try:
+        with filesystem.retry_if_locked(path.open, "rb") as file:
+            ciphertext = file.read(part.size + 1)
+    except FileNotFoundError as error:
+        if not school_dir.is_dir():
+            raise unavailable_error(school_dir, error) from error
+        raise _corrupt_part_error(translatable("Part of the backup is missing"), path) from error
+    except OSError as error:
+        raise unavailable_error(path, error) from error
+    if len(ciphertext) != part.size or layout.part_hash(ciphertext) != part.hash:
+        raise _corrupt_part_error(translatable("Part of the backup is damaged"), path)
+    return ciphertext
+
+
+def read_decrypted_part(
+    school_dir: Path, header: BackupHeader, part: BackupPart, key: EncryptionKey
+) -> bytes:
+    """Read a part and decrypt it with the recovery `key`. Raises like `read_part`."""
+    return layout.decrypt_part(key, header.cluster_id, part, read_part(school_dir, part))
+
+
+def verify_backup(path: Path, progress: ProgressCallback, key: EncryptionKey | None = None) -> BackupIndex:
+    """Verify every part of the backup whose index is at `path`, and return the index.
+
+    Args:
+        key: The recovery key. If given, each part is also decrypted and checked against its name.
+
+    Raises:
+        CorruptBackupError: A part is missing or corrupt.
+        BackupFolderUnavailableError: The folder cannot be read.
+    """
+    backup = read_index(path)
     total, done = sum(part.size for part in backup.parts), 0
     progress(done, total)
-    names = b""
+    names_key = b""
     for part in backup.parts:
         if key is None:
             read_part(path.parent, part)
         else:
-            content = open_part(path.parent, backup.header, part, key)
-            names = names or layout.names_key(_genesis(part, content))
-            layout.check_name(names, part, content)
+            content = read_decrypted_part(path.parent, backup.header, part, key)
+            names_key = names_key or layout.derive_names_key(_genesis(part, content))
+            layout.verify_part_name(names_key, part, content)
         done += part.size
         progress(done, total)
     return backup
 
 
 def _genesis(part: BackupPart, content: bytes) -> bytes:
-    """The payload of entry 1, which the first part begins with. Raises Damaged."""
+    """Extract the genesis payload from the first part. Raises `CorruptBackupError`."""
     if part.kind is PartKind.ENTRIES:
-        found = layout.decode_entries(content)
-        if found.first == 1 and found.entries:
-            return found.entries[0].payload
-    raise Damaged(_("This backup's list is damaged or was altered"))
+        batch = layout.decode_entries(content)
+        if batch.first == 1 and batch.entries:
+            return batch.entries[0].payload
+    raise CorruptBackupError(translatable("The backup index is damaged or has been tampered with"))
 
 
-def gone(path: Path, error: OSError) -> FolderGone:
-    """The error for a folder that does not answer as a folder should."""
-    step = _("Check that its disk or share is connected and that this machine may write there.")
-    if error.errno in _CLOSED:
-        step = _(OPEN_BACKUPS)
-    return FolderGone(
-        _("The backup folder cannot be used ({strerror})").format(strerror=error.strerror or error),
-        where=str(path),
-        next_step=f"{step} {_(SERVICE_REACHES)}",  # the app translates what its node says by the sentence
+def unavailable_error(path: Path, error: OSError) -> BackupFolderUnavailableError:
+    """Convert an `OSError` on a backup path to an error with advice for the user."""
+    step = translatable(
+        "Check that the drive or network share is connected and that this computer can write to it."
+    )
+    if error.errno in _PERMISSION_ERRNOS:
+        step = translatable(GRANT_BACKUP_ACCESS)
+    return BackupFolderUnavailableError(
+        translatable("Cannot access the backup folder ({strerror})", strerror=error.strerror or error),
+        location=str(path),
+        hint=join_texts(step, translatable(SERVICE_PATH_LIMITS)),
     )
 
 
 @contextlib.contextmanager
-def writing(school: Path) -> Iterator[Callable[[], None]]:
-    """Be the only one who writes into this school's folder; yields what to call now and then, to be seen
-    alive.
+def write_lock(school_dir: Path) -> Iterator[Callable[[], None]]:
+    """Hold the exclusive write lock on a school's subfolder.
 
-    Raises FolderBusy.
+    Yields:
+        A function to call regularly so that the lock does not go stale.
+
+    Raises:
+        BackupFolderLockedError: Another writer holds the lock.
     """
-    path = school / LOCK
-    mine = f"{socket.gethostname()} {os.getpid()} {_born(os.getpid())}"
+    path = school_dir / LOCK_FILE
+    owner = f"{socket.gethostname()} {os.getpid()} {_process_start_time(os.getpid())}"
     with contextlib.suppress(FileNotFoundError):
-        _take_over(path)
+        _break_stale_lock(path)
     try:
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     except FileExistsError as error:
-        raise _busy(path) from error
+        raise _locked_error(path) from error
     with os.fdopen(descriptor, "w", encoding="utf-8") as file:
-        file.write(mine)
+        file.write(owner)
     touched = time.monotonic()
 
-    def alive() -> None:
+    def refresh() -> None:
         nonlocal touched
         if time.monotonic() - touched > LOCK_STALE_S / 20:
             touched = time.monotonic()
             os.utime(path)
 
     try:
-        yield alive
+        yield refresh
     finally:
         with contextlib.suppress(OSError):
-            files.remove(path)
+            filesystem.remove(path)
 
 
-def _take_over(path: Path) -> None:
-    """Remove a lock whose writer is gone: dead on this machine, or silent for ten minutes on another."""
-    host, _, process = files.read(path).decode("utf-8", "replace").partition(" ")
-    number, _, born = process.partition(" ")
-    if host == socket.gethostname() and number.isdigit():
-        dead = _born(int(number)) != born
+def _break_stale_lock(path: Path) -> None:
+    """Remove the lock if its local owner is dead or its remote owner stopped refreshing it."""
+    host, _, process = filesystem.read(path).decode("utf-8", "replace").partition(" ")
+    pid, _, start_time = process.partition(" ")
+    if host == socket.gethostname() and pid.isdigit():
+        dead = _process_start_time(int(pid)) != start_time
     else:
-        probe = path.with_name(f"{LOCK}.{os.getpid()}.new")  # the share's own clock
+        probe = path.with_name(f"{LOCK_FILE}.{os.getpid()}.new")  # to read the file server's clock
         probe.write_bytes(b"")
         dead = probe.stat().st_mtime - path.stat().st_mtime > LOCK_STALE_S
-        files.remove(probe)
+        filesystem.remove(probe)
     if not dead:
-        raise _busy(path)
-    files.remove(path)
+        raise _locked_error(path)
+    filesystem.remove(path)
 
 
-def _born(process: int) -> str:
-    """When a process began, to tell it from another that has its number now; empty where there is none."""
+def _process_start_time(pid: int) -> str:
+    """Return a process's start time, which detects PID reuse, or "" if it does not exist."""
     try:
-        return f"{psutil.Process(process).create_time():.0f}"
+        return f"{psutil.Process(pid).create_time():.0f}"
     except psutil.Error:
         return ""
 
 
-def _busy(path: Path) -> FolderBusy:
-    return FolderBusy(
-        _("Another backup is being written into this folder"),
-        where=str(path.parent),
-        next_step=_("Wait until it has ended, then try again."),
+def _locked_error(path: Path) -> BackupFolderLockedError:
+    return BackupFolderLockedError(
+        translatable("Another backup is being saved to this folder"),
+        location=str(path.parent),
+        hint=translatable("Wait for it to finish, then try again."),
     )
 
 
-def _look(path: Path) -> FoundBackup:
+def _inspect(path: Path) -> BackupListing:
     try:
-        return FoundBackup(path, read_list(path).header)
-    except (Damaged, OtherFormat, FolderGone) as error:
-        return FoundBackup(path, None, error.what, isinstance(error, OtherFormat | FolderGone))
+        return BackupListing(path, read_index(path).header)
+    except (CorruptBackupError, UnsupportedBackupFormatError, BackupFolderUnavailableError) as error:
+        return BackupListing(
+            path,
+            None,
+            error.message_text,
+            isinstance(error, UnsupportedBackupFormatError | BackupFolderUnavailableError),
+        )
 
 
-def _damaged_part(what: str, path: Path) -> Damaged:
-    return Damaged(
-        what,
-        where=str(path),
-        next_step=_("Choose another backup, or make a new one."),
+def _corrupt_part_error(message: Text, path: Path) -> CorruptBackupError:
+    return CorruptBackupError(
+        message,
+        location=str(path),
+        hint=translatable("Choose another backup, or make a new one."),
     )

@@ -1,17 +1,17 @@
-"""The format of a backup: one signed list, and the sealed parts that it names.
+"""The backup format: a signed index and the encrypted parts that it lists.
 
-    list         "LMS backup 1\\n" + a signed `BackupList`
-    part         sealed box of the part's key (80) + XChaCha20-Poly1305(part's key, content)
+    index        "LMS backup 1\\n" + a signed `BackupIndex`
+    part         wrapped part key (80 bytes) + XChaCha20-Poly1305(part key, content)
       associated   "LMS/v1/backup-part\\0" + [cluster_id, kind, name]
-      hash         BLAKE2b("LMS/v1/backup-file\\0" + part), which is also the name of its file
-      name         BLAKE2b("LMS/v1/backup-name\\0" + kind u8 + content's hash), keyed with
+      hash         BLAKE2b("LMS/v1/backup-file\\0" + part), also its file name
+      name         BLAKE2b("LMS/v1/backup-name\\0" + kind u8 + content hash), keyed with
                    BLAKE2b("LMS/v1/backup-names\\0" + genesis)
     content      `BackedUpEntries`, or [manifest, ...], or a chunk's bytes
 
-The box is for the school's recovery key, so a machine that makes backups cannot read them back, and needs no
-secret to go on with those of another machine: a part whose name is in an earlier list is not written again.
-The hash lets anyone see that a part is as it was written, without a key. Names are keyed so that who holds
-the folder alone cannot tell by them which files are in it.
+Each part key is wrapped for the school's recovery key in a libsodium sealed box. A machine therefore cannot
+decrypt its own backups, and needs no secret to extend another machine's: it skips parts whose names are in an
+earlier index. The hash allows integrity checks without a key. Names are keyed so that the folder alone does
+not reveal which files it contains.
 """
 
 from collections.abc import Iterable, Sequence
@@ -20,52 +20,52 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
-from lms_desktop.backup.errors import Damaged, OtherFormat
-from lms_desktop.translation import _
-from lms_desktop.trust.errors import SealError
+from lms_desktop.backup.errors import CorruptBackupError, UnsupportedBackupFormatError
+from lms_desktop.errors import translatable
+from lms_desktop.trust.errors import DecryptionError
 from lms_desktop.trust.manifest import chunk_hash
 from lms_desktop.trust.primitives import (
+    AEAD_OVERHEAD,
     BOX_OVERHEAD,
     KEY_BYTES,
-    SEAL_OVERHEAD,
-    SealingKey,
+    EncryptionKey,
     SigningKey,
     decrypt,
+    domain_tag,
     encrypt,
-    hash_,
+    encrypt_box,
     keyed_hash,
     random_bytes,
-    seal_box,
-    tag,
+    tagged_hash,
 )
-from lms_desktop.trust.signed import Signed
+from lms_desktop.trust.signed import SignedRecord
 from lms_desktop.trust.wire import Count, Hash, Number, Record, WireError, decode, encode
 
 MAGIC: Final = b"LMS backup "
 VERSION: Final = b"1"
 ID_BYTES: Final = 16
-MAX_LIST: Final = 128 << 20
-"""Bytes of a list: 1.5 million parts."""
-MAX_CONTENT: Final = 8 << 20
-"""Of one part; the writer cuts at about 1 MiB, an entry or a manifest more."""
-PART_OVERHEAD: Final = BOX_OVERHEAD + KEY_BYTES + SEAL_OVERHEAD
-MAX_PART: Final = MAX_CONTENT + PART_OVERHEAD
-LAST_MS: Final = 253_370_764_799_999
-"""The end of the year 9998 somewhere on Earth: a time that every calendar can show."""
+MAX_INDEX_BYTES: Final = 128 << 20
+"""Enough for 1.5 million parts."""
+MAX_CONTENT_BYTES: Final = 8 << 20
+"""The plaintext limit of a part. The writer aims for 1 MiB and overshoots by at most one item."""
+PART_OVERHEAD: Final = BOX_OVERHEAD + KEY_BYTES + AEAD_OVERHEAD
+MAX_PART_BYTES: Final = MAX_CONTENT_BYTES + PART_OVERHEAD
+MAX_TIME_MS: Final = 253_370_764_799_999
+"""The end of the year 9998, which is a valid date in every time zone."""
 
-_PART_TAG = tag("backup-part")
-_FILE_TAG = tag("backup-file")
-_NAME_TAG = tag("backup-name")
-_NAMES_TAG = tag("backup-names")
-_CONTENT_TAG = tag("backup-content")
+_PART_TAG = domain_tag("backup-part")
+_FILE_TAG = domain_tag("backup-file")
+_NAME_TAG = domain_tag("backup-name")
+_NAMES_TAG = domain_tag("backup-names")
+_CONTENT_TAG = domain_tag("backup-content")
 
-ShownTime = Annotated[int, Meta(ge=0, le=LAST_MS)]
-ShownLine = Annotated[str, Meta(max_length=200, pattern=r"\A[^\x00-\x1f\x7f-\x9f]*\Z")]
-"""Without controls, from which a terminal takes orders."""
+DisplayTime = Annotated[int, Meta(ge=0, le=MAX_TIME_MS)]
+DisplayLine = Annotated[str, Meta(max_length=200, pattern=r"\A[^\x00-\x1f\x7f-\x9f]*\Z")]
+"""Excludes control characters, to prevent terminal escape injection."""
 
 
 class PartKind(IntEnum):
-    """What a part holds."""
+    """The type of content in a part."""
 
     ENTRIES = 1
     MANIFESTS = 2
@@ -73,7 +73,7 @@ class PartKind(IntEnum):
 
 
 class BackupCounts(Record):
-    """What a backup has in it, in numbers; `missing` files were not on the machine that made it."""
+    """Totals for a backup. `missing` counts files that the backing-up machine did not have."""
 
     people: Count
     courses: Count
@@ -85,194 +85,222 @@ class BackupCounts(Record):
 
 
 class BackupHeader(Record):
-    """Of which school a backup is, who made it, and how far it reaches: up to the entry at `index`, of
-    `stamp` (ms UTC). `created` is the machine's own time, ms UTC."""
+    """Identifies a backup's school, the machine that made it, and the ledger state that it captures.
+
+    Attributes:
+        created: The machine's local clock, in UTC milliseconds.
+        index: The last entry included; `head`, `digest` and `timestamp` refer to it.
+        program: The LMS Desktop version.
+    """
 
     cluster_id: Hash
-    school: ShownLine
+    school: DisplayLine
     id: Annotated[bytes, Meta(min_length=ID_BYTES, max_length=ID_BYTES)]
     machine: Number
     machine_public: Hash
     recovery_public: Hash
     epoch: Number
-    created: ShownTime
+    created: DisplayTime
     index: Count
     head: Hash
     digest: Hash
-    stamp: ShownTime
+    timestamp: DisplayTime
     counts: BackupCounts
-    program: ShownLine
+    program: DisplayLine
 
 
 class BackupPart(Record, gc=False):
-    """One part as the list names it; `size` is that of its file, in bytes."""
+    """One part's row in the index. `size` is its file size in bytes."""
 
     kind: PartKind
     name: Hash
     hash: Hash
-    size: Annotated[int, Meta(ge=PART_OVERHEAD, le=MAX_PART)]
+    size: Annotated[int, Meta(ge=PART_OVERHEAD, le=MAX_PART_BYTES)]
 
 
-class BackupList(Signed):
-    """What a backup consists of, signed by the machine that its header names."""
+class BackupIndex(SignedRecord):
+    """A backup's header and parts, signed by the machine named in the header."""
 
-    TAG = tag("backup")
-    LIMIT = MAX_LIST
+    TAG = domain_tag("backup")
+    MAX_BYTES = MAX_INDEX_BYTES
 
     header: BackupHeader
-    parts: Annotated[tuple[BackupPart, ...], Meta(max_length=MAX_LIST // 64)]
+    parts: Annotated[tuple[BackupPart, ...], Meta(max_length=MAX_INDEX_BYTES // 64)]
 
 
 class BackedUpEntry(Record):
-    """An entry of the ledger; `stamp` in ms UTC."""
+    """A log entry without its index and head. `timestamp` is in UTC milliseconds."""
 
     term: Count
     type: Annotated[int, Meta(ge=0, le=255)]
-    stamp: Count
+    timestamp: Count
     payload: bytes
 
 
 class BackedUpEntries(Record):
-    """Entries that follow each other, the first at index `first`."""
+    """Consecutive log entries, starting at index `first`."""
 
     first: Number
-    entries: Annotated[tuple[BackedUpEntry, ...], Meta(max_length=MAX_CONTENT // 4)]
+    entries: Annotated[tuple[BackedUpEntry, ...], Meta(max_length=MAX_CONTENT_BYTES // 4)]
 
 
-# --- lists -----------------------------------------------------------------------------------------------
+# --- Indexes ---
 
 
-def encode_list(header: BackupHeader, parts: Sequence[BackupPart], key: SigningKey) -> bytes:
-    """Return the list's bytes, signed by the machine. Raises WireError for too many parts."""
-    return MAGIC + VERSION + b"\n" + BackupList(header, tuple(parts)).sign(b"", key).raw
+def encode_index(header: BackupHeader, parts: Sequence[BackupPart], key: SigningKey) -> bytes:
+    """Serialise and sign a backup index.
+
+    Raises:
+        WireError: There are too many parts.
+    """
+    return MAGIC + VERSION + b"\n" + BackupIndex(header, tuple(parts)).sign(b"", key).raw
 
 
-def decode_list(raw: bytes) -> BackupList:
-    """Read a list and check its signature. Raises Damaged, OtherFormat."""
-    start = _after_version(raw)
+def decode_index(raw: bytes) -> BackupIndex:
+    """Parse a backup index and verify it with the public key in its own header.
+
+    Raises:
+        CorruptBackupError: It is malformed or its signature is invalid.
+        UnsupportedBackupFormatError: It has another format version.
+    """
+    start = _skip_version_line(raw)
     try:
-        found = BackupList.parse(raw[start:])
+        index = BackupIndex.parse(raw[start:])
     except WireError as error:
-        raise _damaged() from error
-    if not found.verify(b"", found.header.machine_public):
-        raise _damaged()
-    return found
+        raise _corrupt_index_error() from error
+    if not index.verify(b"", index.header.machine_public):
+        raise _corrupt_index_error()
+    return index
 
 
-def _after_version(raw: bytes) -> int:
+def _skip_version_line(raw: bytes) -> int:
     line, newline, _rest = raw[:64].partition(b"\n")
     version = line.removeprefix(MAGIC)
     if not line.startswith(MAGIC) or not newline or not version.isdigit():
-        raise Damaged(
-            _("This is not a backup of LMS Desktop, or its beginning is damaged"),
-            next_step=_("Choose another backup of the folder."),
+        raise CorruptBackupError(
+            translatable("This is not an LMS Desktop backup, or it is damaged"),
+            hint=translatable("Choose another backup."),
         )
     if version != VERSION:
         newer = int(version) > int(VERSION)
-        raise OtherFormat(
-            (
-                _("This backup was made by a newer LMS Desktop (format {format})")
-                if newer
-                else _("This backup was made by an older LMS Desktop (format {format})")
-            ).format(format=version.decode("ascii")),
-            next_step=_("Update LMS Desktop on this machine.")
+        raise UnsupportedBackupFormatError(
+            translatable(
+                "This backup was made by a newer version of LMS Desktop (format {format})",
+                format=version.decode("ascii"),
+            )
             if newer
-            else _("Restore it with the version that made it, then update."),
+            else translatable(
+                "This backup was made by an older version of LMS Desktop (format {format})",
+                format=version.decode("ascii"),
+            ),
+            hint=translatable("Update LMS Desktop on this computer.")
+            if newer
+            else translatable("Restore it with the version that made it, then update."),
         )
     return len(line) + 1
 
 
-def _damaged() -> Damaged:
-    return Damaged(
-        _("This backup's list is damaged or was altered"), next_step=_("Choose another backup of the folder.")
+def _corrupt_index_error() -> CorruptBackupError:
+    return CorruptBackupError(
+        translatable("The backup index is damaged or has been tampered with"),
+        hint=translatable("Choose another backup."),
     )
 
 
-# --- parts -----------------------------------------------------------------------------------------------
+# --- Parts ---
 
 
-def names_key(genesis: bytes) -> bytes:
-    """Return the key of the parts' names in this school's backups."""
-    return hash_(_NAMES_TAG, genesis)
+def derive_names_key(genesis: bytes) -> bytes:
+    """Derive the key for `part_name` from a school's serialised genesis."""
+    return tagged_hash(_NAMES_TAG, genesis)
 
 
 def content_hash(content: bytes) -> bytes:
-    """Return the hash by which entries and manifests are named; a chunk's is `manifest.chunk_hash`."""
-    return hash_(_CONTENT_TAG, content)
+    """Hash the content of an entries or manifests part. Chunks use `manifest.chunk_hash` instead."""
+    return tagged_hash(_CONTENT_TAG, content)
 
 
 def part_name(key: bytes, kind: PartKind, hash_of_content: bytes) -> bytes:
-    """Return a part's name; `key` is `names_key`."""
+    """Return a part's deduplication name: a hash of its content, keyed by `derive_names_key`."""
     return keyed_hash(key, _NAME_TAG, bytes([kind]), hash_of_content)
 
 
-def part_hash(sealed: bytes) -> bytes:
-    """Return the hash of a part as it lies in the folder."""
-    return hash_(_FILE_TAG, sealed)
+def part_hash(ciphertext: bytes) -> bytes:
+    """Hash a part's ciphertext, which gives its file name."""
+    return tagged_hash(_FILE_TAG, ciphertext)
 
 
-def seal_part(
+def encrypt_part(
     recovery_public: bytes, cluster_id: bytes, kind: PartKind, name: bytes, content: bytes
 ) -> bytes:
-    """Seal a part for the recovery key."""
+    """Encrypt a part with a random key. Return the key wrapped for the recovery key, then the ciphertext."""
     key = random_bytes(KEY_BYTES)
-    return seal_box(recovery_public, key) + encrypt(key, content, _associated(cluster_id, kind, name))
+    return encrypt_box(recovery_public, key) + encrypt(key, content, _associated_data(cluster_id, kind, name))
 
 
-def open_part(key: SealingKey, cluster_id: bytes, part: BackupPart, sealed: bytes) -> bytes:
-    """Return a part's content; `key` is the recovery key. Raises Damaged."""
-    box = BOX_OVERHEAD + KEY_BYTES
+def decrypt_part(key: EncryptionKey, cluster_id: bytes, part: BackupPart, ciphertext: bytes) -> bytes:
+    """Decrypt a part with the recovery `key`.
+
+    Raises:
+        CorruptBackupError: The key is wrong or the part was modified.
+    """
+    wrapped_key_size = BOX_OVERHEAD + KEY_BYTES
     try:
-        part_key = key.open_box(sealed[:box])
-        return decrypt(part_key, sealed[box:], _associated(cluster_id, part.kind, part.name))
-    except SealError as error:
-        raise Damaged(
-            _("A part of the backup does not open with this recovery key, or was altered"),
-            where=part.hash.hex()[:16],
-            next_step=_("Choose another backup of the folder."),
+        part_key = key.decrypt_box(ciphertext[:wrapped_key_size])
+        return decrypt(
+            part_key, ciphertext[wrapped_key_size:], _associated_data(cluster_id, part.kind, part.name)
+        )
+    except DecryptionError as error:
+        raise CorruptBackupError(
+            translatable(
+                "Part of the backup cannot be decrypted with this recovery key, or has been tampered with"
+            ),
+            location=part.hash.hex()[:16],
+            hint=translatable("Choose another backup."),
         ) from error
 
 
-def check_name(key: bytes, part: BackupPart, content: bytes) -> None:
-    """Raise Damaged unless an opened part holds what its name says; `key` is `names_key`.
+def verify_part_name(key: bytes, part: BackupPart, content: bytes) -> None:
+    """Raise `CorruptBackupError` unless decrypted content matches its part's name.
 
-    Whoever writes into the folder can seal something else under that name: the recovery key is public.
+    Anyone who can write to the folder can encrypt other content under that name, because encryption needs
+    only the public recovery key. `key` comes from `derive_names_key`.
     """
-    of_content = chunk_hash(content) if part.kind is PartKind.CHUNK else content_hash(content)
-    if part_name(key, part.kind, of_content) != part.name:
-        raise _wrong_content()
+    digest = chunk_hash(content) if part.kind is PartKind.CHUNK else content_hash(content)
+    if part_name(key, part.kind, digest) != part.name:
+        raise _wrong_content_error()
 
 
-def _associated(cluster_id: bytes, kind: PartKind, name: bytes) -> bytes:
+def _associated_data(cluster_id: bytes, kind: PartKind, name: bytes) -> bytes:
     return _PART_TAG + encode((cluster_id, kind, name))
 
 
-# --- contents --------------------------------------------------------------------------------------------
+# --- Part contents ---
 
 
 def decode_entries(content: bytes) -> BackedUpEntries:
-    """The entries in a part. Raises Damaged."""
+    """Parse a decrypted entries part. Raises `CorruptBackupError` if it is malformed."""
     try:
-        return decode(BackedUpEntries, content, limit=MAX_CONTENT)
+        return decode(BackedUpEntries, content, limit=MAX_CONTENT_BYTES)
     except WireError as error:
-        raise _wrong_content() from error
+        raise _wrong_content_error() from error
 
 
 def encode_manifests(manifests: Iterable[bytes]) -> bytes:
-    """Return the content of a part with these manifests."""
+    """Pack serialised manifests into the content of one part."""
     return encode(tuple(manifests))
 
 
 def decode_manifests(content: bytes) -> tuple[bytes, ...]:
-    """The manifests in a part. Raises Damaged."""
+    """Unpack a decrypted manifests part. Raises `CorruptBackupError` if it is malformed."""
     try:
-        return decode(tuple[bytes, ...], content, limit=MAX_CONTENT)
+        return decode(tuple[bytes, ...], content, limit=MAX_CONTENT_BYTES)
     except WireError as error:
-        raise _wrong_content() from error
+        raise _wrong_content_error() from error
 
 
-def _wrong_content() -> Damaged:
-    return Damaged(
-        _("A part of the backup does not hold what it should"),
-        next_step=_("Choose another backup of the folder."),
+def _wrong_content_error() -> CorruptBackupError:
+    return CorruptBackupError(
+        translatable("Part of the backup contains unexpected data"),
+        hint=translatable("Choose another backup."),
     )

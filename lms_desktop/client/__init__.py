@@ -1,1 +1,1 @@
-"""What a signed-in person can do: the session, the local link, and one module of actions per area."""
+"""Client library used by the app: the user session, the node connection and the actions of each feature."""

@@ -1,62 +1,78 @@
-"""Several writes at once: all handed over before the class's decision on any of them is waited for."""
+"""Submit several commands, then wait for all of them to commit."""
 
 import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
-from lms_desktop.client.session import LanePlace, Sent, Session, refusal
+from lms_desktop.client.session import CommandRef, Session, WriteResult, rejection_error
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.school.schema import Command
 
-_LOOK_S = 0.5  # past the deadline: what is decided by then is still told
+_GRACE_S = 0.5  # time to collect outcomes that are already known after the deadline
 
 
 @dataclass(frozen=True, slots=True)
-class Write:
-    """One write: its command, or what makes it for its place; `name` says to people which of them it is."""
+class BatchWrite:
+    """One command in a batch.
 
-    what: Command | Callable[[LanePlace], Command]
+    Attributes:
+        command: The command, or a factory that receives its `CommandRef`.
+        label: Describes the change in the outbox.
+        name: Identifies this item to the user if it is rejected.
+    """
+
+    command: Command | Callable[[CommandRef], Command]
     label: str
     name: str
 
 
 @dataclass(frozen=True, slots=True)
 class BatchResult:
-    """What became of several writes, in their order: `refused` holds names and reasons, `waiting` is how many
-    the class decides later, by itself."""
+    """The outcomes of a batch.
 
-    sent: tuple[Sent, ...]
-    refused: tuple[tuple[str, str], ...]
-    waiting: int
+    Attributes:
+        sent: One result per command, in submission order.
+        rejected: (name, reason) for each rejected command.
+        pending_count: Commands still in the outbox. They will commit without further action.
+    """
+
+    sent: tuple[WriteResult, ...]
+    rejected: tuple[tuple[str, str], ...]
+    pending_count: int
 
     @property
-    def done(self) -> int:
-        """How many the class has accepted."""
-        return len(self.sent) - len(self.refused) - self.waiting
+    def accepted_count(self) -> int:
+        return len(self.sent) - len(self.rejected) - self.pending_count
 
 
-async def send_all(session: Session, writes: Sequence[Write]) -> BatchResult:
-    """Hand over every write, then wait until they are decided or ten seconds are over.
+async def send_all(session: Session, writes: Sequence[BatchWrite]) -> BatchResult:
+    """Add every command to the outbox, then wait up to one commit timeout for the outcomes.
 
-    Raises NodeUnreachable, BadInput; those handed over by then stand.
+    The batch is not atomic: commands submitted before an error stay in the outbox.
+
+    Raises:
+        NodeUnreachableError: The node did not respond.
+        InvalidInputError: A command has an invalid field.
     """
-    handed = [(write.name, await session.send(write.what, label=write.label, wait_s=0)) for write in writes]
-    return await wait_for_all(session, handed)
+    results = [
+        (write.name, await session.send(write.command, label=write.label, wait_s=0)) for write in writes
+    ]
+    return await wait_for_all(session, results)
 
 
-async def wait_for_all(session: Session, writes: Sequence[tuple[str, Sent]]) -> BatchResult:
-    """Wait until named writes are committed, for one commit timeout in total. Raises NodeUnreachable."""
+async def wait_for_all(session: Session, writes: Sequence[tuple[str, WriteResult]]) -> BatchResult:
+    """Wait for the outcomes of (name, result) pairs, for at most one commit timeout in total."""
     loop = asyncio.get_running_loop()
-    deadline = loop.time() + (session.link.timeouts.commit_s if (await session.status()).quorum else _LOOK_S)
-    sent: list[Sent] = []
-    refused: list[tuple[str, str]] = []
-    waiting = 0
-    for name, one in writes:
-        left = max(deadline - loop.time(), _LOOK_S if waiting == 0 else 0)
-        item = await session.follow(one.item, until=ItemState.ACCEPTED, timeout_s=left)
-        sent.append(replace(one, item=item))
-        if item.state is ItemState.REFUSED:
-            refused.append((name, refusal(item, name).what))
-        elif not item.state.settled:
-            waiting += 1
-    return BatchResult(tuple(sent), tuple(refused), waiting)
+    deadline = loop.time() + (session.link.timeouts.commit_s if (await session.status()).quorum else _GRACE_S)
+    sent: list[WriteResult] = []
+    rejected: list[tuple[str, str]] = []
+    pending_count = 0
+    for name, result in writes:
+        remaining_s = max(deadline - loop.time(), _GRACE_S if pending_count == 0 else 0)
+        item = await session.wait_for_state(result.item, until=ItemState.ACCEPTED, timeout_s=remaining_s)
+        sent.append(replace(result, item=item))
+        if item.state is ItemState.REJECTED:
+            rejected.append((name, rejection_error(item, name).message))
+        elif not item.state.is_settled:
+            pending_count += 1
+    return BatchResult(tuple(sent), tuple(rejected), pending_count)

@@ -1,12 +1,12 @@
-"""The furthest that a person has seen their school, kept on this computer: no machine shows an older one.
+"""Client-side detection of ledger rollbacks and forks.
 
-A machine whose disk was set back, or that somebody keeps from the class, would show grades and deadlines of
-before, and take work that the class never gets. So each app keeps the highest (epoch, index, head) that it
-saw, one small file a school, and holds its node to it. Staff sign it into the ledger too, once a day: where
-the class has another head there, two ledgers were shown, and this machine's is held for the false one.
+A machine that was rolled back or isolated would show stale grades and due dates, and accept submissions that
+never reach the cluster. The app therefore stores the highest (epoch, index, head hash) it has seen for each
+school and checks the node against it. Staff also submit it as a signed checkpoint once a day. If the cluster
+has a different hash at that index, the local ledger is treated as a fork.
 
-At a seat where a person has no such file, what staff signed does not help: an older ledger holds older
-checkpoints only, and agrees with them.
+Signed checkpoints do not protect a user who has no stored position on this machine, since a stale ledger is
+consistent with the checkpoints it contains.
 """
 
 import contextlib
@@ -18,146 +18,156 @@ from enum import Enum
 from pathlib import Path
 from typing import Final
 
-from lms_desktop import files
-from lms_desktop.client.errors import NodeRefused
-from lms_desktop.client.link import Link
-from lms_desktop.protocol.local import GetEntry, NodeStatus, OutboxItem, Status
-from lms_desktop.school.ledger import CheckpointRow
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.i18n import _
+from lms_desktop.protocol.local import GetEntry, GetStatus, NodeStatus, OutboxItem
+from lms_desktop.school.audit import CheckpointRow
+from lms_desktop.school.lifecycle import EpochRow
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.school import EpochRow
-from lms_desktop.translation import _
+from lms_desktop.system import filesystem
 
-PATIENCE_S: Final = 30.0
-LOOK_S: Final = 5.0
-SIGN_AGAIN_MS: Final = 24 * 3_600_000
+CATCH_UP_GRACE_S: Final = 30.0
+CHECK_INTERVAL_S: Final = 5.0
+SIGN_INTERVAL_MS: Final = 24 * 3_600_000
 
 
 class LedgerState(Enum):
-    """What this machine's ledger is beside the highest seen: at least as far, catching up, or another one."""
+    """How the local ledger compares with the highest position seen."""
 
-    WHOLE = "whole"
+    CURRENT = "current"
     BEHIND = "behind"
-    DIFFERENT = "different"
+    DIVERGED = "diverged"
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
-    """A place in the school's ledger and what proves all before it."""
+class LedgerPosition:
+    """A log position with the hash chain head that authenticates all entries up to it."""
 
     epoch: int
     index: int
     head: bytes
 
 
-class Checkpoints:
-    """What a person has seen of a school: `look` compares and remembers, `refuse_if_older` guards writes."""
+class CheckpointTracker:
+    """Tracks the highest ledger position that this OS user has seen and blocks writes to a stale node."""
 
     def __init__(
-        self, link: Link, cluster_id: bytes, user_data: Path, clock: Callable[[], float] = time.monotonic
+        self,
+        link: NodeClient,
+        cluster_id: bytes,
+        user_data: Path,
+        clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self._clock = clock
         self._link = link
         path = user_data / "seen" / f"{cluster_id.hex()[:16]}.json"
         self._path: Path | None = path
-        self._seen: Seen | None = None
+        self._highest_seen: LedgerPosition | None = None
         try:
-            self._seen = _read(path)
+            self._highest_seen = _read(path)
         except OSError:
-            self._path = None  # the note may be whole: nothing is written over it
+            self._path = None  # the file may be intact, so do not overwrite it
         self._behind_since: float | None = None
-        self._looked = float("-inf")
+        self._checked_at = float("-inf")
         self._epoch = 0
-        self._signed: Seen | None = None
-        self._contradicted: int | None = None
-        """The epoch in which the class had another head. A restart of the school settles which one counts."""
-        self.standing = LedgerState.WHOLE
+        self._signed: LedgerPosition | None = None
+        self._forked_epoch: int | None = None
+        """The epoch in which the cluster rejected our checkpoint. A new epoch resolves the fork."""
+        self.state = LedgerState.CURRENT
 
     @property
-    def seen(self) -> Seen | None:
-        """The highest, None before the first look."""
-        return self._seen
+    def highest_seen(self) -> LedgerPosition | None:
+        """The highest position seen, or None if none has been recorded."""
+        return self._highest_seen
 
-    async def look(self) -> LedgerState:
-        """Compare this machine's ledger with the highest seen, and remember where it is further."""
-        status = await self._link.call(Status())
-        self._looked = self._clock()
-        epoch = max((row.epoch for row in await self._link.query(EpochRow, "epochs")), default=1)
+    async def check(self) -> LedgerState:
+        """Compare the local ledger with the highest position seen, and record it if it has advanced."""
+        status = await self._link.call(GetStatus())
+        self._checked_at = self._clock()
+        epoch = max((row.epoch for row in await self._link.query(EpochRow, "list_epochs")), default=1)
         self._epoch = epoch
-        self.standing = await self._judge(epoch, status)
-        if self.standing is not LedgerState.BEHIND:
+        self.state = await self._compare(epoch, status)
+        if self.state is not LedgerState.BEHIND:
             self._behind_since = None
         elif self._behind_since is None:
             self._behind_since = self._clock()
-        here = Seen(epoch, status.applied, status.head)
-        if self.standing is LedgerState.WHOLE and here != self._seen:
-            self._seen = here
+        position = LedgerPosition(epoch, status.applied, status.head)
+        if self.state is LedgerState.CURRENT and position != self._highest_seen:
+            self._highest_seen = position
             if self._path is not None:
-                with contextlib.suppress(OSError):  # a full home folder must not keep anybody from their work
-                    _write(self._path, here)
-        return self.standing
+                with contextlib.suppress(OSError):  # a full disk must not block the user
+                    _write(self._path, position)
+        return self.state
 
-    def settled(self, item: OutboxItem) -> None:
-        """What became of the checkpoint that was signed here."""
+    def record_outcome(self, item: OutboxItem) -> None:
+        """Handle the outcome of our signed checkpoint. A hash mismatch marks the ledger as diverged."""
         signed = self._signed
-        if item.code == Outcome.OTHER_HEAD and signed is not None and signed.epoch == self._epoch:
-            self._contradicted = signed.epoch
-            self.standing = LedgerState.DIFFERENT
+        if item.code == Outcome.HEAD_MISMATCH and signed is not None and signed.epoch == self._epoch:
+            self._forked_epoch = signed.epoch
+            self.state = LedgerState.DIVERGED
 
-    async def _judge(self, epoch: int, status: NodeStatus) -> LedgerState:
-        seen = self._seen
-        if self._contradicted == epoch:
-            return LedgerState.DIFFERENT
+    async def _compare(self, epoch: int, status: NodeStatus) -> LedgerState:
+        seen = self._highest_seen
+        if self._forked_epoch == epoch:
+            return LedgerState.DIVERGED
         if seen is None or epoch > seen.epoch:
-            return LedgerState.WHOLE
+            return LedgerState.CURRENT
         if epoch < seen.epoch or status.applied < seen.index:
             return LedgerState.BEHIND
         entry = await self._link.call(GetEntry(seen.index))
-        if entry is None:  # the node began again since it told how far it is
+        if entry is None:  # the node restarted after reporting its status
             return LedgerState.BEHIND
-        return LedgerState.WHOLE if entry.head == seen.head else LedgerState.DIFFERENT
+        return LedgerState.CURRENT if entry.head == seen.head else LedgerState.DIVERGED
 
-    async def refuse_if_older(self) -> None:
-        """Raises NodeRefused where this machine shows another school than was seen, or does not catch up."""
-        if self._clock() - self._looked > LOOK_S:
-            await self.look()
+    async def ensure_current(self) -> None:
+        """Check that it is safe to write through this node.
+
+        Raises:
+            NodeRequestError: The ledger has diverged, or has been behind for over `CATCH_UP_GRACE_S`.
+        """
+        if self._clock() - self._checked_at > CHECK_INTERVAL_S:
+            await self.check()
         since = self._behind_since
-        if self.standing is LedgerState.DIFFERENT:
-            next_step = _("Tell your IT, and use another computer.")
-            raise NodeRefused("other_ledger", self.words(), next_step=next_step)
-        if since is not None and self._clock() - since > PATIENCE_S:
-            raise NodeRefused("older_ledger", self.words(), next_step=_("Wait, or use another computer."))
+        if self.state is LedgerState.DIVERGED:
+            hint = _("Use another computer and contact IT.")
+            raise NodeRequestError("other_ledger", self.warning(), hint=hint)
+        if since is not None and self._clock() - since > CATCH_UP_GRACE_S:
+            raise NodeRequestError(
+                "older_ledger", self.warning(), hint=_("Try again later or use another computer.")
+            )
 
-    def words(self) -> str:
-        """What a person is told; nothing where all is well."""
-        match self.standing:
+    def warning(self) -> str:
+        """Return a user-facing warning, or "" if the ledger is current."""
+        match self.state:
             case LedgerState.BEHIND:
-                return _("This computer is older than what you have seen of your school. It is catching up.")
-            case LedgerState.DIFFERENT if self._contradicted == self._epoch:
-                return _("The school's computers have other records than this one showed you.")
-            case LedgerState.DIFFERENT:
-                return _("This computer's records differ from what you have seen of your school.")
+                return _("This computer is still syncing, so some information may be out of date.")
+            case LedgerState.DIVERGED if self._forked_epoch == self._epoch:
+                return _("The data on this computer does not match the school network.")
+            case LedgerState.DIVERGED:
+                return _("The data on this computer does not match your previous session.")
         return ""
 
-    async def due(self, now_ms: int) -> Seen | None:
-        """What a member of staff should sign now: the school as seen, unless somebody did so within a day."""
-        last = await self._link.query(CheckpointRow, "checkpoint")
-        if self.standing is not LedgerState.WHOLE or (last and now_ms - last[0].stamp < SIGN_AGAIN_MS):
+    async def position_to_sign(self, now_ms: int) -> LedgerPosition | None:
+        """Return the position to checkpoint, or None if one is under a day old or the ledger is stale."""
+        last = await self._link.query(CheckpointRow, "get_latest_checkpoint")
+        if self.state is not LedgerState.CURRENT or (last and now_ms - last[0].timestamp < SIGN_INTERVAL_MS):
             return None
-        self._signed = self._seen
-        return self._seen
+        self._signed = self._highest_seen
+        return self._highest_seen
 
 
-def _read(path: Path) -> Seen | None:
-    """What was noted, None where there is nothing, or a damaged note. Raises OSError."""
+def _read(path: Path) -> LedgerPosition | None:
+    """Return the stored position, or None if the file is missing or corrupt."""
     try:
-        epoch, index, head = json.loads(files.read(path))
-        return Seen(int(epoch), int(index), bytes.fromhex(head))
+        epoch, index, head = json.loads(filesystem.read(path))
+        return LedgerPosition(int(epoch), int(index), bytes.fromhex(head))
     except (FileNotFoundError, ValueError, TypeError):
-        return None  # a lost note only forgets: the next look begins it anew
+        return None  # the next check recreates the file
 
 
-def _write(path: Path, seen: Seen) -> None:
+def _write(path: Path, position: LedgerPosition) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
-    draft = path.with_suffix(".new")
-    draft.write_text(json.dumps([seen.epoch, seen.index, seen.head.hex()]), "ascii")
-    files.replace(draft, path)
+    temporary = path.with_suffix(".new")
+    temporary.write_text(json.dumps([position.epoch, position.index, position.head.hex()]), "ascii")
+    filesystem.replace(temporary, path)

@@ -1,4 +1,4 @@
-"""The same work for many things, so many at a time."""
+"""Run coroutines with limited concurrency."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
@@ -7,17 +7,17 @@ from typing import TypeVar
 T = TypeVar("T")
 
 
-async def for_each(things: Iterable[T], work: Callable[[T], Awaitable[None]], *, at_once: int) -> None:
-    """Do `work` for each of `things`. Raises what the first that fails raises; the others are stopped."""
-    room = asyncio.Semaphore(at_once)
+async def run_concurrently(items: Iterable[T], action: Callable[[T], Awaitable[None]], *, limit: int) -> None:
+    """Await `action` for each item, at most `limit` at a time. The first error cancels the rest."""
+    semaphore = asyncio.Semaphore(limit)
 
-    async def do(thing: T) -> None:
-        async with room:
-            await work(thing)
+    async def run(item: T) -> None:
+        async with semaphore:
+            await action(item)
 
     try:
         async with asyncio.TaskGroup() as group:
-            for thing in things:
-                group.create_task(do(thing))
+            for item in items:
+                group.create_task(run(item))
     except ExceptionGroup as errors:
         raise errors.exceptions[0] from errors

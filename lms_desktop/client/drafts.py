@@ -1,6 +1,7 @@
-"""What a person has written and not handed over yet: sealed on this computer, one small file a draft.
+"""Encrypted local autosave, with one file per draft.
 
-Their key comes from the person's sealing key, the files' names from that key: a copied folder tells nothing.
+The key is derived from the user's private encryption key and file names are keyed hashes, so a copy of the
+folder reveals neither names nor contents.
 """
 
 import asyncio
@@ -14,18 +15,18 @@ from typing import Annotated, TypeVar
 import msgspec
 from msgspec import Meta
 
-from lms_desktop import files
-from lms_desktop.client.errors import BadInput, DocumentFailed
-from lms_desktop.translation import _
+from lms_desktop.client.errors import FileWriteError, InvalidInputError
+from lms_desktop.i18n import _
+from lms_desktop.system import filesystem
 from lms_desktop.trust.errors import TrustError
-from lms_desktop.trust.primitives import decrypt, encrypt, keyed_hash, tag
-from lms_desktop.trust.sealing import pad, unpad
+from lms_desktop.trust.item_encryption import pad, unpad
+from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt, keyed_hash
 from lms_desktop.trust.wire import Record, WireError, decode, encode
 
-_KEY_TAG = tag("draft-key")
-_NAME_TAG = tag("draft-name")
+_KEY_TAG = domain_tag("draft-key")
+_NAME_TAG = domain_tag("draft-name")
 MAX_DRAFT_BYTES = 4 << 20
-"""Sealed; enough for the file list of the largest submission, with its paths on this computer."""
+"""Maximum ciphertext size. Fits the file list of the largest submission, including local paths."""
 MAX_DRAFTS = 10_000
 
 
@@ -35,21 +36,23 @@ T = TypeVar("T")
 _worker = ThreadPoolExecutor(1, "drafts")
 
 
-async def in_order(work: Callable[..., T], *arguments: object) -> T:
+async def run_draft_io(function: Callable[..., T], *arguments: object) -> T:
     """Run draft I/O in a thread, in call order, so that a slow write never overtakes a later one."""
-    return await asyncio.get_running_loop().run_in_executor(_worker, work, *arguments)
+    return await asyncio.get_running_loop().run_in_executor(_worker, function, *arguments)
 
 
-class TypedText(Record):
-    """What was typed into one field."""
+class TextDraft(Record):
+    """The autosaved contents of a single text field."""
 
     text: str
 
 
-class TypedForm(Record):
-    """What was typed and chosen in a form's fields, by their names.
+class FormDraft(Record):
+    """The autosaved contents of a form.
 
-    `bases` holds what the text fields among them contained before they were edited.
+    Attributes:
+        fields: (field name, current value) pairs.
+        bases: (field name, value before editing) pairs for the text fields.
     """
 
     fields: Annotated[tuple[tuple[str, str], ...], Meta(max_length=1000)]
@@ -57,87 +60,91 @@ class TypedForm(Record):
 
 
 class _Draft(Record):
-    """What a file holds."""
+    """The plaintext of a draft file."""
 
     name: str
     content: msgspec.Raw
 
 
-class Drafts:
-    """The drafts of one person; every method blocks on the disk for a moment (call it in a thread)."""
+class DraftStore:
+    """One user's drafts. All methods do blocking I/O, so call them through `run_draft_io`."""
 
     def __init__(self, folder: Path, secret: bytes) -> None:
         self._folder = folder
         self._key = keyed_hash(secret, _KEY_TAG)
 
-    def keep(self, name: str, draft: Record) -> None:
-        """Write a draft, durably, in place of the last one of that name. Raises DocumentFailed, BadInput."""
-        box = encrypt(self._key, pad(encode((name, draft))), b"")
-        if len(box) > MAX_DRAFT_BYTES:
-            raise BadInput(
-                _("What you wrote is too long to be kept on this computer."),
-                next_step=_("Shorten it, or save it as a file of your own."),
+    def save(self, name: str, draft: Record) -> None:
+        """Write a draft atomically and fsync it, replacing any draft with the same name.
+
+        Raises:
+            InvalidInputError: The draft exceeds `MAX_DRAFT_BYTES`.
+            FileWriteError: The file cannot be written.
+        """
+        ciphertext = encrypt(self._key, pad(encode((name, draft))), b"")
+        if len(ciphertext) > MAX_DRAFT_BYTES:
+            raise InvalidInputError(
+                _("This draft is too long to save."),
+                hint=_("Shorten it or copy it into a file."),
             )
         path = self._path(name)
         partial = path.with_suffix(".part")
         try:
             self._folder.mkdir(parents=True, exist_ok=True)
             with partial.open("wb") as file:
-                file.write(box)
+                file.write(ciphertext)
                 file.flush()
                 os.fsync(file.fileno())
-            files.replace(partial, path)
+            filesystem.replace(partial, path)
         except OSError as error:
-            raise DocumentFailed(
-                _("What you wrote could not be saved on this computer: {strerror}.").format(
-                    strerror=error.strerror or error
-                ),
-                where=str(self._folder),
-                next_step=_("Make room on the disk, then type on: the next keystroke saves all of it."),
+            raise FileWriteError(
+                _("Your draft could not be saved: {strerror}.").format(strerror=error.strerror or error),
+                location=str(self._folder),
+                hint=_("Free up disk space, then continue typing to save it again."),
             ) from error
 
-    def load(self, name: str, kind: type[D]) -> D | None:
-        """The draft of that name; None when there is none that this person can open. Raises DocumentFailed
-        where the disk does not give it now: it may be whole.
+    def load(self, name: str, record_type: type[D]) -> D | None:
+        """Return the named draft, or None if it is missing, corrupt or encrypted with another key.
+
+        Raises:
+            FileWriteError: An I/O error occurred. The draft may still be intact.
         """
-        found = self._open(self._path(name))
-        if found is None or found.name != name:
+        draft = self._read(self._path(name))
+        if draft is None or draft.name != name:
             return None
         with contextlib.suppress(WireError):
-            return decode(kind, bytes(found.content), limit=MAX_DRAFT_BYTES)
+            return decode(record_type, bytes(draft.content), limit=MAX_DRAFT_BYTES)
         return None
 
-    def forget(self, name: str) -> None:
-        """Remove a draft that has been handed over."""
+    def delete(self, name: str) -> None:
+        """Delete a draft, ignoring errors."""
         with contextlib.suppress(OSError):
-            files.remove(self._path(name))
+            filesystem.remove(self._path(name))
 
     def names(self, prefix: str) -> Iterator[str]:
-        """The names of the drafts that begin with `prefix`. One that cannot be read now is passed over: it
-        must not keep anybody from the others, nor from handing in."""
+        """Yield the draft names that start with `prefix`, skipping unreadable files."""
         if not self._folder.is_dir():
             return
         for path in sorted(self._folder.glob("*.draft"))[:MAX_DRAFTS]:
-            with contextlib.suppress(DocumentFailed):
-                found = self._open(path)
-                if found is not None and found.name.startswith(prefix):
-                    yield found.name
+            with contextlib.suppress(FileWriteError):
+                draft = self._read(path)
+                if draft is not None and draft.name.startswith(prefix):
+                    yield draft.name
 
     def _path(self, name: str) -> Path:
         return self._folder / f"{keyed_hash(self._key, _NAME_TAG, name.encode()).hex()[:32]}.draft"
 
-    def _open(self, path: Path) -> _Draft | None:
+    def _read(self, path: Path) -> _Draft | None:
         try:
             if path.stat().st_size > MAX_DRAFT_BYTES:
                 return None
-            return decode(_Draft, unpad(decrypt(self._key, files.read(path), b"")), limit=MAX_DRAFT_BYTES)
+            return decode(
+                _Draft, unpad(decrypt(self._key, filesystem.read(path), b"")), limit=MAX_DRAFT_BYTES
+            )
         except (FileNotFoundError, TrustError):
             return None
         except OSError as error:
-            raise DocumentFailed(
-                _("What you wrote before cannot be read now: {strerror}.").format(
-                    strerror=error.strerror or error
-                ),
-                where=str(self._folder),
-                next_step=_("It is still on this computer. Close this, and open it again in a moment."),
+            raise FileWriteError(
+                _("Your draft could not be loaded: {strerror}.").format(strerror=error.strerror or error),
+                location=str(self._folder),
+                hint=_("It has not been deleted. Close this page and try again in a moment."),
             ) from error

@@ -1,109 +1,113 @@
-"""Errors of what a signed-in person asked for."""
+"""User-facing errors raised by the client library."""
 
-from lms_desktop.errors import PlainError
-from lms_desktop.translation import _
-
-
-class ClientError(PlainError):
-    """Something a person asked for did not happen."""
+from lms_desktop.errors import UserFacingError
+from lms_desktop.i18n import _
 
 
-class NodeUnreachable(ClientError):
-    """The node of this machine did not answer within the deadline."""
+class ClientError(UserFacingError):
+    """Base class for failed user actions."""
 
 
-class NodeRefused(ClientError):
-    """The node answered a call with an error; `code` is its short name (PROTOCOL.md lists them)."""
+class NodeUnreachableError(ClientError):
+    """The local node did not respond before the timeout."""
 
-    def __init__(self, code: str, what: str, *, where: str = "", next_step: str = "") -> None:
-        super().__init__(what, where=where, next_step=next_step)
+
+class NodeRequestError(ClientError):
+    """The node responded with an error. The protocol reference lists the values of `code`."""
+
+    def __init__(self, code: str, message: str, *, location: str = "", hint: str = "") -> None:
+        super().__init__(message, location=location, hint=hint)
         self.code = code
 
 
-class IncompatibleNode(ClientError):
-    """The app and the node speak no common version of the local protocol."""
+class IncompatibleNodeError(ClientError):
+    """The app and the node have no protocol version in common."""
 
 
-class SignInFailed(ClientError):
-    """Wrong login, wrong passphrase, or an invitation that cannot be used."""
+class SignInError(ClientError):
+    """The username, passphrase, PIN or invitation code was not accepted."""
 
 
-class SignedOut(ClientError):
-    """The session is signed out or locked, so its keys are gone from memory."""
+class SignedOutError(ClientError):
+    """The session is signed out or locked, so its keys are unavailable."""
 
 
-class Refused(ClientError):
-    """The class refused a command: `code` is the outcome that every replica recorded."""
+class CommandRejectedError(ClientError):
+    """The state machine rejected a committed command. `code` is its `Outcome`."""
 
-    def __init__(self, code: int, what: str, *, where: str = "", next_step: str = "") -> None:
-        super().__init__(what, where=where, next_step=next_step)
+    def __init__(self, code: int, message: str, *, location: str = "", hint: str = "") -> None:
+        super().__init__(message, location=location, hint=hint)
         self.code = code
 
 
-class Overtaken(ClientError):
-    """The class accepted a change, but somebody had changed the same thing meanwhile, and theirs counts."""
+class EditConflictError(ClientError):
+    """An edit was recorded but did not take effect, because someone else edited the same item first."""
 
-    def __init__(self, by: str) -> None:
+    def __init__(self, editor: str) -> None:
         super().__init__(
-            _("{name} changed this meanwhile, so your change does not count yet.").format(name=by),
-            next_step=_("Close this and look at it again, or save once more: then what you changed counts."),
+            _("{name} edited this at the same time, so your changes have not been applied.").format(
+                name=editor
+            ),
+            hint=_("Reopen it to review their changes, or save again to apply yours."),
         )
 
 
-class BadInput(ClientError):
-    """A field that a person filled in cannot be used; `where` names the field."""
+class InvalidInputError(ClientError):
+    """A form field is invalid. `location` is the field's name."""
 
 
-class BadFile(ClientError):
-    """A file that cannot be used; `where` is its name."""
+class InvalidFileError(ClientError):
+    """A file is unreadable or not allowed. `location` is the file's name."""
 
 
-def unreadable(name: str, error: OSError, next_step: str = "") -> BadFile:
-    """The error for a file of this name that the system does not let the app read."""
-    return BadFile(
+def file_read_error(name: str, error: OSError, hint: str = "") -> InvalidFileError:
+    """Convert an OSError from reading the file `name` into a user-facing error."""
+    return InvalidFileError(
         _("The file cannot be read: {strerror}.").format(strerror=error.strerror or error),
-        where=name,
-        next_step=next_step or _("Check that it is still there."),
+        location=name,
+        hint=hint or _("Check that it has not been moved or deleted."),
     )
 
 
-class CannotOpen(ClientError):
-    """A sealed item does not open with this person's keys, or is not what its author committed to."""
+class CannotDecryptError(ClientError):
+    """An item cannot be decrypted with the user's keys, or does not match its commitment."""
 
 
-class EarlierKeys(CannotOpen):
-    """An item was sealed to the keys that the person had before being invited anew."""
+class OutdatedKeyError(CannotDecryptError):
+    """An item was encrypted for keys that the user had before their account was reset."""
 
     def __init__(self) -> None:
         super().__init__(
-            _("This was sealed to the keys that you had before you were invited anew."),
-            next_step=_("Ask your instructor for it; what is new opens at once."),
+            _("You cannot open this because it was created before your passphrase was reset."),
+            hint=_("Ask your instructor to restore your access. Newer items are not affected."),
         )
 
 
-class ContentErased(EarlierKeys):
-    """An item whose content an administrator erased."""
+class ContentErasedError(OutdatedKeyError):
+    """An administrator has erased the item's content."""
 
     def __init__(self) -> None:
-        CannotOpen.__init__(self, _("This was erased by an administrator."))
+        CannotDecryptError.__init__(self, _("This was erased by an administrator."))
 
 
-class DocumentFailed(ClientError):
-    """A document (kit, slip, receipt, copy) could not be written."""
+class FileWriteError(ClientError):
+    """A local file, such as an export, receipt or draft, could not be written, opened or printed."""
 
 
-class TutorOff(ClientError):
-    """An instructor has switched the tutor off: `reason` is theirs, `until_ms` None has no end."""
+class TutorDisabledError(ClientError):
+    """An instructor has disabled the tutor until `until_ms`, or indefinitely if that is None."""
 
     def __init__(self, reason: str, until_ms: int | None, until: str) -> None:
-        what = (
-            _("The tutor is switched off here until {until}.").format(until=until)
+        message = (
+            _("The tutor is turned off until {until}.").format(until=until)
             if until
-            else _("The tutor is switched off here.")
+            else _("The tutor is turned off.")
         )
         super().__init__(
-            _("{what} Your instructor says: {reason}").format(what=what, reason=reason) if reason else what,
-            next_step=_("You can ask your instructor."),
+            _("{message} Note from your instructor: {reason}").format(message=message, reason=reason)
+            if reason
+            else message,
+            hint=_("You can ask your instructor."),
         )
         self.reason = reason
         self.until_ms = until_ms

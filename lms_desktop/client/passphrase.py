@@ -1,83 +1,90 @@
-"""A person's published keys, unwrapped with their passphrase, and what is wrong with it while it is typed."""
+"""Check passphrases and use them to unwrap a user's private keys."""
 
 import asyncio
 import contextlib
 from collections.abc import Sequence
 
-from lms_desktop.client.errors import SignInFailed
-from lms_desktop.school.people import KeysRow
-from lms_desktop.translation import _, overheard
+from lms_desktop.client.errors import SignInError
+from lms_desktop.i18n import _
+from lms_desktop.school.people import PersonKeysRow
 from lms_desktop.trust.errors import TrustError
-from lms_desktop.trust.keyring import PersonKeys, WrongPassphrase, unwrap
-from lms_desktop.trust.words import nearest_word, wrong_word
+from lms_desktop.trust.keyring import PersonKeys, WrongPassphraseError, unwrap_person_keys
+from lms_desktop.trust.wordlist import find_unknown_word, suggest_word
 
 
-def wrong_word_text(typed: str, *, hidden: bool) -> str:
-    """Say which word of a slip or passphrase is not one that the school prints, or nothing.
+def describe_typo(typed: str, *, hidden: bool) -> str:
+    """Return a hint about a word that is not in the word list, or "" if there is none.
 
-    A word that is still being typed is wrong once no printed one begins so. `hidden`: without the words.
+    Args:
+        typed: A passphrase or invitation code. An unfinished last word only has to be a valid prefix.
+        hidden: The input is masked, so do not reveal the word or suggest a correction.
     """
-    wrong = wrong_word(typed)
+    wrong = find_unknown_word(typed)
     if wrong is None:
         return ""
-    number, word = wrong
+    position, word = wrong
     if hidden:
-        return _("Word {number} is not one of the printed words.").format(number=number)
-    text = _("Word {number}, “{word}”, is not one of the printed words.").format(
-        number=number, word=word[:40]
-    )
-    near = nearest_word(word)
-    return f"{text} " + _("Did you mean “{word}”?").format(word=near) if near else text
+        return _("Word {number} is not recognised.").format(number=position)
+    text = _("Word {number} (“{word}”) is not recognised.").format(number=position, word=word[:40])
+    suggestion = suggest_word(word)
+    return f"{text} " + _("Did you mean “{word}”?").format(word=suggestion) if suggestion else text
 
 
-async def whose_passphrase(cluster_id: bytes, people: Sequence[KeysRow], passphrase: str) -> KeysRow:
-    """Of people with one login, as two administrators can give it at one moment, the one whose passphrase
-    this is; one who can sign in where it is nobody's."""
+async def select_account(
+    cluster_id: bytes, people: Sequence[PersonKeysRow], passphrase: str
+) -> PersonKeysRow:
+    """Choose among accounts that share a username by trying the passphrase on each.
+
+    Duplicates arise when two administrators assign a username concurrently. If no other account matches, the
+    last candidate is returned unchecked, preferring one that can sign in.
+    """
     *others, last = sorted(people, key=lambda row: row.active and row.wrapped is not None)
     for row in others:
-        with contextlib.suppress(SignInFailed):
+        with contextlib.suppress(SignInError):
             await unwrap_keys(cluster_id, row, passphrase)
             return row
     return last
 
 
-async def unwrap_keys(cluster_id: bytes, row: KeysRow, passphrase: str) -> PersonKeys:
-    """The keys behind a row, derived in a child process and checked against what is published.
+async def unwrap_keys(cluster_id: bytes, row: PersonKeysRow, passphrase: str) -> PersonKeys:
+    """Decrypt a user's private keys and check them against the public keys in the ledger.
 
-    Raises SignInFailed.
+    Key derivation runs in a subprocess.
+
+    Raises:
+        SignInError: The account is inactive or not set up, the passphrase is wrong, or the keys do not
+            match.
     """
     if not row.active:
-        raise SignInFailed(
-            _("This account has been switched off."), where=row.login, next_step=_("Ask an administrator.")
+        raise SignInError(
+            _("This account has been deactivated."), location=row.username, hint=_("Ask an administrator.")
         )
     if row.wrapped is None:
-        raise SignInFailed(
-            _("This account has not been used yet."),
-            where=row.login,
-            next_step=_("Use the invitation on your slip for the first sign-in."),
+        raise SignInError(
+            _("This account has not been set up yet."),
+            location=row.username,
+            hint=_("Use your invitation code to sign in for the first time."),
         )
     try:
         keys = await asyncio.to_thread(
-            unwrap, row.wrapped, passphrase, cluster_id=cluster_id, person=row.person
+            unwrap_person_keys, row.wrapped, passphrase, cluster_id=cluster_id, person=row.person
         )
-    except WrongPassphrase as error:
-        raise SignInFailed(
-            _("The passphrase is not right."),
-            where=row.login,
-            next_step=_(
-                "Check each word and try again. If it is lost, your instructor can give you a new slip."
-            ),
+    except WrongPassphraseError as error:
+        raise SignInError(
+            _("Incorrect passphrase."),
+            location=row.username,
+            hint=_("Try again. If you have forgotten it, ask your instructor for a new invitation."),
         ) from error
     except TrustError as error:
-        raise SignInFailed(
-            overheard(str(error)),
-            where=row.login,
-            next_step=_("Ask an administrator if it happens again."),
+        raise SignInError(
+            str(error),
+            location=row.username,
+            hint=_("If this keeps happening, contact an administrator."),
         ) from error
-    if (keys.signing.public, keys.sealing.public) != (row.signing, row.sealing):
-        raise SignInFailed(
-            _("The keys on this computer are not the ones the school lists."),
-            where=row.login,
-            next_step=_("Tell an administrator: this machine's copy may have been altered."),
+    if (keys.signing.public, keys.encryption.public) != (row.signing, row.encryption):
+        raise SignInError(
+            _("Your account could not be verified on this computer."),
+            location=row.username,
+            hint=_("Contact an administrator. The data on this computer may have been tampered with."),
         )
     return keys

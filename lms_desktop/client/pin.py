@@ -1,81 +1,87 @@
-"""A short PIN that unlocks one session, on the computer where it was chosen, until that session ends.
+"""Unlock a locked session with a short PIN.
 
-Behind it the person's keys lie encrypted in this process's memory, under a key made of the PIN and of random
-bytes that are only there too. Nothing made of the PIN is written anywhere or sent. It guards against whoever
-sits down at the keyboard; whoever can read the process's memory finds the few digits by trying them all.
+The user's keys stay in memory, encrypted under a key derived from the PIN and a random salt. Nothing derived
+from the PIN is stored or sent. This protects against someone at the keyboard, but an attacker who can read
+process memory can brute-force the PIN.
 """
 
 from itertools import pairwise
 from typing import Final
 
-from lms_desktop.client.errors import BadInput, SignInFailed
-from lms_desktop.translation import _, ngettext
+from lms_desktop.client.errors import InvalidInputError, SignInError
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import (
     SEED_BYTES,
-    SealingKey,
+    EncryptionKey,
     SigningKey,
     decrypt,
+    domain_tag,
     encrypt,
     keyed_hash,
     random_bytes,
-    tag,
 )
 
-LENGTHS: Final = (4, 8)
-"""Fewest and most digits."""
-TRIES: Final = 5
-_TAG = tag("pin")
+PIN_LENGTH_RANGE: Final = (4, 8)
+"""Minimum and maximum number of digits."""
+MAX_PIN_ATTEMPTS: Final = 5
+_TAG = domain_tag("pin")
 
 
-class Pin:
-    """The keys of one session behind a PIN. Raises BadInput for one that is too easy to guess."""
+class PinLock:
+    """A session's keys, encrypted under a PIN. The constructor raises `InvalidInputError` for a weak PIN."""
 
     def __init__(self, digits: str, keys: PersonKeys) -> None:
-        _refuse_weak(digits)
+        _check_strength(digits)
         self._salt = random_bytes(32)
-        self._box = encrypt(self._key(digits), keys.signing.seed + keys.sealing.seed, b"")
-        self._left = TRIES
+        self._ciphertext = encrypt(self._derive_key(digits), keys.signing.seed + keys.encryption.seed, b"")
+        self._attempts_left = MAX_PIN_ATTEMPTS
 
-    def open(self, digits: str) -> PersonKeys:
-        """The keys. Raises SignInFailed; after the last wrong try they are gone, and it has `ended`."""
+    def unlock(self, digits: str) -> PersonKeys:
+        """Return the keys and reset the attempt counter.
+
+        Raises:
+            SignInError: The PIN is wrong. The last failed attempt discards the keys.
+        """
         try:
-            seeds = decrypt(self._key(digits), self._box, b"") if not self.ended else b""
+            seeds = decrypt(self._derive_key(digits), self._ciphertext, b"") if not self.is_exhausted else b""
         except TrustError:
             seeds = b""
         if seeds:
-            self._left = TRIES
-            return PersonKeys(SigningKey(seeds[:SEED_BYTES]), SealingKey(seeds[SEED_BYTES:]))
-        self._left = max(self._left - 1, 0)
-        if self.ended:
-            self._box = b""
-            raise SignInFailed(
-                _("The PIN was wrong too often and is forgotten."), next_step=_("Type your passphrase.")
+            self._attempts_left = MAX_PIN_ATTEMPTS
+            return PersonKeys(SigningKey(seeds[:SEED_BYTES]), EncryptionKey(seeds[SEED_BYTES:]))
+        self._attempts_left = max(self._attempts_left - 1, 0)
+        if self.is_exhausted:
+            self._ciphertext = b""
+            raise SignInError(
+                _("Too many incorrect attempts. Your PIN has been removed."), hint=_("Enter your passphrase.")
             )
-        raise SignInFailed(
-            _("The PIN is not right."),
-            next_step=ngettext("You have {n} more try.", "You have {n} more tries.", self._left).format(
-                n=self._left
+        raise SignInError(
+            _("Incorrect PIN."),
+            hint=ngettext("{n} attempt left.", "{n} attempts left.", self._attempts_left).format(
+                n=self._attempts_left
             ),
         )
 
     @property
-    def ended(self) -> bool:
-        """Whether it was wrong too often."""
-        return self._left == 0
+    def is_exhausted(self) -> bool:
+        """Whether all attempts have been used."""
+        return self._attempts_left == 0
 
-    def _key(self, digits: str) -> bytes:
+    def _derive_key(self, digits: str) -> bytes:
         return keyed_hash(self._salt, _TAG, digits.encode())
 
 
-def _refuse_weak(digits: str) -> None:
-    fewest, most = LENGTHS
-    if not (digits.isascii() and digits.isdecimal() and fewest <= len(digits) <= most):
-        raise BadInput(_("A PIN has {fewest} to {most} digits.").format(fewest=fewest, most=most))
+def _check_strength(digits: str) -> None:
+    minimum, maximum = PIN_LENGTH_RANGE
+    if not (digits.isascii() and digits.isdecimal() and minimum <= len(digits) <= maximum):
+        raise InvalidInputError(
+            _("The PIN must have {minimum} to {maximum} digits.").format(minimum=minimum, maximum=maximum)
+        )
     steps = {(int(after) - int(before)) % 10 for before, after in pairwise(digits)}
     if len(set(digits)) < 3 or steps in ({1}, {9}):
-        raise BadInput(
-            _("This PIN is among the first that others would try."),
-            next_step=_("Choose at least three different digits, and not in a row like 1234."),
+        raise InvalidInputError(
+            _("This PIN is too easy to guess."),
+            hint=_("Use at least three different digits and avoid sequences such as 1234."),
         )

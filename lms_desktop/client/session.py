@@ -1,4 +1,4 @@
-"""A signed-in person: the only place where keys are in memory, and the way every write takes."""
+"""The signed-in user's session, which holds their private keys and signs and submits all their commands."""
 
 import asyncio
 import contextlib
@@ -11,51 +11,57 @@ from typing import Any
 
 from msgspec import structs
 
-from lms_desktop.client.checkpoint import Checkpoints
-from lms_desktop.client.drafts import Drafts
-from lms_desktop.client.errors import BadInput, NodeRefused, Refused, SignedOut, SignInFailed
-from lms_desktop.client.link import Event, Link, LinkChanged, R
+from lms_desktop.client.checkpoint import CheckpointTracker
+from lms_desktop.client.drafts import DraftStore
+from lms_desktop.client.encryption import Decryptor
+from lms_desktop.client.errors import (
+    CommandRejectedError,
+    InvalidInputError,
+    NodeRequestError,
+    SignedOutError,
+    SignInError,
+)
+from lms_desktop.client.node_client import ConnectionChanged, Event, NodeClient, R
 from lms_desktop.client.passphrase import unwrap_keys
-from lms_desktop.client.pin import Pin
-from lms_desktop.client.sealed import Opener
+from lms_desktop.client.pin import PinLock
+from lms_desktop.i18n import _
 from lms_desktop.protocol.local import (
-    CarryOut,
+    AdminRequest,
     Drop,
-    GetDecision,
+    GetCommandResult,
+    GetStatus,
     ItemChanged,
     ItemState,
     ListOutbox,
     NodeStatus,
-    Ordered,
     OutboxItem,
-    Status,
+    RunAdminRequest,
     Submit,
 )
-from lms_desktop.protocol.peers import MAX_LABEL
+from lms_desktop.protocol.peers import MAX_LABEL_LENGTH
 from lms_desktop.school import outcomes
-from lms_desktop.school.ledger import Checkpoint
-from lms_desktop.school.people import KeysRow
+from lms_desktop.school.audit import Checkpoint
+from lms_desktop.school.lifecycle import SchoolRow, Void
+from lms_desktop.school.people import PersonKeysRow
 from lms_desktop.school.people import Role as Role
-from lms_desktop.school.queries import Arguments
-from lms_desktop.school.schema import Command, CommandError, reference
-from lms_desktop.school.school import SchoolRow, Void
-from lms_desktop.translation import _
-from lms_desktop.trust.envelope import LANE_BYTES, Envelope
+from lms_desktop.school.queries import QueryArgument
+from lms_desktop.school.schema import Command, CommandError, derive_record_id
+from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
+from lms_desktop.trust.item_encryption import EncryptionContext
 from lms_desktop.trust.keyring import PersonKeys
 from lms_desktop.trust.primitives import random_bytes
-from lms_desktop.trust.sealing import SealingContext
-from lms_desktop.trust.signed import Order
+from lms_desktop.trust.signed import SignedRequest
 from lms_desktop.trust.wire import encode
 
-_REASK_S = 2.0
+_POLL_INTERVAL_S = 2.0
 
 
 @dataclass(frozen=True, slots=True)
 class Person:
-    """Who is signed in: the principal's number, and which of the person's key pairs is in use."""
+    """The signed-in user. `number` is their principal ID and `key` the version of their key pair."""
 
     number: int
-    login: str
+    username: str
     name: str
     role: Role
     key: int
@@ -63,193 +69,206 @@ class Person:
 
 @dataclass(frozen=True, slots=True)
 class School:
-    """The school that this machine belongs to; `zone` is an IANA name such as Europe/Paris; `student_pins`:
-    students too may unlock by a PIN; `care`: what a child in danger reads, if the school has set it."""
+    """The school's identity and settings.
+
+    Attributes:
+        zone: IANA time zone, such as Europe/Paris.
+        student_pins: Whether students may unlock with a PIN.
+        safety_message: Custom text shown to students at risk, or "" for the default.
+    """
 
     cluster_id: bytes
     name: str
     zone: str
     student_pins: bool = False
-    care: str = ""
+    safety_message: str = ""
 
 
 @dataclass(frozen=True, slots=True)
-class LanePlace:
-    """Where a command will stand: known before it is signed, so that sealed items can be bound to it."""
+class CommandRef:
+    """Identifies a command. It is known before signing, so ciphertexts can be bound to it."""
 
     author: int
-    lane: bytes
+    client_session: bytes
     seq: int
 
     @property
     def reference(self) -> int:
-        """The number of what the command at this place makes."""
-        return reference(self.author, self.lane, self.seq)
+        """The ID of the record that the command creates."""
+        return derive_record_id(self.author, self.client_session, self.seq)
 
-    def context(self, kind: str, course: int, assignment: int) -> SealingContext:
-        """The context of an item sealed in the command at this place."""
-        return SealingContext(kind, course, assignment, self.author, self.lane, self.seq)
+    def context(self, kind: str, course: int, assignment: int) -> EncryptionContext:
+        """Return the encryption context for an item carried by this command."""
+        return EncryptionContext(kind, course, assignment, self.author, self.client_session, self.seq)
 
 
 @dataclass(frozen=True, slots=True)
-class Sent:
-    """A write handed over: decided by the class, or kept on this computer until it can be (`waiting`).
+class WriteResult:
+    """The state of a submitted command.
 
-    `made` is the number of what the command makes (course, assignment, submission, ...), known at once.
+    Attributes:
+        item: Its entry in the node's outbox.
+        record_id: ID of the record that it creates. Valid even before it commits.
     """
 
     item: OutboxItem
-    made: int
+    record_id: int
 
     @property
-    def waiting(self) -> bool:
-        """True while the class has not decided; the item takes effect once, later, by itself."""
-        return not self.item.state.settled
+    def is_pending(self) -> bool:
+        """Whether the command has yet to commit. The node retries it and it is applied exactly once."""
+        return not self.item.state.is_settled
 
 
 class Session:
-    """One person, signed in at this machine. Made by `signin`; used from one asyncio loop.
+    """A signed-in user. Created by `sign_in`, and used from a single event loop.
 
-    Without `keys` it begins locked: what needs none can be asked while `open` derives them.
+    A session created without `keys` starts locked. It can run queries while `load_keys` derives them.
     """
 
     def __init__(
-        self, link: Link, school: School, person: Person, keys: PersonKeys | None, user_data: Path
+        self, link: NodeClient, school: School, person: Person, keys: PersonKeys | None, user_data: Path
     ) -> None:
         self.link = link
         self.cluster_id = school.cluster_id
         self.school = school.name
         self.zone = school.zone
         self.student_pins = school.student_pins
-        self.care = school.care
+        self.safety_message = school.safety_message
         self.person = person
         self._keys = keys
-        self._derived = asyncio.Event()
+        self._derivation_done = asyncio.Event()
         if keys is not None:
-            self._derived.set()
-        self._pin: Pin | None = None
-        self._has_signed = False
-        self._signed: OutboxItem | None = None
-        self.checkpoints = Checkpoints(link, school.cluster_id, user_data)
-        """How far this person has seen the school."""
-        self.private = user_data / "private" / str(person.number)
-        """The folder of what this person has in the clear for a while (`client.private`)."""
+            self._derivation_done.set()
+        self._pin: PinLock | None = None
+        self._checkpoint_attempted = False
+        self._pending_checkpoint: OutboxItem | None = None
+        self.checkpoints = CheckpointTracker(link, school.cluster_id, user_data)
+        self.private_dir = user_data / "private" / str(person.number)
+        """Folder for the user's temporary decrypted files."""
         self._drafts_folder = user_data / "drafts" / school.cluster_id.hex()[:16] / str(person.number)
-        self._lane = random_bytes(LANE_BYTES)
+        self._client_session = random_bytes(CLIENT_SESSION_BYTES)
         self._seq = 0
-        self._writing = asyncio.Lock()
-        self._opener: Opener | None = None
+        self._write_lock = asyncio.Lock()
+        self._decryptor: Decryptor | None = None
         self._unsubscribers: list[Callable[[], None]] = []
-        self._on_lock: list[Callable[[], None]] = []
+        self._lock_callbacks: list[Callable[[], None]] = []
         self._signed_out = False
-        self.written: dict[tuple[str, int, int], int] = {}
-        """What this session last wrote about (kind, assignment, student), decided or waiting."""
-        self.grading: defaultdict[tuple[int, int], asyncio.Lock] = defaultdict(asyncio.Lock)
-        """Held while a grade of (assignment, student) is sent: the next one must name it."""
-        self.decided: dict[tuple[int, int], tuple[int, Any]] = {}
-        """The last override of this session about (assignment, student): its number, and its content."""
+        self.last_writes: dict[tuple[str, int, int], int] = {}
+        """ID of this session's latest write, committed or not, by (kind, assignment, student)."""
+        self.grade_locks: defaultdict[tuple[int, int], asyncio.Lock] = defaultdict(asyncio.Lock)
+        """Serialises grade writes per (assignment, student), since each must reference the previous one."""
+        self.last_overrides: dict[tuple[int, int], tuple[int, Any]] = {}
+        """(ID, content) of this session's latest override, by (assignment, student)."""
         self.edits: dict[int, tuple[int, Any]] = {}
-        """By the version that the person saw: the newest that this session knows of, and its content
-        (`courses.versions`)."""
+        """Maps a version that the user edited to the newest (version, content) known to this session."""
 
-    # -- keys ------------------------------------------------------------------------------------------------
+    # Keys
 
     @property
     def locked(self) -> bool:
-        """True while no keys are in memory."""
+        """Whether the private keys are unavailable."""
         return self._keys is None
 
     @property
     def keys(self) -> PersonKeys:
-        """The person's keys. Raises SignedOut."""
+        """The user's private keys. Raises `SignedOutError` while locked."""
         if self._keys is None:
-            raise SignedOut(
-                _("You are signed out.") if self._signed_out else _("This seat is locked."),
-                next_step=_("Enter your passphrase to go on."),
+            raise SignedOutError(
+                _("You are signed out.") if self._signed_out else _("Your session is locked."),
+                hint=_("Enter your passphrase to continue."),
             )
         return self._keys
 
     @property
-    def opener(self) -> Opener:
-        """Opens what is sealed to the person. Raises SignedOut."""
+    def decryptor(self) -> Decryptor:
+        """Decrypts items with the user's keys. Raises `SignedOutError` while locked."""
         keys = self.keys
-        if self._opener is None:
-            self._opener = Opener(self.link, self.cluster_id, self.person.number, keys, self.person.key)
-        return self._opener
+        if self._decryptor is None:
+            self._decryptor = Decryptor(self.link, self.cluster_id, self.person.number, keys, self.person.key)
+        return self._decryptor
 
     @property
-    def drafts(self) -> Drafts:
-        """The person's sealed drafts on this computer. Raises SignedOut."""
-        return Drafts(self._drafts_folder, self.keys.sealing.seed)
+    def drafts(self) -> DraftStore:
+        """The user's local drafts. Raises `SignedOutError` while locked."""
+        return DraftStore(self._drafts_folder, self.keys.encryption.seed)
 
     def lock(self) -> None:
-        """Let go of the keys, and of the course keys opened with them, until `unlock`; the person stays."""
+        """Discard the private keys and cached course keys until `unlock` is called."""
         self._keys = None
-        self._opener = None
-        for callback in list(self._on_lock):
+        self._decryptor = None
+        for callback in list(self._lock_callbacks):
             callback()
 
     def on_lock(self, callback: Callable[[], None]) -> Callable[[], None]:
-        """Call back whenever the keys go, by a lock or a sign-out; returns the function that ends this."""
-        self._on_lock.append(callback)
-        return lambda: self._on_lock.remove(callback)
+        """Register a callback for lock and sign-out, and return a function that removes it."""
+        self._lock_callbacks.append(callback)
+        return lambda: self._lock_callbacks.remove(callback)
 
-    async def ready(self) -> None:
-        """Wait for keys that are being derived. Raises SignedOut where none come."""
+    async def wait_for_keys(self) -> None:
+        """Wait for key derivation to finish. Raises `SignedOutError` if the session is still locked."""
         if self._keys is None:
-            await self._derived.wait()
+            await self._derivation_done.wait()
         _ = self.keys
 
     @property
-    def may_have_pin(self) -> bool:
-        """Whether the school lets this person unlock by a PIN."""
+    def can_use_pin(self) -> bool:
+        """Whether the school's settings allow this user to set a PIN."""
         return self.person.role is not Role.STUDENT or self.student_pins
 
     @property
     def has_pin(self) -> bool:
-        """Whether a PIN unlocks this session."""
         return self._pin is not None
 
-    def choose_pin(self, digits: str) -> None:
-        """Let a PIN unlock this session until it ends; an empty one ends that. Raises BadInput, SignedOut."""
-        self._pin = Pin(digits, self.keys) if digits else None
+    def set_pin(self, digits: str) -> None:
+        """Set a PIN for the rest of this session, or remove it if `digits` is empty.
+
+        Raises:
+            InvalidInputError: The PIN is too weak.
+            SignedOutError: The session is locked.
+        """
+        self._pin = PinLock(digits, self.keys) if digits else None
 
     async def unlock(self, *, passphrase: str) -> None:
-        """Bring the keys back, by the passphrase or the PIN. Raises SignInFailed, and SignedOut once signed
-        out."""
+        """Unlock the session with the passphrase or the PIN.
+
+        Raises:
+            SignInError: The passphrase or PIN was not accepted.
+            SignedOutError: The session has been signed out.
+        """
         if self._signed_out:
-            raise SignedOut(_("You are signed out."), next_step=_("Sign in again."))
-        found = await self.link.query(KeysRow, "keys", self.person.number)
-        if not found:
-            raise SignInFailed(
-                _("This account is not on this computer yet."), next_step=_("Wait a moment and try again.")
+            raise SignedOutError(_("You are signed out."), hint=_("Sign in again."))
+        rows = await self.link.query(PersonKeysRow, "get_person_keys", self.person.number)
+        if not rows:
+            raise SignInError(
+                _("This account has not synced to this computer yet."), hint=_("Wait a moment and try again.")
             )
-        row = found[0]
-        await self.look_at_school()
+        row = rows[0]
+        await self.refresh_settings()
         if row.key != self.person.key or not row.active:
-            self._pin = None  # the keys behind it count no more
+            self._pin = None  # the keys it protects have been revoked
         if self._pin is not None and passphrase.isdecimal():
             try:
-                self._keys = self._pin.open(passphrase)
+                self._keys = self._pin.unlock(passphrase)
             finally:
-                if self._pin.ended:
+                if self._pin.is_exhausted:
                     self._pin = None
         else:
-            await self.open(row, passphrase)
+            await self.load_keys(row, passphrase)
 
-    async def open(self, row: KeysRow, passphrase: str) -> None:
-        """Unwrap the keys of the person's row. Raises SignInFailed, and SignedOut once signed out."""
+    async def load_keys(self, row: PersonKeysRow, passphrase: str) -> None:
+        """Unwrap the private keys in `row` with the passphrase. Raises the same errors as `unlock`."""
         try:
             keys = await unwrap_keys(self.cluster_id, row, passphrase)
-            if self._signed_out:  # meanwhile: the keys must not come back
-                raise SignedOut(_("You are signed out."), next_step=_("Sign in again."))
+            if self._signed_out:  # signed out during key derivation
+                raise SignedOutError(_("You are signed out."), hint=_("Sign in again."))
             self._keys = keys
             self.person = replace(self.person, key=row.key)
         finally:
-            self._derived.set()
+            self._derivation_done.set()
 
     def sign_out(self) -> None:
-        """Lock for good and end this session's subscriptions; what waits in the outbox goes on by itself."""
+        """Lock permanently and cancel subscriptions. The node still delivers commands in its outbox."""
         self._signed_out = True
         self._pin = None
         self.lock()
@@ -257,120 +276,155 @@ class Session:
             unsubscribe()
         self._unsubscribers.clear()
 
-    # -- reading ---------------------------------------------------------------------------------------------
+    # Reads
 
-    async def query(self, row: type[R], name: str, *arguments: Arguments) -> list[R]:
-        """A query of `school.queries`, answered from this machine's own tables."""
-        return await self.link.query(row, name, *arguments)
+    async def query(self, row_type: type[R], name: str, *arguments: QueryArgument) -> list[R]:
+        """Run a query registered in `school.queries` against the local ledger."""
+        return await self.link.query(row_type, name, *arguments)
 
-    async def look_at_school(self) -> None:
-        """Take over the school's present settings."""
-        (row,) = await self.query(SchoolRow, "school")
-        self.school, self.zone, self.student_pins, self.care = row.name, row.zone, row.student_pins, row.care
-        if not self.may_have_pin:
+    async def refresh_settings(self) -> None:
+        """Reload the school's name, time zone, PIN policy and safety message from the ledger."""
+        (row,) = await self.query(SchoolRow, "get_school")
+        self.school, self.zone, self.student_pins, self.safety_message = (
+            row.name,
+            row.zone,
+            row.student_pins,
+            row.safety_message,
+        )
+        if not self.can_use_pin:
             self._pin = None
 
     async def status(self) -> NodeStatus:
-        """Where this machine's node stands."""
-        return await self.link.call(Status())
+        """Return the status of the local node."""
+        return await self.link.call(GetStatus())
 
     async def now_ms(self) -> int:
-        """The present time in UTC ms by the class's clock, never before its last stamp."""
+        """Return cluster time in Unix milliseconds, never earlier than the latest log timestamp."""
         status = await self.status()
-        return max(int(time.time() * 1000) + status.ahead_ms, status.stamp_ms)
+        return max(int(time.time() * 1000) + status.ahead_ms, status.timestamp_ms)
 
     def subscribe(self, callback: Callable[[Event], None]) -> Callable[[], None]:
-        """As Link.subscribe, ended by sign_out. The callback runs on the link's thread: hand over at once."""
+        """Subscribe to node events until sign-out, and return a function that unsubscribes.
+
+        The callback runs on the I/O thread and must not block.
+        """
         unsubscribe = self.link.subscribe(callback)
         self._unsubscribers.append(unsubscribe)
         return unsubscribe
 
-    # -- writing ---------------------------------------------------------------------------------------------
+    # Writes
 
     async def send(
-        self, what: Command | Callable[[LanePlace], Command], *, label: str, wait_s: float | None = None
-    ) -> Sent:
-        """Sign a command at the next place of this session's lane, hand it over, wait for the decision.
+        self, command: Command | Callable[[CommandRef], Command], *, label: str, wait_s: float | None = None
+    ) -> WriteResult:
+        """Sign a command with the next sequence number, add it to the outbox and wait for its outcome.
 
-        `what` is the command, or the function that makes it for its place (where sealed items are bound to
-        it). Raises Refused, NodeUnreachable (not saved), BadInput for a field that no replica would take.
-        Past `wait_s` (default: the link's `commit_s`) the result is `waiting`.
+        Args:
+            command: The command, or a factory that receives its ID in order to encrypt items for it.
+            label: User-facing description of the change.
+            wait_s: Time to wait before returning a pending result. Defaults to `timeouts.commit_s`.
+
+        Raises:
+            InvalidInputError: A field is invalid.
+            NodeUnreachableError: The node did not respond.
+            CommandRejectedError: The state machine rejected the command.
         """
         keys = self.keys
-        async with self._writing:
-            place = LanePlace(self.person.number, self._lane, self._seq)
-            envelope = self.sign(keys, place, what if isinstance(what, Command) else what(place))
+        async with self._write_lock:
+            command_id = CommandRef(self.person.number, self._client_session, self._seq)
+            envelope = self.sign(
+                keys, command_id, command if isinstance(command, Command) else command(command_id)
+            )
             try:
-                item = await self.hand_over(envelope, None, label)
+                item = await self.enqueue(envelope, None, label)
             except BaseException:
-                # It may or may not have been saved: a new lane, so that nothing later waits for it.
-                self._lane, self._seq = random_bytes(LANE_BYTES), 0
+                # The command may be lost. Start a new client session so later ones do not wait for the gap.
+                self._client_session, self._seq = random_bytes(CLIENT_SESSION_BYTES), 0
                 raise
             self._seq += 1
-        return Sent(await self.outcome(item, label, wait_s=wait_s), place.reference)
+        return WriteResult(await self.wait_for_outcome(item, label, wait_s=wait_s), command_id.reference)
 
-    async def outcome(self, item: OutboxItem, label: str, *, wait_s: float | None = None) -> OutboxItem:
-        """What was handed over, once the class has decided, or as it stands past `wait_s`. Raises Refused."""
+    async def wait_for_outcome(
+        self, item: OutboxItem, label: str, *, wait_s: float | None = None
+    ) -> OutboxItem:
+        """Wait up to `wait_s` for an item to commit and return its state.
+
+        Gives up early without a quorum.
+
+        Raises:
+            CommandRejectedError: The state machine rejected the command.
+        """
         quorum_s = self.link.timeouts.quorum_s
         if wait_s is None:
             wait_s = self.link.timeouts.commit_s
-        item = await self.follow(item, until=ItemState.ACCEPTED, timeout_s=min(wait_s, quorum_s))
-        if not item.state.settled and wait_s > quorum_s and (await self.status()).quorum:
-            item = await self.follow(item, until=ItemState.ACCEPTED, timeout_s=wait_s - quorum_s)
-        if item.state is ItemState.REFUSED:
-            raise refusal(item, label)
+        item = await self.wait_for_state(item, until=ItemState.ACCEPTED, timeout_s=min(wait_s, quorum_s))
+        if not item.state.is_settled and wait_s > quorum_s and (await self.status()).quorum:
+            item = await self.wait_for_state(item, until=ItemState.ACCEPTED, timeout_s=wait_s - quorum_s)
+        if item.state is ItemState.REJECTED:
+            raise rejection_error(item, label)
         return item
 
-    def sign(self, keys: PersonKeys, place: LanePlace, command: Command) -> Envelope:
-        """The signed envelope of a command at a place. Raises BadInput."""
-        return sign_command(self.cluster_id, keys, place, command)
+    def sign(self, keys: PersonKeys, command_id: CommandRef, command: Command) -> Envelope:
+        """Sign a command for this session's cluster. See `sign_command`."""
+        return sign_command(self.cluster_id, keys, command_id, command)
 
     async def sign_checkpoint(self) -> None:
-        """Staff say into the ledger how far they saw it, at sign-in, unless somebody did so within a day.
-        Called again, this looks at what became of it."""
-        if self.person.role is not Role.STUDENT and not self._has_signed:
-            self._has_signed = True
-            seen = await self.checkpoints.due(await self.now_ms())
-            if seen is not None:
-                keys, place = self.keys, self.new_place()
-                envelope = self.sign(keys, place, Checkpoint(seen.epoch, seen.index, seen.head))
-                self._signed = await self.hand_over(envelope, None, _("Checkpoint of the records"))
-        if self._signed is not None:
-            self._signed = await self._look_up(self._signed)
-            if self._signed.state.settled:
-                self.checkpoints.settled(self._signed)
-                self._signed = None
+        """Submit a signed checkpoint if the user is staff and one is due. Later calls poll its outcome."""
+        if self.person.role is not Role.STUDENT and not self._checkpoint_attempted:
+            self._checkpoint_attempted = True
+            position = await self.checkpoints.position_to_sign(await self.now_ms())
+            if position is not None:
+                keys, command_id = self.keys, self.new_command_id()
+                envelope = self.sign(
+                    keys, command_id, Checkpoint(position.epoch, position.index, position.head)
+                )
+                self._pending_checkpoint = await self.enqueue(envelope, None, _("Data integrity check"))
+        if self._pending_checkpoint is not None:
+            self._pending_checkpoint = await self._refresh_item(self._pending_checkpoint)
+            if self._pending_checkpoint.state.is_settled:
+                self.checkpoints.record_outcome(self._pending_checkpoint)
+                self._pending_checkpoint = None
 
-    def new_place(self) -> LanePlace:
-        """The first place of a lane of its own: nothing else that this person writes waits for it."""
-        return LanePlace(self.person.number, random_bytes(LANE_BYTES), 0)
+    def new_command_id(self) -> CommandRef:
+        """Return the first ID of a new client session, for a command that must not delay other writes."""
+        return CommandRef(self.person.number, random_bytes(CLIENT_SESSION_BYTES), 0)
 
-    async def hand_over(self, envelope: Envelope, manifest: bytes | None, label: str) -> OutboxItem:
-        """Give an envelope to the node, which answers once it is durable in its outbox."""
-        await self.checkpoints.refuse_if_older()
-        if len(label) > MAX_LABEL:
-            label = label[: MAX_LABEL - 1] + "…"
+    async def enqueue(self, envelope: Envelope, manifest: bytes | None, label: str) -> OutboxItem:
+        """Store a signed command durably in the node's outbox, without waiting for it to commit.
+
+        Args:
+            manifest: The manifest hash of the command's blob, if it has one.
+            label: User-facing description, truncated to `MAX_LABEL_LENGTH` characters.
+
+        Raises:
+            NodeRequestError: The local ledger is stale or diverged, or the node rejected the envelope.
+        """
+        await self.checkpoints.ensure_current()
+        if len(label) > MAX_LABEL_LENGTH:
+            label = label[: MAX_LABEL_LENGTH - 1] + "…"
         return await self.link.call(
             Submit(envelope.raw, manifest, label), timeout_s=self.link.timeouts.outbox_s
         )
 
     async def pending(self) -> tuple[OutboxItem, ...]:
-        """This person's writes on this computer that are still under way to being safe."""
+        """Return the user's outbox items that are not yet durably replicated."""
         return tuple(
             item
             for item in await self.outbox()
             if item.state in (ItemState.SAVED, ItemState.SENDING, ItemState.ACCEPTED) and not item.finished
         )
 
-    async def undecided(self) -> frozenset[int]:
-        """The numbers of what this person's writes make that this computer keeps until the class decides."""
-        return frozenset(reference(*item.key) for item in await self.outbox() if not item.state.settled)
+    async def uncommitted_ids(self) -> frozenset[int]:
+        """Return the record IDs of the user's commands that are still waiting to commit."""
+        return frozenset(
+            derive_record_id(*item.key) for item in await self.outbox() if not item.state.is_settled
+        )
 
     async def outbox(self) -> tuple[OutboxItem, ...]:
-        """Every write of this person that this computer still lists."""
+        """Return all of the user's items in the local outbox."""
         return await self.link.call(ListOutbox(self.person.number))
 
-    async def follow(
+    async def wait_for_state(
         self,
         item: OutboxItem,
         *,
@@ -378,68 +432,69 @@ class Session:
         timeout_s: float,
         on_change: Callable[[OutboxItem], None] | None = None,
     ) -> OutboxItem:
-        """Wait until an item is as far as `until`, refused, or the deadline; returns it as it then stands."""
+        """Wait until an outbox item reaches `until` or fails. Returns its latest state, even on timeout."""
         try:
-            async with asyncio.timeout(timeout_s), contextlib.aclosing(self._changes(item)) as changes:
+            async with asyncio.timeout(timeout_s), contextlib.aclosing(self._watch_item(item)) as changes:
                 async for item in changes:
                     if on_change is not None:
                         on_change(item)
-                    if _reached(item.state, until):
+                    if _has_reached(item.state, until):
                         break
         except TimeoutError:
             pass
         return item
 
-    async def drop(self, item: OutboxItem) -> OutboxItem:
-        """Take back an item that the class has not accepted: signs a void in its place."""
-        place = LanePlace(item.author, item.lane, item.seq)
-        envelope = self.sign(self.keys, place, Void())
+    async def cancel(self, item: OutboxItem) -> OutboxItem:
+        """Cancel an uncommitted command by signing a no-op with the same sequence number."""
+        command_id = CommandRef(item.author, item.client_session, item.seq)
+        envelope = self.sign(self.keys, command_id, Void())
         return await self.link.call(Drop(envelope.raw))
 
-    async def order(self, request: Ordered) -> None:
-        """Ask this machine's node for what an administrator alone may ask, such as to stop."""
+    async def send_admin_request(self, request: AdminRequest) -> None:
+        """Sign and send a request that the local node accepts only from administrators, such as shutdown."""
         node = await self.link.hello()
         if node.machine is None:
-            raise NodeRefused("not_ready", _("This machine belongs to no school."))
-        order = Order(self.person.number, node.machine, node.nonce, encode(request))
-        await self.link.call(CarryOut(order.sign(self.cluster_id, self.keys.signing).raw))
+            raise NodeRequestError("not_ready", _("This computer has not joined a school yet."))
+        signed = SignedRequest(self.person.number, node.machine, node.nonce, encode(request))
+        await self.link.call(RunAdminRequest(signed.sign(self.cluster_id, self.keys.signing).raw))
 
-    async def _look_up(self, item: OutboxItem) -> OutboxItem:
-        """The item as this computer lists it; what is decided and needs no more care is listed no longer."""
+    async def _refresh_item(self, item: OutboxItem) -> OutboxItem:
+        """Return the item's current state from the outbox, or from the ledger if it has left the outbox."""
         for listed in await self.outbox():
             if listed.key == item.key:
                 return listed
-        decided = await self.link.call(GetDecision(*item.key))
-        if decided is None:
+        result = await self.link.call(GetCommandResult(*item.key))
+        if result is None:
             return item
-        code = decided.code
-        state = ItemState.REFUSED if code else ItemState.ACCEPTED
-        if (
-            not code and item.manifest is not None
-        ):  # an accepted file is listed until it is safe: this was a void
+        code = result.code
+        state = ItemState.REJECTED if code else ItemState.ACCEPTED
+        # An accepted upload stays in the outbox until durable, so this one was cancelled.
+        if not code and item.manifest is not None:
             state = ItemState.DROPPED
-        return structs.replace(item, state=state, code=code, index=decided.index, stamp_ms=decided.stamp_ms)
+        return structs.replace(
+            item, state=state, code=code, index=result.index, timestamp_ms=result.timestamp_ms
+        )
 
-    async def _changes(self, item: OutboxItem) -> AsyncGenerator[OutboxItem, None]:
-        """The item's present form, then each newer one; asks anew when the link was lost or stays silent."""
+    async def _watch_item(self, item: OutboxItem) -> AsyncGenerator[OutboxItem, None]:
+        """Yield the item and each update to it. Polls after a reconnect or `_POLL_INTERVAL_S` of silence."""
         loop = asyncio.get_running_loop()
         events: asyncio.Queue[Event] = asyncio.Queue()
 
-        def hand(event: Event) -> None:
-            mine = isinstance(event, ItemChanged) and event.item.key == item.key
-            if mine or isinstance(event, LinkChanged):
-                with contextlib.suppress(RuntimeError):  # the loop of a closing app
+        def on_event(event: Event) -> None:
+            is_relevant = isinstance(event, ItemChanged) and event.item.key == item.key
+            if is_relevant or isinstance(event, ConnectionChanged):
+                with contextlib.suppress(RuntimeError):  # the event loop has closed
                     loop.call_soon_threadsafe(events.put_nowait, event)
 
-        unsubscribe = self.link.subscribe(hand)
+        unsubscribe = self.link.subscribe(on_event)
         try:
             yield item
             while True:
-                item = await self._look_up(item)
+                item = await self._refresh_item(item)
                 yield item
                 while True:
                     try:
-                        async with asyncio.timeout(_REASK_S):
+                        async with asyncio.timeout(_POLL_INTERVAL_S):
                             event = await events.get()
                     except TimeoutError:
                         break
@@ -451,25 +506,31 @@ class Session:
             unsubscribe()
 
 
-def sign_command(cluster_id: bytes, keys: PersonKeys, place: LanePlace, command: Command) -> Envelope:
-    """The signed envelope of a command at a place. Raises BadInput for a field that no replica would take."""
+def sign_command(cluster_id: bytes, keys: PersonKeys, command_id: CommandRef, command: Command) -> Envelope:
+    """Serialise a command and sign it with the author's key.
+
+    Raises:
+        InvalidInputError: A field violates the command's schema.
+    """
     try:
         body = command.body()
     except CommandError as error:
-        raise BadInput(
-            f"{error}.".capitalize(), where=error.field, next_step=_("Correct it and try again.")
+        raise InvalidInputError(
+            f"{error}.".capitalize(), location=error.field, hint=_("Correct it and try again.")
         ) from error
-    return Envelope(place.author, place.lane, place.seq, command.KIND, body).sign(cluster_id, keys.signing)
+    return Envelope(command_id.author, command_id.client_session, command_id.seq, command.KIND, body).sign(
+        cluster_id, keys.signing
+    )
 
 
-def refusal(item: OutboxItem, label: str) -> Refused:
-    """The error of an item that the class refused."""
+def rejection_error(item: OutboxItem, label: str) -> CommandRejectedError:
+    """Build the user-facing error for a rejected outbox item."""
     code = item.code if item.code is not None else int(outcomes.Outcome.INVALID)
-    return Refused(code, outcomes.sentence(code), where=label)
+    return CommandRejectedError(code, outcomes.outcome_message(code), location=label)
 
 
-_ORDER = (ItemState.SAVED, ItemState.SENDING, ItemState.ACCEPTED, ItemState.SAFE)
+_STATE_ORDER = (ItemState.SAVED, ItemState.SENDING, ItemState.ACCEPTED, ItemState.DURABLE)
 
 
-def _reached(state: ItemState, until: ItemState) -> bool:
-    return state not in _ORDER or _ORDER.index(state) >= _ORDER.index(until)
+def _has_reached(state: ItemState, until: ItemState) -> bool:
+    return state not in _STATE_ORDER or _STATE_ORDER.index(state) >= _STATE_ORDER.index(until)

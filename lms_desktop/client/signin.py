@@ -1,191 +1,212 @@
-"""Signing in: by login and passphrase, or the first time by the seven words of an invitation."""
+"""Sign in with a username and passphrase, or for the first time with an invitation code."""
 
 import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from lms_desktop.client.errors import NodeRefused, SignInFailed
-from lms_desktop.client.link import Link
-from lms_desktop.client.passphrase import whose_passphrase
-from lms_desktop.client.session import Person, School, Session, refusal
+from lms_desktop.client.errors import NodeRequestError, SignInError
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.passphrase import select_account
+from lms_desktop.client.session import Person, School, Session, rejection_error
+from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState, Submit
 from lms_desktop.school import people
-from lms_desktop.school.people import InvitationAccept, InvitationRow, KeysRow, Role
-from lms_desktop.school.school import SchoolRow
-from lms_desktop.translation import _, overheard
-from lms_desktop.trust.envelope import LANE_BYTES, Envelope
+from lms_desktop.school.lifecycle import SchoolRow
+from lms_desktop.school.people import InvitationAccept, InvitationRow, PersonKeysRow, Role
+from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.keyring import (
-    STAFF_WORDS,
-    STUDENT_WORDS,
+    STAFF_PASSPHRASE_WORDS,
+    STUDENT_PASSPHRASE_WORDS,
     InvitationError,
     PersonKeys,
-    invitation_key,
-    new_passphrase,
-    wrap,
+    derive_invitation_key,
+    generate_passphrase,
+    wrap_person_keys,
 )
 from lms_desktop.trust.primitives import random_bytes
-from lms_desktop.trust.words import split_words
+from lms_desktop.trust.wordlist import split_words
 
-_OPEN, _USED = 0, 1  # an invitation's state
+_OPEN, _USED = 0, 1  # invitation states
 
 
 async def sign_in(
-    link: Link,
+    link: NodeClient,
     *,
-    login: str,
+    username: str,
     passphrase: str,
     user_data: Path,
-    meanwhile: Callable[[Session], None] | None = None,
+    on_deriving: Callable[[Session], None] | None = None,
 ) -> Session:
-    """Unwrap a person's keys with their passphrase. Raises SignInFailed, FirstTime, NodeUnreachable.
+    """Authenticate a user by unwrapping their private keys, and return an unlocked session.
 
-    That takes a part of a second: `meanwhile` is given the session, still locked, to prepare what it can.
+    Args:
+        user_data: The OS user's data folder.
+        on_deriving: Receives the still-locked session during key derivation, to preload the first page.
+
+    Raises:
+        InvitationRequiredError: The user must go through `open_invitation` instead.
+        SignInError: The credentials were not accepted.
+        NodeUnreachableError: The node did not respond.
     """
-    school, found = await asyncio.gather(
-        school_of(link), link.query(KeysRow, "sign_in", login.strip().lower())
+    school, rows = await asyncio.gather(
+        load_school(link), link.query(PersonKeysRow, "list_keys_by_username", username.strip().lower())
     )
-    if not found:
-        raise SignInFailed(
-            _("There is no such login in this school."),
-            where=login.strip(),
-            next_step=_(
-                "Check the login on your slip; a new account can take a moment to reach this computer."
-            ),
+    if not rows:
+        raise SignInError(
+            _("Username not found."),
+            location=username.strip(),
+            hint=_("Check the username on your invitation. New accounts can take a moment to sync."),
         )
-    await _refuse_slip(link, school, found, passphrase)
-    row = await whose_passphrase(school.cluster_id, found, passphrase)
-    person = Person(row.person, row.login, row.name, row.role, row.key)
+    await _reject_invitation_code(link, school, rows, passphrase)
+    row = await select_account(school.cluster_id, rows, passphrase)
+    person = Person(row.person, row.username, row.name, row.role, row.key)
     session = Session(link, school, person, None, user_data)
-    opening = asyncio.create_task(session.open(row, passphrase))
-    await asyncio.sleep(0)  # it has begun, in a thread
-    if meanwhile is not None and not opening.done():
-        meanwhile(session)
-    await opening
+    derivation = asyncio.create_task(session.load_keys(row, passphrase))
+    await asyncio.sleep(0)  # let the derivation start
+    if on_deriving is not None and not derivation.done():
+        on_deriving(session)
+    await derivation
     return session
 
 
-class PassphraseTyped(SignInFailed):
-    """These words are no slip's, and as many as a passphrase has."""
+class NotAnInvitationError(SignInError):
+    """The input is not a known invitation code, but has as many words as a passphrase."""
 
 
-class FirstTime(SignInFailed):
-    """What was typed for a passphrase is meant for a first sign-in: `open_invitation` takes it, or says why
-    not."""
+class InvitationRequiredError(SignInError):
+    """The account is not set up yet, or an invitation code was entered as the passphrase."""
 
 
-async def _refuse_slip(link: Link, school: School, people: Sequence[KeysRow], typed: str) -> None:
-    """Raise FirstTime for the words of a slip, and for all that is typed by who has no passphrase yet;
-    SignInFailed where the slip is for nobody of `people`, who have the login."""
+async def _reject_invitation_code(
+    link: NodeClient, school: School, people: Sequence[PersonKeysRow], typed: str
+) -> None:
+    """Raise if `typed` is an invitation code, or if the account has no passphrase yet."""
     try:
-        invitation = await _invitation(link, school, typed)
+        invitation = await _find_invitation(link, school, typed)
     except TrustError:
         invitation = None
-    login = people[0].login
-    meant = [row for row in people if invitation is None or invitation.person == row.person]
-    if not meant:
-        raise SignInFailed(
-            _("This slip is not for the login “{login}”.").format(login=login),
-            next_step=_("Type the login that stands on the slip."),
+    username = people[0].username
+    candidates = [row for row in people if invitation is None or invitation.person == row.person]
+    if not candidates:
+        raise SignInError(
+            _("This invitation is not for “{username}”.").format(username=username),
+            hint=_("Enter the username shown on the invitation."),
         )
-    is_new = all(row.wrapped is None for row in meant)
-    if invitation is not None or (is_new and any(row.active for row in meant)):
-        raise FirstTime(
-            _("This account has not been used yet.") if is_new else _("These are the words of a slip."),
-            where=login,
-            next_step=_("Use the invitation on your slip for the first sign-in."),
+    is_new = all(row.wrapped is None for row in candidates)
+    if invitation is not None or (is_new and any(row.active for row in candidates)):
+        raise InvitationRequiredError(
+            _("This account has not been set up yet.")
+            if is_new
+            else _("This is an invitation code, not a passphrase."),
+            location=username,
+            hint=_("Use your invitation code to sign in for the first time."),
         )
 
 
-async def _invitation(link: Link, school: School, words: str) -> InvitationRow | None:
-    """What the words of a slip stand for, None where this school does not know it. Raises TrustError for
-    words that no slip has."""
-    found = await link.query(InvitationRow, "invitation", invitation_key(school.cluster_id, words).public)
-    return found[0] if found else None
+async def _find_invitation(link: NodeClient, school: School, code: str) -> InvitationRow | None:
+    """Look up an invitation by its code. Raises `TrustError` if the code is malformed."""
+    rows = await link.query(
+        InvitationRow, "get_invitation", derive_invitation_key(school.cluster_id, code).public
+    )
+    return rows[0] if rows else None
 
 
 @dataclass(frozen=True, slots=True)
 class FirstSignIn:
-    """A good invitation: whose it is, and the passphrase made for them, to be shown before `publish`."""
+    """A validated invitation with new keys. Show the user `passphrase` before calling `publish`."""
 
     name: str
-    login: str
+    username: str
     passphrase: str = field(repr=False)
     _session: Session = field(repr=False)
     _envelope: bytes = field(repr=False)
 
     async def publish(self) -> Session:
-        """Publish the keys that were made here; the invitation is dead from then on. Safe to call again.
+        """Register the new keys, using up the invitation, and return the session. Idempotent.
 
-        Raises SignInFailed when it was used meanwhile, or when the class cannot decide at present.
+        Raises:
+            SignInError: The invitation is no longer valid, or the command did not commit in time.
         """
         session, label = self._session, _("First sign-in")
         timeouts = session.link.timeouts
         item = await session.link.call(Submit(self._envelope, None, label), timeout_s=timeouts.outbox_s)
-        item = await session.follow(item, until=ItemState.ACCEPTED, timeout_s=timeouts.first_sign_in_s)
-        if item.state is ItemState.REFUSED:
-            raise SignInFailed(refusal(item, label).what, next_step=_("Ask for a new slip."))
-        if not item.state.settled:
-            raise SignInFailed(
-                _("Too few of the school's computers are on to finish the first sign-in."),
-                next_step=_("It is saved and finishes by itself: sign in with your passphrase then."),
+        item = await session.wait_for_state(
+            item, until=ItemState.ACCEPTED, timeout_s=timeouts.first_sign_in_s
+        )
+        if item.state is ItemState.REJECTED:
+            raise SignInError(rejection_error(item, label).message, hint=_("Ask for a new invitation."))
+        if not item.state.is_settled:
+            raise SignInError(
+                _("Your account setup is waiting for the school network."),
+                hint=_("It will finish automatically. Sign in with your passphrase later."),
             )
         return session
 
 
-async def open_invitation(link: Link, *, words: str, user_data: Path) -> FirstSignIn:
-    """Check the seven words of a slip; make the person's keys and passphrase here. Raises SignInFailed."""
-    school = await school_of(link)
-    like_passphrase = len(split_words(words)) in (STUDENT_WORDS, STAFF_WORDS)
-    failed = PassphraseTyped if like_passphrase else SignInFailed
+async def open_invitation(link: NodeClient, *, code: str, user_data: Path) -> FirstSignIn:
+    """Validate a seven-word invitation code and generate the user's keys and passphrase locally.
+
+    Raises:
+        SignInError: The code is malformed, unknown, already used or superseded.
+    """
+    school = await load_school(link)
+    looks_like_passphrase = len(split_words(code)) in (STUDENT_PASSPHRASE_WORDS, STAFF_PASSPHRASE_WORDS)
+    error_type = NotAnInvitationError if looks_like_passphrase else SignInError
     try:
-        invitation = await _invitation(link, school, words)
+        invitation = await _find_invitation(link, school, code)
     except InvitationError as error:
-        raise failed(overheard(str(error)), next_step=_("Compare each word with the slip.")) from error
+        raise error_type(str(error), hint=_("Check each word against your invitation.")) from error
     except TrustError as error:
-        raise SignInFailed(overheard(str(error)), next_step=_("Compare each word with the slip.")) from error
+        raise SignInError(str(error), hint=_("Check each word against your invitation.")) from error
     if invitation is None:
-        raise failed(
-            _("This slip is not known in this school."),
-            next_step=_(
-                "Compare each word with the slip; a new one can take a moment to reach this computer."
-            ),
+        raise error_type(
+            _("Invitation code not recognised."),
+            hint=_("Check each word against your invitation. New invitations can take a moment to sync."),
         )
     if invitation.state != _OPEN:
-        raise SignInFailed(
-            _("The words of this slip have been used: they work once.")
+        raise SignInError(
+            _("This invitation code has already been used.")
             if invitation.state == _USED
-            else _("There is a newer slip than this one."),
-            next_step=_("Type the passphrase that you wrote down the first time, or ask for a new slip.")
+            else _("This invitation has been replaced by a newer one."),
+            hint=_("Sign in with your passphrase, or ask for a new invitation.")
             if invitation.state == _USED
-            else _("Use the newest slip, or ask for one."),
+            else _("Use your latest invitation, or ask for a new one."),
         )
-    key = invitation_key(school.cluster_id, words)
-    row = (await link.query(KeysRow, "keys", invitation.person))[0]
-    person = Person(row.person, row.login, row.name, row.role, row.key + 1)
-    passphrase = new_passphrase(STUDENT_WORDS if person.role is Role.STUDENT else STAFF_WORDS)
+    key = derive_invitation_key(school.cluster_id, code)
+    row = (await link.query(PersonKeysRow, "get_person_keys", invitation.person))[0]
+    person = Person(row.person, row.username, row.name, row.role, row.key + 1)
+    passphrase = generate_passphrase(
+        STUDENT_PASSPHRASE_WORDS if person.role is Role.STUDENT else STAFF_PASSPHRASE_WORDS
+    )
     keys = PersonKeys.generate()
     wrapped = await asyncio.to_thread(
-        wrap, keys, passphrase, cluster_id=school.cluster_id, person=person.number
+        wrap_person_keys, keys, passphrase, cluster_id=school.cluster_id, person=person.number
     )
-    signing, sealing = keys.signing, keys.sealing.public
-    claim = people.acceptance_message(school.cluster_id, person.number, signing.public, sealing, wrapped)
-    command = InvitationAccept(person.number, signing.public, sealing, wrapped, signing.sign(claim))
+    signing, encryption = keys.signing, keys.encryption.public
+    claim = people.acceptance_message(school.cluster_id, person.number, signing.public, encryption, wrapped)
+    command = InvitationAccept(person.number, signing.public, encryption, wrapped, signing.sign(claim))
     envelope = Envelope(
-        invitation.invitation, random_bytes(LANE_BYTES), 0, command.KIND, command.body()
+        invitation.invitation, random_bytes(CLIENT_SESSION_BYTES), 0, command.KIND, command.body()
     ).sign(school.cluster_id, key)
     session = Session(link, school, person, keys, user_data)
-    return FirstSignIn(person.name, person.login, passphrase, session, envelope.raw)
+    return FirstSignIn(person.name, person.username, passphrase, session, envelope.raw)
 
 
-async def school_of(link: Link) -> School:
-    """The school of this machine. Raises NodeRefused("not_ready") while it belongs to none."""
-    found = await link.query(SchoolRow, "school")
-    if not found:
-        raise NodeRefused(
+async def load_school(link: NodeClient) -> School:
+    """Return the settings of the school that this machine belongs to.
+
+    Raises:
+        NodeRequestError: With code "not_ready" if the machine has not joined a school.
+    """
+    rows = await link.query(SchoolRow, "get_school")
+    if not rows:
+        raise NodeRequestError(
             "not_ready",
-            _("This computer does not belong to a school yet."),
-            next_step=_("Join with a provisioning file, or create a school."),
+            _("This computer has not joined a school yet."),
+            hint=_("Join with a provisioning file, or create a school."),
         )
-    return School(found[0].cluster_id, found[0].name, found[0].zone, found[0].student_pins, found[0].care)
+    return School(
+        rows[0].cluster_id, rows[0].name, rows[0].zone, rows[0].student_pins, rows[0].safety_message
+    )

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class ClientTimeouts:
-    """The timeouts of a `Link` and of the sessions on it, in seconds.
+    """The timeouts of a `NodeClient` and of the sessions on it, in seconds.
 
     Attributes:
         handshake_s: For the node's hello on a new connection, before reconnecting.

@@ -1,1 +1,1 @@
-"""A school on this computer: three machines, two courses, people of each role; by hand or by itself."""
+"""A three-node demo school on one computer, run interactively or as a headless scenario."""

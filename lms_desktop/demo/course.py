@@ -9,20 +9,20 @@ from pathlib import Path
 from lms_desktop.client.courses import course as courses
 from lms_desktop.client.courses import materials
 from lms_desktop.client.courses.materials import NewMaterial
-from lms_desktop.client.files.preflight import inspect
-from lms_desktop.client.session import Sent, Session
+from lms_desktop.client.files.preflight import inspect_file
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import INTERACTIVE
-from lms_desktop.client.work import submit
 from lms_desktop.demo.console import report
 from lms_desktop.demo.materials import derive_question, folder_title, scan_folder
-from lms_desktop.demo.school import ASKED, DemoSchool, due_in_days, sample_courses
-from lms_desktop.demo.seats import PATIENCE_S, DemoError
+from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError
+from lms_desktop.demo.school import TUTOR_QUESTION, DemoSchool, due_in_days, sample_courses
 from lms_desktop.demo.tutoring import ask_tutor, has_encoder, host_tutor
+from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.resources import resource
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.courses import Course
-from lms_desktop.translation import _
 
 POINTS = 2_000  # hundredths of a point
 
@@ -50,7 +50,7 @@ def sample_course(question: str | None) -> DemoCourse:
     sample = sample_courses()[0]
     assignment = sample["assignments"][0]
     chapters = [
-        NewMaterial(chapter["title"], (asyncio.run(inspect(resource("courses", chapter["file"]))),))
+        NewMaterial(chapter["title"], (asyncio.run(inspect_file(resource("courses", chapter["file"]))),))
         for chapter in sample["materials"]
     ]
     return DemoCourse(
@@ -60,7 +60,7 @@ def sample_course(question: str | None) -> DemoCourse:
         instructions=assignment["text"],
         attachments=[resource("courses", assignment["file"])],
         submission=("homework.pdf", resource("courses", assignment["samples"][0]).read_bytes()),
-        question=question or ASKED,
+        question=question or TUTOR_QUESTION,
     )
 
 
@@ -78,8 +78,8 @@ def folder_course(folder: Path, question: str | None, *, exclude: Path) -> DemoC
     if not scan.materials:
         raise DemoError(
             _("The folder has no usable files."),
-            where=str(folder),
-            next_step=_("Give --materials a folder that contains your course files."),
+            location=str(folder),
+            hint=_("Give --materials a folder that contains your course files."),
         )
     question = question or derive_question(scan.materials)
     return DemoCourse(
@@ -103,16 +103,18 @@ async def publish(instructor: Session, students: Sequence[Session], content: Dem
         ClientError: A write was rejected or not replicated in time.
     """
 
-    async def committed(sent: Sent) -> int:
+    async def committed(sent: WriteResult) -> int:
         await wait_for_write(instructor, sent.item)
-        return sent.made
+        return sent.record_id
 
     course = await committed(await courses.create_course(instructor, Course(content.title, "DEMO", "")))
-    await courses.enrol(instructor, course=course, students=tuple(each.person.number for each in students))
+    await courses.enrol(
+        instructor, course=course, students=tuple(student.person.number for student in students)
+    )
     report(_("Course: {title}").format(title=content.title), indent=1)
     for title, section in sorted(content.sections.items()):
         if title:
-            await committed(await materials.begin_section(instructor, course=course, title=title))
+            await committed(await materials.add_section(instructor, course=course, title=title))
         _ids, batch = await materials.publish(instructor, course=course, materials=section)
         for material, sent in zip(section, batch.sent, strict=True):
             await committed(sent)
@@ -128,14 +130,14 @@ async def publish(instructor: Session, students: Sequence[Session], content: Dem
 
 
 async def wait_for_write(session: Session, item: OutboxItem, state: ItemState = ItemState.ACCEPTED) -> None:
-    """Wait until a write is committed or, with `ItemState.SAFE`, a submission's files are replicated too.
+    """Wait until a write is committed or, with `ItemState.DURABLE`, a submission's files are replicated too.
 
     Raises:
         ClientError: The write was rejected or not replicated in time.
     """
-    item = await submit.follow(session, item=item, until=state, timeout_s=PATIENCE_S)
+    item = await submit.wait_for_submission(session, item=item, until=state, timeout_s=DEMO_TIMEOUT_S)
     if item.state is not state:
-        raise DemoError(_("A change did not reach the other nodes in time."), where=item.label)
+        raise DemoError(_("A change did not reach the other nodes in time."), location=item.label)
 
 
 class SingleCourseSchool(DemoSchool):
@@ -145,20 +147,20 @@ class SingleCourseSchool(DemoSchool):
         super().__init__(folder, timeouts=INTERACTIVE)
         self._content = content
 
-    async def seed(self, say: Callable[[str], None]) -> None:
-        """Publish the course and ask its question, telling `say` each stage. Raises ClientError."""
-        say(_("Founding the school on machine A"))
+    async def seed(self, on_progress: Callable[[str], None]) -> None:
+        """Publish the course and ask the tutor its question, reporting each stage to `on_progress`."""
+        on_progress(_("Creating the school on computer A"))
         try:
-            administrator = await self.found()
+            administrator = await self.create_cluster()
         except TimeoutError as error:
-            raise DemoError(_("The machines took too long to get ready.")) from error
-        say(_("Adding people"))
+            raise DemoError(_("The computers took too long to start.")) from error
+        on_progress(_("Adding people"))
         instructor, students = await self.add_people(administrator)
-        say(_("Publishing the course"))
+        on_progress(_("Publishing the course"))
         course, _assignment = await publish(instructor, students, self._content)
         if has_encoder():
-            say(_("Asking the tutor"))
-            await host_tutor(administrator, self.seats[0])
+            on_progress(_("Asking the tutor"))
+            await host_tutor(administrator, self.nodes[0])
             await ask_tutor(students[0], course, self._content.question)
         for session in (administrator, instructor, *students):
             session.sign_out()

@@ -8,15 +8,15 @@ from dataclasses import dataclass, field
 from itertools import islice
 from pathlib import Path
 
-from lms_desktop.client.courses.materials import NewMaterial, title_of
-from lms_desktop.client.errors import BadFile
-from lms_desktop.client.files.preflight import inspect
-from lms_desktop.demo.seats import DemoError
-from lms_desktop.protocol.tutor import has_text
+from lms_desktop.client.courses.materials import NewMaterial, title_from_file_name
+from lms_desktop.client.errors import InvalidFileError
+from lms_desktop.client.files.preflight import inspect_file
+from lms_desktop.demo.nodes import DemoError
+from lms_desktop.i18n import _, format_integer
+from lms_desktop.protocol.tutor import is_indexable
 from lms_desktop.school import limits
-from lms_desktop.translation import _, whole
-from lms_desktop.tutor.documents import TextCache, extract
-from lms_desktop.tutor.passages import lay_out, normal, split_sentences
+from lms_desktop.tutor.ingest.chunking import mark_breaks, normalize_whitespace, split_sentences
+from lms_desktop.tutor.ingest.extraction import TextCache, extract_text
 
 MAX_FILES = 200
 MAX_BYTES = 500_000_000  # each of the three nodes stores a copy on this computer
@@ -57,7 +57,7 @@ class FolderScan:
             yield message
             yield from (f"  - {name}" for name in names[:NAMES_PER_NOTE])
             if len(names) > NAMES_PER_NOTE:
-                yield "  - " + _("and {count} more").format(count=whole(len(names) - NAMES_PER_NOTE))
+                yield "  - " + _("and {count} more").format(count=format_integer(len(names) - NAMES_PER_NOTE))
 
 
 async def scan_folder(
@@ -78,16 +78,16 @@ async def scan_folder(
     paths = list(islice(_walk(scan, exclude), MAX_LISTED + 1))
     if len(paths) > MAX_LISTED:
         reason = _("The search stopped at this file, after {count} others.")
-        scan.skip(paths.pop(), reason.format(count=whole(MAX_LISTED)))
+        scan.skip(paths.pop(), reason.format(count=format_integer(MAX_LISTED)))
     over_limit = _("The demo takes at most {count} files and {size} MB.").format(
-        count=whole(max_files), size=whole(max_bytes // 1_000_000)
+        count=format_integer(max_files), size=format_integer(max_bytes // 1_000_000)
     )
     count = size = 0
-    for path in sorted(paths, key=lambda path: not has_text(path.name)):
+    for path in sorted(paths, key=lambda path: not is_indexable(path.name)):
         try:
-            checked = await inspect(path) if count < max_files else None
-        except BadFile as error:
-            scan.skip(path, error.what)
+            checked = await inspect_file(path) if count < max_files else None
+        except InvalidFileError as error:
+            scan.skip(path, error.message)
             continue
         if checked is None or size + checked.file.size > max_bytes:
             scan.skip(path, over_limit)
@@ -95,17 +95,17 @@ async def scan_folder(
             continue
         count, size = count + 1, size + checked.file.size
         section = folder_title(" / ".join(path.parent.relative_to(folder).parts))
-        scan.sections[section].append(NewMaterial(title_of(checked.file.name), (checked,)))
+        scan.sections[section].append(NewMaterial(title_from_file_name(checked.file.name), (checked,)))
         if checked.warning:
             scan.note(path, checked.warning)
-        if not has_text(checked.file.name):
+        if not is_indexable(checked.file.name):
             scan.note(path, _("Included, but the tutor cannot read this format yet. Export it as PDF."))
     return scan
 
 
 def folder_title(name: str) -> str:
     """Turn a folder's name into a valid title, or "" if it has no printable characters."""
-    return normal("".join(filter(str.isprintable, name)))[: limits.TITLE].strip()
+    return normalize_whitespace("".join(filter(str.isprintable, name)))[: limits.MAX_TITLE_LENGTH].strip()
 
 
 def _walk(scan: FolderScan, exclude: Path | None) -> Iterator[Path]:
@@ -113,16 +113,16 @@ def _walk(scan: FolderScan, exclude: Path | None) -> Iterator[Path]:
         reason = _("The folder cannot be read: {reason}.").format(reason=error.strerror)
         if Path(error.filename) == scan.folder:
             advice = _("Give --materials a folder that contains your course files.")
-            raise DemoError(reason, where=str(scan.folder), next_step=advice) from error
+            raise DemoError(reason, location=str(scan.folder), hint=advice) from error
         scan.skip(Path(error.filename), reason)
 
     def accept(path: Path, *, is_folder: bool) -> bool:
         if path.name.startswith((".", "~$")):  # "~$" marks Microsoft Office's hidden lock files
-            scan.skip(path, _("It is hidden."))
+            scan.skip(path, _("Hidden files are not included."))
         elif path == exclude:
             scan.skip(path, _("It is the demo's output folder."))
         elif is_folder and os.path.islink(path):  # noqa: PTH114  # Path.is_symlink raises PermissionError
-            scan.skip(path, _("It is a link to another place."))
+            scan.skip(path, _("Links and shortcuts are not supported."))
         else:
             return True
         return False
@@ -138,11 +138,11 @@ def derive_question(materials: Sequence[NewMaterial]) -> str:
 
     Blocks while subprocesses extract the text of up to `QUESTION_SOURCES` files, PDFs first.
     """
-    files = [file for material in materials for file in material.files if has_text(file.file.name)]
+    files = [file for material in materials for file in material.files if is_indexable(file.file.name)]
     topic = materials[0].title
     with tempfile.TemporaryDirectory() as cache:
         for file in sorted(files, key=lambda file: not file.pages)[:QUESTION_SOURCES]:
-            pages = extract(file.path, file.file.sha256, TextCache(Path(cache))).pages
+            pages = extract_text(file.path, file.file.sha256, TextCache(Path(cache))).pages
             if sentences := [sentence for page in pages.values() for sentence in _prose(page)]:
                 topic = sentences[len(sentences) // 2]
                 break
@@ -151,9 +151,9 @@ def derive_question(materials: Sequence[NewMaterial]) -> str:
 
 def _prose(page: str) -> Iterator[str]:
     """Yield medium-length sentences without their full stop, leaving out code, formulas and tables."""
-    text = lay_out(page)
+    text = mark_breaks(page)
     for start, end in split_sentences(text):
-        sentence = normal(text[start:end])
+        sentence = normalize_whitespace(text[start:end])
         is_complete = sentence.endswith((".", "。")) and not sentence[0].islower()
         if (
             is_complete

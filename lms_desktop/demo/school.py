@@ -1,4 +1,4 @@
-"""The demo's school: founded on the first seat, joined by the others, seeded with two courses and people."""
+"""Create the demo cluster and populate it with people, courses, submissions and discussions."""
 
 import asyncio
 import json
@@ -10,33 +10,33 @@ from pathlib import Path
 from typing import Any
 
 from lms_desktop.client import signin
-from lms_desktop.client.concurrency import for_each
+from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses import course, sources
-from lms_desktop.client.errors import SignInFailed
-from lms_desktop.client.files.documents import Slip
-from lms_desktop.client.files.roster import NewPerson
-from lms_desktop.client.grading import grading
+from lms_desktop.client.errors import SignInError
+from lms_desktop.client.files.printouts import PrintableInvitation
+from lms_desktop.client.files.roster_import import NewPerson
+from lms_desktop.client.grading import grades
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
-from lms_desktop.client.questions import questions, tutor
+from lms_desktop.client.questions import discussions, tutor
 from lms_desktop.client.session import Role, Session
+from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
-from lms_desktop.client.work import submit
-from lms_desktop.demo.seats import PATIENCE_S, DemoError, Seat, close_seats, make_seats
+from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode, close_nodes, create_demo_nodes
+from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.resources import resource
 from lms_desktop.school import deadlines, limits
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.courses import Course
+from lms_desktop.school.discussions import ThreadState
 from lms_desktop.school.materials import Material
-from lms_desktop.school.questions import QuestionState
-from lms_desktop.translation import _
 
 SCHOOL = "Harbour School"
 ZONE = "Europe/Oslo"
-SEATS = ("A", "B", "C")
-SIDE_BY_SIDE = 2
-"""People, or courses, made at once: small computers have two cores, and a passphrase's key takes 269 MB."""
+NODE_NAMES = ("A", "B", "C")
+SEED_CONCURRENCY = 2
+"""Small computers have two cores, and each key derivation needs 269 MB."""
 _POLL_S = 0.1
 
 ADMINISTRATOR = NewPerson("ines", "Ines Dahl", Role.ADMINISTRATOR)
@@ -50,159 +50,174 @@ STUDENTS = (
 
 @dataclass(frozen=True, slots=True)
 class DemoPerson:
-    """Somebody of the demo, with the passphrase that only they would know."""
+    """A demo account and its passphrase."""
 
     name: str
-    login: str
+    username: str
     role: Role
     passphrase: str = field(repr=False)
 
 
 class DemoSchool:
-    """Three machines and a school on them; what the seat chooser shows and does."""
+    """A school whose nodes all run on this computer. Used by the demo launcher and end-to-end tests."""
 
     def __init__(
         self,
         folder: Path,
-        names: tuple[str, ...] = SEATS,
+        names: tuple[str, ...] = NODE_NAMES,
         *,
         command: tuple[str, ...] | None = None,
         timeouts: ClientTimeouts = UNATTENDED,
     ) -> None:
         self.folder = folder
-        self.seats: tuple[Seat, ...] = make_seats(folder, names, command=command, timeouts=timeouts)
+        self.nodes: tuple[DemoNode, ...] = create_demo_nodes(
+            folder, names, command=command, timeouts=timeouts
+        )
         self.people: list[DemoPerson] = []
-        self.indexing_s = 60.0
+        self.index_timeout_s = 60.0
         """How long `seed` waits for the tutor's index before it skips the sample conversation."""
 
-    def seat(self, name: str) -> Seat:
-        """The seat of that name."""
-        return next(seat for seat in self.seats if seat.name == name)
+    def node(self, name: str) -> DemoNode:
+        """Return the node with this name."""
+        return next(node for node in self.nodes if node.name == name)
 
-    async def kill(self, seat: Seat) -> int | None:
-        """Cut the power of a machine; returns the process id."""
-        return await asyncio.to_thread(seat.kill)
+    async def kill(self, node: DemoNode) -> int | None:
+        """Kill a node to simulate a power cut. Returns its PID, or None if it was not running."""
+        return await asyncio.to_thread(node.kill)
 
-    async def restart(self, seat: Seat) -> None:
-        """Switch a machine on again and wait until it answers."""
-        await seat.restart()
+    async def restart(self, node: DemoNode) -> None:
+        """Start a stopped node and wait until it responds."""
+        await node.restart()
 
-    async def status(self, seat: Seat) -> str:
-        """What the machine is at present: off, starting, learner, voter, leader, ..."""
-        if not seat.alive:
+    async def status(self, node: DemoNode) -> str:
+        """Return "off", "starting" or the node's role, such as "learner", "voter" or "leader"."""
+        if not node.is_alive:
             return "off"
-        if not seat.link.connected:
+        if not node.link.connected:
             return "starting"
-        return (await seat.status(timeout_s=2.0)).role
+        return (await node.status(timeout_s=2.0)).role
 
     def close(self) -> None:
-        """Stop every machine."""
-        close_seats(self.seats)
+        """Stop all nodes."""
+        close_nodes(self.nodes)
 
-    async def begin(self) -> Session:
-        """Found the school on the first seat; its administrator can sign in there from then on."""
-        first = self.seats[0]
+    async def create(self) -> Session:
+        """Create the school on the first node and return the administrator's session."""
+        first = self.nodes[0]
         first.start()
-        await first.ready()
-        founded = await setup.create_school(
+        await first.wait_until_ready()
+        created = await setup.create_school(
             first.link,
             school=SCHOOL,
             zone=ZONE,
             administrator_name=ADMINISTRATOR.name,
-            administrator_login=ADMINISTRATOR.login,
+            administrator_username=ADMINISTRATOR.username,
             kit=self.folder / "recovery-kit.pdf",
             user_data=first.user_data,
         )
-        self._add(ADMINISTRATOR, founded.passphrase)
-        return founded.session
+        self._record_person(ADMINISTRATOR, created.passphrase)
+        return created.session
 
-    async def found(self) -> Session:
-        """Found the school on the first seat, let the others join, and wait until all vote."""
-        administrator = await self.begin()
-        await self._let_join(administrator)
+    async def create_cluster(self) -> Session:
+        """Create the school, wait until all nodes are voters and return the administrator's session."""
+        administrator = await self.create()
+        await self._join_other_nodes(administrator)
         return administrator
 
-    async def _let_join(self, administrator: Session) -> None:
-        others = self.seats[1:]
-        for seat in others:
-            seat.start()
-        file = await machines.make_provisioning(administrator, destination=self.folder / "provisioning.json")
-        await asyncio.gather(*(seat.ready() for seat in others))
-        joined = (setup.join_school(seat.link, provisioning=file, timeout_s=PATIENCE_S) for seat in others)
+    async def _join_other_nodes(self, administrator: Session) -> None:
+        others = self.nodes[1:]
+        for node in others:
+            node.start()
+        file = await machines.create_provisioning_file(
+            administrator, destination=self.folder / "provisioning.json"
+        )
+        await asyncio.gather(*(node.wait_until_ready() for node in others))
+        joined = (
+            setup.join_school(node.link, provisioning=file, timeout_s=DEMO_TIMEOUT_S) for node in others
+        )
         await asyncio.gather(*joined)
-        await wait_for_voters(self.seats)
+        await wait_for_voters(self.nodes)
 
-    async def seed(self, say: Callable[[str], None]) -> None:
-        """Fill the school: people of each role, two courses with their PDFs, work handed in and graded.
+    async def seed(self, on_progress: Callable[[str], None]) -> None:
+        """Create the school with sample people, courses, submissions and grades.
 
-        Whoever is one of `people` can sign in at once, while the rest comes; `say` is told what is next. The
-        other machines start last, so that the first window at A finds processors free. Raises ClientError.
+        Each person can sign in as soon as they appear in `people`. The other nodes start late to leave CPU
+        time for the first window.
+
+        Args:
+            on_progress: Receives a description of each stage.
+
+        Raises:
+            ClientError: A step failed or timed out.
         """
         joining: asyncio.Task[None] | None = None
         try:
-            say(_("Founding the school on machine A"))
-            administrator = await self.begin()
-            say(_("Adding people"))
+            on_progress(_("Creating the school on computer A"))
+            administrator = await self.create()
+            on_progress(_("Adding people"))
             instructor, students = await self.add_people(administrator)
-            say(_("Filling two courses; machines B and C join"))
-            joining = asyncio.create_task(self._join_and_read(administrator))
-            talked_of: dict[int, tuple[int, int]] = {}
+            on_progress(_("Creating courses and connecting computers B and C"))
+            joining = asyncio.create_task(self._join_and_host_tutor(administrator))
+            seeded: dict[int, tuple[int, int]] = {}
 
             async def fill(course: tuple[int, dict[str, Any]]) -> None:
-                talked_of[course[0]] = await self._seed_course(instructor, students, *course)
+                seeded[course[0]] = await self._seed_course(instructor, students, *course)
 
-            await for_each(enumerate(sample_courses(), start=1), fill, at_once=SIDE_BY_SIDE)
+            await run_concurrently(enumerate(sample_courses(), start=1), fill, limit=SEED_CONCURRENCY)
             await joining
-            say(_("The tutor reads the pages; questions are asked and answered"))
-            await talk(instructor, students, *talked_of[1], self.indexing_s)
+            on_progress(_("Indexing materials and adding sample discussions"))
+            await seed_discussions(instructor, students, *seeded[1], self.index_timeout_s)
             for session in (administrator, instructor, *students):
                 session.sign_out()
         except TimeoutError as error:
             raise DemoError(
-                _("The machines took too long to get ready."),
-                next_step=_("Close other programs that keep this computer busy, and start the demo again."),
+                _("The computers took too long to start."),
+                hint=_("Close other programs and start the demo again."),
             ) from error
         finally:
             if joining is not None:
                 joining.cancel()
 
-    async def _join_and_read(self, administrator: Session) -> None:
-        """Let the others join. The second reads the courses for all: three that do keep one computer busy."""
-        await self._let_join(administrator)
-        page = await machines.machines_page(administrator, ask_tutor=False)
-        for seat in self.seats[1:2]:
-            host = next(row.machine for row in page.machines if row.name == seat.name)
-            await machines.set_gpu_host(administrator, machine=host, on=True)
+    async def _join_and_host_tutor(self, administrator: Session) -> None:
+        """Join the other nodes and host the tutor on the second, so that only one indexes the courses."""
+        await self._join_other_nodes(administrator)
+        page = await machines.load_overview(administrator, include_tutors=False)
+        for node in self.nodes[1:2]:
+            host = next(row.machine for row in page.machines if row.name == node.name)
+            await machines.set_gpu_host(administrator, machine=host, enabled=True)
 
     async def add_people(self, administrator: Session) -> tuple[Session, list[Session]]:
-        """Add the instructor and the students, and sign them in at the first seat."""
+        """Add the instructor and the students, and return their sessions on the first node."""
         sessions: dict[str, Session] = {}
 
         async def add(person: NewPerson) -> None:
-            slip = await people.add_person(administrator, person=person)
-            sessions[person.login] = await self.first_sign_in(self.seats[0], slip)
+            invitation = await people.add_person(administrator, person=person)
+            sessions[person.username] = await self.first_sign_in(self.nodes[0], invitation)
 
-        await for_each((INSTRUCTOR, *STUDENTS), add, at_once=SIDE_BY_SIDE)
-        return sessions[INSTRUCTOR.login], [sessions[student.login] for student in STUDENTS]
+        await run_concurrently((INSTRUCTOR, *STUDENTS), add, limit=SEED_CONCURRENCY)
+        return sessions[INSTRUCTOR.username], [sessions[student.username] for student in STUDENTS]
 
-    async def first_sign_in(self, seat: Seat, slip: Slip) -> Session:
-        """Use a slip at a seat, once it has reached that machine; the person is then one of `people`.
+    async def first_sign_in(self, node: DemoNode, invitation: PrintableInvitation) -> Session:
+        """Accept an invitation on a node, retrying until it has replicated, and add the user to `people`.
 
-        Raises SignInFailed when it does not work there.
+        Raises:
+            SignInError: The invitation was still not accepted at the timeout.
         """
-        give_up = time.monotonic() + PATIENCE_S
+        deadline = time.monotonic() + DEMO_TIMEOUT_S
         while True:
             try:
-                return await self._use_slip(seat, slip)
-            except SignInFailed:
-                if time.monotonic() > give_up:
+                return await self._accept_invitation(node, invitation)
+            except SignInError:
+                if time.monotonic() > deadline:
                     raise
             await asyncio.sleep(_POLL_S)
 
-    async def _use_slip(self, seat: Seat, slip: Slip) -> Session:
-        first = await signin.open_invitation(seat.link, words=slip.words, user_data=seat.user_data)
+    async def _accept_invitation(self, node: DemoNode, invitation: PrintableInvitation) -> Session:
+        first = await signin.open_invitation(node.link, code=invitation.code, user_data=node.user_data)
         session = await first.publish()
-        self._add(NewPerson(slip.login, slip.name, slip.role), first.passphrase)
+        self._record_person(
+            NewPerson(invitation.username, invitation.name, invitation.role), first.passphrase
+        )
         return session
 
     async def _seed_course(
@@ -210,25 +225,27 @@ class DemoSchool:
         instructor: Session,
         students: list[Session],
         number: int,
-        text: dict[str, Any],
+        spec: dict[str, Any],
     ) -> tuple[int, int]:
-        """Fill one course; returns its reference, and that of its first assignment."""
-        code = f"{''.join(word[0] for word in text['title'].split()).upper()}-{number}"
-        made = (await course.create_course(instructor, Course(text["title"], code, text["text"]))).made
-        everyone = tuple(student.person.number for student in students)
-        await course.enrol(instructor, course=made, students=everyone)
-        for material in text["materials"]:
+        """Populate one course and return the IDs of the course and its first assignment."""
+        code = f"{''.join(word[0] for word in spec['title'].split()).upper()}-{number}"
+        course_id = (
+            await course.create_course(instructor, Course(spec["title"], code, spec["text"]))
+        ).record_id
+        student_ids = tuple(student.person.number for student in students)
+        await course.enrol(instructor, course=course_id, students=student_ids)
+        for material in spec["materials"]:
             await course.add_material(
                 instructor,
-                course=made,
+                course=course_id,
                 content=Material(material["title"]),
                 paths=[resource("courses", material["file"])],
             )
         assignments = []
-        for place, assignment in enumerate(text["assignments"]):
+        for index, assignment in enumerate(spec["assignments"]):
             sent = await course.add_assignment(
                 instructor,
-                course=made,
+                course=course_id,
                 paths=[resource("courses", assignment["file"])],
                 content=Assignment(
                     assignment["title"],
@@ -239,53 +256,54 @@ class DemoSchool:
                     assignment["points"] * 100,
                 ),
             )
-            assignments.append(sent.made)
+            assignments.append(sent.record_id)
             for student, sample in zip(students, assignment["samples"], strict=False):
-                await hand_in(student, sent.made, resource("courses", sample))
-            if number == 1 and place == 0:
-                await self._grade_one(instructor, sent.made, students[0])
-        return made, assignments[0]
+                await submit_file(student, sent.record_id, resource("courses", sample))
+            if number == 1 and index == 0:
+                await self._grade_sample(instructor, sent.record_id, students[0])
+        return course_id, assignments[0]
 
-    async def _grade_one(self, instructor: Session, assignment: int, student: Session) -> None:
-        room = await grading.grading_room(instructor, assignment=assignment)
-        row = next(row for row in room.rows if row.student == student.person.number)
-        await grading.save_draft(
+    async def _grade_sample(self, instructor: Session, assignment: int, student: Session) -> None:
+        roster = await grades.load_grading_roster(instructor, assignment=assignment)
+        row = next(row for row in roster.rows if row.student == student.person.number)
+        await grades.save_grade_draft(
             instructor,
             assignment=assignment,
             row=row,
-            points=room.row.content.points * 9 // 10,
+            points=roster.row.content.points * 9 // 10,
             feedback="A clear trace. In question 2 say why the loop ends.",
         )
-        preview = await grading.release_preview(instructor, assignment=assignment)
-        await grading.release(instructor, preview=preview)
+        preview = await grades.preview_release(instructor, assignment=assignment)
+        await grades.release_grades(instructor, preview=preview)
 
-    def _add(self, person: NewPerson, passphrase: str) -> None:
-        self.people.append(DemoPerson(person.name, person.login, person.role, passphrase))
-
-
-async def hand_in(session: Session, assignment: int, path: Path) -> None:
-    """Hand in a file as a student and wait until it is accepted."""
-    checked = await submit.check(session, assignment=assignment, paths=[path])
-    item = await submit.submit(session, assignment=assignment, checked=checked)
-    await submit.follow(session, item=item, until=ItemState.ACCEPTED)
+    def _record_person(self, person: NewPerson, passphrase: str) -> None:
+        self.people.append(DemoPerson(person.name, person.username, person.role, passphrase))
 
 
-async def wait_for_voters(seats: tuple[Seat, ...], *, timeout_s: float = PATIENCE_S) -> None:
-    """Wait until all machines vote, one of them leads, and all know which. Raises TimeoutError."""
+async def submit_file(session: Session, assignment: int, path: Path) -> None:
+    """Submit a file as a student and wait until it is accepted."""
+    checked = await submit.prepare_submission(session, assignment=assignment, paths=[path])
+    item = await submit.submit_files(session, assignment=assignment, prepared=checked)
+    await submit.wait_for_submission(session, item=item, until=ItemState.ACCEPTED)
+
+
+async def wait_for_voters(nodes: tuple[DemoNode, ...], *, timeout_s: float = DEMO_TIMEOUT_S) -> None:
+    """Wait until all nodes are voters and agree on the leader. Raises TimeoutError after `timeout_s`."""
     async with asyncio.timeout(timeout_s):
         while True:
-            roles = [await seat.status() for seat in seats]
-            leading = [status for status in roles if status.role == "leader"]
-            if len(leading) == 1 and all(
-                status.role in ("leader", "voter") and status.leader == leading[0].leader for status in roles
+            statuses = [await node.status() for node in nodes]
+            leaders = [status for status in statuses if status.role == "leader"]
+            if len(leaders) == 1 and all(
+                status.role in ("leader", "voter") and status.leader == leaders[0].leader
+                for status in statuses
             ):
                 return
             await asyncio.sleep(_POLL_S)
 
 
 def due_in_days(days: int, clock: str) -> int:
-    """A due time in UTC ms: so many days from today at a clock time of the school."""
-    today = datetime.now(deadlines.zone(ZONE)).date()
+    """Return Unix milliseconds for the time `clock` ("HH:MM", school time zone) `days` from today."""
+    today = datetime.now(deadlines.load_zone(ZONE)).date()
     hour, minute = map(int, clock.split(":"))
     at = datetime.combine(today + timedelta(days=days), datetime.min.time()).replace(hour=hour, minute=minute)
     return deadlines.from_local(at, ZONE)
@@ -298,74 +316,80 @@ def sample_courses() -> list[dict[str, Any]]:
     return courses
 
 
-# --- what was asked: the tutor, and the instructor, who has answered all but one ---
+# Sample questions
 
-ASKED = "Why does the range never shrink if I write low = middle?"
-UNANSWERED = "I see now why it never ends, but which of the two lines do I change in question 2?"
-TO_ONE = "My list has an even number of elements. Which one is the middle?"
+TUTOR_QUESTION = "Why does the range never shrink if I write low = middle?"
+UNANSWERED_QUESTION = "I see now why it never ends, but which of the two lines do I change in question 2?"
+PRIVATE_QUESTION = "My list has an even number of elements. Which one is the middle?"
 REPLY = "Either works if you stay with it; the chapter takes the lower one. See the page."
-TO_ALL = "Do we lose points for a trace written by hand?"
+PUBLIC_QUESTION = "Do we lose points for a trace written by hand?"
 CLASS_TITLE = "May the trace be written by hand?"
-CLASS_ANSWER = "Yes. Scan or photograph it so that every number can be read, and hand in one PDF."
+CLASS_ANSWER = "Yes. Scan or photograph it so that every number is legible, and submit one PDF."
 
 
-async def talk(
-    instructor: Session, students: list[Session], course: int, assignment: int, indexing_s: float
+async def seed_discussions(
+    instructor: Session, students: list[Session], course: int, assignment: int, index_timeout_s: float
 ) -> None:
-    """Ask and answer on an assignment of a course: the tutor once, the instructor three times."""
+    """Create one tutor conversation and three discussion threads, one of them unanswered."""
     mia, yusuf, zofia = students[:3]
-    to_one = await questions.ask_instructor(yusuf, course=course, assignment=assignment, text=TO_ONE)
-    to_all = await questions.ask_instructor(zofia, course=course, assignment=assignment, text=TO_ALL)
-    await _arrived(instructor, course, 2)
-    first = (await sources.documents(instructor, course=course))[0]
+    private_thread = await discussions.ask_instructor(
+        yusuf, course=course, assignment=assignment, text=PRIVATE_QUESTION
+    )
+    public_thread = await discussions.ask_instructor(
+        zofia, course=course, assignment=assignment, text=PUBLIC_QUESTION
+    )
+    await _wait_for_threads(instructor, course, 2)
+    first = (await sources.list_documents(instructor, course=course))[0]
     page = sources.Source(first.document, 2, "")
-    await questions.reply(instructor, question=to_one.made, text=REPLY, pages=(page,))
-    await questions.answer_class(
+    await discussions.post_reply(instructor, question=private_thread.record_id, text=REPLY, pages=(page,))
+    await discussions.publish_class_answer(
         instructor,
         course=course,
         assignment=assignment,
-        question=to_all.made,
+        question=public_thread.record_id,
         title=CLASS_TITLE,
         text=CLASS_ANSWER,
     )
     try:
-        conversation, pages = await _ask_tutor(mia, course, assignment, indexing_s)
-    except TimeoutError:  # a slow computer: the tutor goes on reading, and the school opens without that
+        conversation, pages = await _ask_tutor(mia, course, assignment, index_timeout_s)
+    except TimeoutError:  # indexing is slow; skip the sample conversation
         conversation, pages = None, ()
-    await questions.ask_instructor(
+    await discussions.ask_instructor(
         mia,
         course=course,
         assignment=assignment,
-        text=UNANSWERED,
+        text=UNANSWERED_QUESTION,
         conversation=conversation,
         pages=pages,
     )
 
 
-async def _arrived(instructor: Session, course: int, count: int) -> None:
-    async with asyncio.timeout(PATIENCE_S):
+async def _wait_for_threads(instructor: Session, course: int, count: int) -> None:
+    async with asyncio.timeout(DEMO_TIMEOUT_S):
         while True:
-            cards = await questions.course_questions(instructor, course=course)
-            if sum(card.state is QuestionState.UNANSWERED for card in cards) == count:
+            cards = await discussions.list_course_threads(instructor, course=course)
+            if sum(card.state is ThreadState.UNANSWERED for card in cards) == count:
                 return
             await asyncio.sleep(_POLL_S)
 
 
 async def _ask_tutor(
-    student: Session, course: int, assignment: int, indexing_s: float
+    student: Session, course: int, assignment: int, index_timeout_s: float
 ) -> tuple[bytes | None, tuple[sources.Source, ...]]:
-    """Ask once the course has been read; returns conversation and quoted pages.
+    """Wait for indexing, ask the sample question and return the conversation ID and cited pages.
 
-    There are none where the tutor cannot run. Raises TimeoutError if indexing exceeds `indexing_s`.
+    Returns (None, ()) if the tutor is unavailable. Raises TimeoutError if indexing takes too long.
     """
-    async with asyncio.timeout(indexing_s):
-        while (state := (await tutor.state(student, course=course)).state) != "ready":
+    async with asyncio.timeout(index_timeout_s):
+        while (state := (await tutor.get_tutor_state(student, course=course)).state) != "ready":
             if state == "down":
                 return None, ()
             await asyncio.sleep(_POLL_S)
-    conversation = tutor.new_conversation()
-    asking = tutor.ask(student, course=course, assignment=assignment, conversation=conversation, text=ASKED)
-    async for update in asking:
+    conversation = tutor.new_conversation_id()
+    updates = tutor.ask(
+        student, course=course, assignment=assignment, conversation=conversation, text=TUTOR_QUESTION
+    )
+    async for update in updates:
         if isinstance(update, tutor.TutorAnswered):
-            return conversation, update.exchange.sources[: limits.CITATIONS]
+            return conversation, update.exchange.sources[: limits.MAX_CITATIONS]
     return None, ()

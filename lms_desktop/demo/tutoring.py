@@ -13,11 +13,11 @@ from lms_desktop.client.questions import safety, tutor
 from lms_desktop.client.questions.exchanges import Exchange
 from lms_desktop.client.session import Session
 from lms_desktop.demo.console import report
-from lms_desktop.demo.seats import DemoError, Seat
-from lms_desktop.processes import child_command
-from lms_desktop.translation import _
-from lms_desktop.trust.asks import Verdict
-from lms_desktop.tutor.published import MINILM, MINILM_FOLDER
+from lms_desktop.demo.nodes import DemoError, DemoNode
+from lms_desktop.i18n import _
+from lms_desktop.system.subprocesses import subprocess_command
+from lms_desktop.trust.tutor_messages import AnswerStatus
+from lms_desktop.tutor.model_catalog import MINILM, MINILM_FOLDER
 
 INDEX_TIMEOUT_S = 600.0
 PROGRESS_S = 10.0
@@ -34,14 +34,14 @@ def encoder_advice() -> str:
     """Say how to download the encoder, with a command that works without activating the environment."""
     join = subprocess.list2cmdline if os.name == "nt" else shlex.join
     advice = _("The tutor is unavailable because its encoder is not installed. To add it later, run:")
-    return f"{advice}\n  {join(child_command('tutor', 'get', MINILM.name))}"
+    return f"{advice}\n  {join(subprocess_command('tutor', 'get', MINILM.name))}"
 
 
-async def host_tutor(administrator: Session, seat: Seat) -> None:
+async def host_tutor(administrator: Session, node: DemoNode) -> None:
     """Make one node the tutor's host, so that the others do not index the course as well."""
-    machine = (await seat.link.hello()).machine
+    machine = (await node.link.hello()).machine
     assert machine is not None
-    await machines.set_gpu_host(administrator, machine=machine, on=True)
+    await machines.set_gpu_host(administrator, machine=machine, enabled=True)
 
 
 async def ask_tutor(student: Session, course: int, question: str) -> Exchange:
@@ -55,25 +55,25 @@ async def ask_tutor(student: Session, course: int, question: str) -> Exchange:
     await _wait_for_index(student, course)
     report(_("Question: {question}").format(question=question), indent=1)
     at_risk = asyncio.Event()
-    await safety.check(student, question, at_risk.set)
+    await safety.check_message(student, question, at_risk.set)
     if at_risk.is_set():
-        report(safety.help_text(student), indent=1)
+        report(safety.get_safety_message(student), indent=1)
     exchange = await _ask(student, course, question, confirmed=False)
-    if exchange.verdict is Verdict.BORDERLINE:
+    if exchange.status is AnswerStatus.BORDERLINE:
         report(_("The tutor asks whether this is about the course, and the student confirms."), indent=1)
         exchange = await _ask(student, course, question, confirmed=True)
-    if not at_risk.is_set() or exchange.verdict is Verdict.ANSWERED:
+    if not at_risk.is_set() or exchange.status is AnswerStatus.ANSWERED:
         _print_answer(exchange)
     return exchange
 
 
 async def _wait_for_index(student: Session, course: int) -> None:
-    total = len(await sources.documents(student, course=course))
+    total = len(await sources.list_documents(student, course=course))
     started = reported = time.monotonic()
     while True:
-        state = await tutor.state(student, course=course)
+        state = await tutor.get_tutor_state(student, course=course)
         if state.state == "down":
-            raise DemoError(state.words)
+            raise DemoError(state.message)
         if state.state == "ready" and state.total >= total:
             break
         now = time.monotonic()
@@ -85,26 +85,26 @@ async def _wait_for_index(student: Session, course: int) -> None:
             progress = _("Indexing: {done} of {total} documents").format(done=state.done, total=total)
             report(f"{progress} ({now - started:.0f} s)", indent=1)
         await asyncio.sleep(POLL_S)
-    if state.words:  # which documents it could not read, and why
-        report(textwrap.fill(state.words, LINE_WIDTH), indent=1)
+    if state.message:  # which documents it could not read, and why
+        report(textwrap.fill(str(state.message), LINE_WIDTH), indent=1)
 
 
 async def _ask(student: Session, course: int, question: str, *, confirmed: bool) -> Exchange:
-    asking = tutor.ask(
-        student, course=course, conversation=tutor.new_conversation(), text=question, confirmed=confirmed
+    updates = tutor.ask(
+        student, course=course, conversation=tutor.new_conversation_id(), text=question, confirmed=confirmed
     )
-    result = [update async for update in asking][-1]
+    result = [update async for update in updates][-1]
     if isinstance(result, tutor.TutorAnswered):
         return result.exchange
-    raise DemoError(result.words if isinstance(result, tutor.TutorFailed) else _("The tutor is busy."))
+    raise DemoError(result.message if isinstance(result, tutor.TutorFailed) else _("The tutor is busy."))
 
 
 def _print_answer(exchange: Exchange) -> None:
     if exchange.records is not None:
         report("\n".join(exchange.records.lines), indent=1)
-    elif exchange.text and (not exchange.extractive or not exchange.sources):
+    elif exchange.text and (not exchange.is_extractive or not exchange.sources):
         report(textwrap.fill(exchange.text, LINE_WIDTH), indent=1)
-    elif exchange.verdict is not Verdict.ANSWERED:
+    elif exchange.status is not AnswerStatus.ANSWERED:
         report(_("The tutor declined the question. {reason}").format(reason=exchange.reason), indent=1)
         return
     elif exchange.reason:
@@ -112,5 +112,5 @@ def _print_answer(exchange: Exchange) -> None:
     if exchange.sources:
         report(_("Answer, quoted from the course:"), indent=1)
     for number, source in enumerate(exchange.sources, start=1):
-        report(f"[{number}] {source.place}", indent=1)
+        report(f"[{number}] {source.location}", indent=1)
         report(textwrap.fill(source.quote, LINE_WIDTH), indent=2)

@@ -1,1 +1,1 @@
-"""`lms-desktop doctor`: what is right and wrong with this machine, each finding with its fix."""
+"""Health checks for `lms-desktop doctor`. Each finding comes with a suggested fix."""

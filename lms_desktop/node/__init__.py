@@ -1,1 +1,1 @@
-"""The node: one process per machine that keeps the school's ledger together with the other machines."""
+"""The node: a background process on each machine that replicates the school's ledger."""

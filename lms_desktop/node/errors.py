@@ -1,70 +1,70 @@
-"""What keeps a node from starting or serving, in words for the person who runs it."""
+"""Errors that prevent a node from starting or from serving a request."""
 
-from lms_desktop.errors import PlainError
+from lms_desktop.errors import Text, UserFacingError
 
 
-class NodeError(PlainError):
-    """`code` is the error in a word, for programs; `exit_status` the process's that ends by it."""
+class NodeError(UserFacingError):
+    """Base class for node errors, with a machine-readable `code` and a process `exit_status`."""
 
     code = "unavailable"
     exit_status = 1
 
 
-class NeedsMending(NodeError):
-    """Starting the node again helps nothing before somebody did something (EX_CONFIG of sysexits)."""
+class NodeConfigError(NodeError):
+    """An error that needs manual intervention, so restarting will not help (EX_CONFIG in sysexits.h)."""
 
     exit_status = 78
 
 
-class NetworkFolder(NeedsMending):
-    """The data folder lies on a network file system."""
+class NetworkDirectoryError(NodeConfigError):
+    """The data directory is on a network file system."""
 
 
-class RoamingFolder(NeedsMending):
-    """The data folder lies in a profile that Windows copies from machine to machine."""
+class RoamingProfileError(NodeConfigError):
+    """The data directory is in a Windows roaming profile."""
 
 
-class FolderInUse(NodeError):
-    """Another node runs on this data folder."""
+class DirectoryLockedError(NodeError):
+    """Another node has locked the data directory."""
 
 
-class IdentityUnreadable(NeedsMending):
+class KeyFileError(NodeConfigError):
     """`machine.key` exists but cannot be used."""
 
 
-class SchoolFileUnreadable(NeedsMending):
+class ClusterFileError(NodeConfigError):
     """`school.json` exists but cannot be used."""
 
 
-class LedgerUnreadable(NeedsMending):
-    """The ledger's first entry, which names the school, was altered on this disk."""
+class GenesisCorruptError(NodeConfigError):
+    """The first log entry, which identifies the cluster, is corrupt."""
 
 
-class OtherSchool(NeedsMending):
-    """The database belongs to another school than the one this machine is told to serve."""
+class ClusterMismatchError(NodeConfigError):
+    """The database or genesis does not match this machine or its configured cluster."""
 
 
-class NewerDatabase(NeedsMending):
+class DatabaseTooNewError(NodeConfigError):
     """The database was written by a newer version."""
 
 
-class DiskFull(NodeError):
+class DiskFullError(NodeError):
     """The disk that holds the data folder is full."""
 
     code = "disk_full"
 
 
-class PortInUse(NodeError):
+class PortInUseError(NodeError):
     """An address of this node cannot be bound."""
 
 
-class RequestRefused(NodeError):
-    """What somebody asked is not done; `code` says why in a word (PROTOCOL.md lists them)."""
+class RequestRejectedError(NodeError):
+    """A request was rejected. The protocol documentation lists the values of `code`."""
 
-    def __init__(self, code: str, what: str, *, where: str = "", next_step: str = "") -> None:
-        super().__init__(what, where=where, next_step=next_step)
+    def __init__(self, code: str, message: Text, *, location: str = "", hint: Text = "") -> None:
+        super().__init__(message, location=location, hint=hint)
         self.code = code
 
 
-class PeerError(RequestRefused):
-    """A request to another machine failed: unreachable, refused, or no answer in time."""
+class PeerError(RequestRejectedError):
+    """A request to a peer was rejected, timed out or could not be delivered."""

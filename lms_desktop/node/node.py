@@ -1,4 +1,4 @@
-"""A node: opens what lies in its data folder, founds or joins a school, serves it, shuts down in order."""
+"""Node startup and shutdown: open the data directory, create or join a cluster, and serve apps."""
 
 import asyncio
 import contextlib
@@ -12,220 +12,235 @@ import zmq
 
 from lms_desktop import __version__
 from lms_desktop.config import PROVISIONING_FILE
-from lms_desktop.logs import FOLDER, NODE_LOG
-from lms_desktop.node.errors import NodeError, OtherSchool, PeerError, RequestRefused
-from lms_desktop.node.links import school_file
-from lms_desktop.node.links.admission import Admission
-from lms_desktop.node.links.flood import Flood
-from lms_desktop.node.links.local import LocalServer
-from lms_desktop.node.links.school_file import SchoolFile, ThisMachine
-from lms_desktop.node.links.sockets import Context
-from lms_desktop.node.links.transport import PeerLinks
-from lms_desktop.node.machine.alarms import raised
-from lms_desktop.node.machine.folder import DataFolder, replace_file
-from lms_desktop.node.machine.lifecycle import Lifecycle, State, WrongState
-from lms_desktop.node.machine.runs import RunBook
+from lms_desktop.errors import as_text, translatable
+from lms_desktop.node.bootstrap import NodeState, bootstrap_cluster, open_node_state
+from lms_desktop.node.cluster_member import ClusterMember
+from lms_desktop.node.errors import ClusterMismatchError, NodeError, PeerError, RequestRejectedError
+from lms_desktop.node.machine.alarms import make_alarm
+from lms_desktop.node.machine.boots import BootRegistry
+from lms_desktop.node.machine.data_dir import DataDirectory, write_atomically
+from lms_desktop.node.machine.lifecycle import InvalidMachineStateError, Lifecycle, MachineState
 from lms_desktop.node.membership import guest
-from lms_desktop.node.membership.joining import (
-    RETRY_S,
-    Pass,
+from lms_desktop.node.membership.join import (
+    JOIN_RETRY_DELAY_S,
+    JoinCredentials,
+    delete_provisioning,
+    discover_seeds,
     find_provisioning,
-    join_school,
-    moved_seeds,
+    join_cluster,
     parse_provisioning,
-    use_up_provisioning,
 )
-from lms_desktop.node.options import Options
-from lms_desktop.node.records import Records, found_school, open_records
-from lms_desktop.node.recovery.aside import (
-    ask_to_set_aside,
-    may_join_again,
-    set_aside_if_asked,
-    take_up_work,
+from lms_desktop.node.options import NodeOptions
+from lms_desktop.node.recovery.archive import (
+    archive_if_scheduled,
+    consume_rejoin_permit,
+    restore_archived_outbox,
+    schedule_rejoin,
 )
-from lms_desktop.node.recovery.restoring import Restoring
-from lms_desktop.node.school_node import SchoolNode
+from lms_desktop.node.recovery.restore import RestoreService
+from lms_desktop.node.transport import cluster_file
+from lms_desktop.node.transport.authenticator import Authenticator
+from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
+from lms_desktop.node.transport.flood_guard import FloodGuard
+from lms_desktop.node.transport.local_server import LocalServer
+from lms_desktop.node.transport.peer_transport import PeerTransport
+from lms_desktop.node.transport.sockets import Context
 from lms_desktop.protocol import local
 from lms_desktop.protocol.alarms import Alarm
-from lms_desktop.protocol.local import PROTOCOLS, NodeStatus, RaisedAlarm, StatusChanged
-from lms_desktop.protocol.peers import Sighting
-from lms_desktop.school import rulebook
-from lms_desktop.school.people import Role, person_key
-from lms_desktop.translation import N_
-from lms_desktop.trust.envelope import ZERO, Envelope, make_payload
+from lms_desktop.protocol.local import PROTOCOLS, ActiveAlarm, NodeStatus, StatusChanged
+from lms_desktop.protocol.peers import PeerObservation
+from lms_desktop.school import rules
+from lms_desktop.school.people import Role, active_signing_key
+from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
+from lms_desktop.trust.envelope import ZERO_HASH, Envelope, encode_payload
 from lms_desktop.trust.genesis import FIRST_MACHINE, FirstMachine, Genesis
-from lms_desktop.trust.signed import Order
+from lms_desktop.trust.signed import SignedRequest
 
 MAX_SOCKETS = 8192
-"""ZeroMQ's own limit, 1,023, is too low where a voter speaks to hundreds of machines."""
+"""ZeroMQ's default limit of 1,023 is too low for a voter with hundreds of peers."""
 _log = logging.getLogger(__name__)
 
 
 class Node:
-    """One run of a machine's node; `run` returns when its `lifecycle` ends it."""
+    """One boot of a node, which may or may not belong to a cluster yet."""
 
-    def __init__(self, options: Options) -> None:
+    def __init__(self, options: NodeOptions) -> None:
         self._options = options
         self._clock = options.clock
         self._loop = asyncio.get_running_loop()
-        self._school: SchoolFile | None = None
-        self._part: SchoolNode | None = None
-        self._joining: asyncio.Task[None] | None = None
-        self._refused: tuple[RaisedAlarm, ...] = ()
-        """Why it has not joined yet."""
+        self._cluster: ClusterInfo | None = None
+        self._member: ClusterMember | None = None
+        self._join_task: asyncio.Task[None] | None = None
+        self._join_alarms: tuple[ActiveAlarm, ...] = ()
+        """Why the last attempt to join failed."""
         self.machine_name = options.name
         self.lifecycle = Lifecycle()
 
-    # --- the way up and down ---
+    # --- Startup and shutdown ---
 
-    async def run(self, ready: Callable[[], None]) -> None:
-        """Start, say that it is `ready`, serve until the run is over, shut down. Raises NodeError
-        where it cannot start."""
+    async def run(self, on_ready: Callable[[], None]) -> None:
+        """Start up, call `on_ready`, and serve until `lifecycle` requests a shutdown.
+
+        Raises:
+            NodeError: The node could not start or hit a fatal error.
+        """
         async with contextlib.AsyncExitStack() as stack:
-            folder = DataFolder.open(self._options.data)
+            folder = DataDirectory.open(self._options.data)
             stack.callback(folder.close)
             self._folder = folder.path
-            set_aside_if_asked(self._folder)
-            joined = (self._folder / school_file.FILE).exists()
-            self._provision = find_provisioning(self._folder, self._options.provision, joined=joined)
-            if self._provision is not None and self._provision.guest:
-                guest.forget_earlier_run(self._folder)
-            records = open_records(self._folder, self._provision, self._clock.utc_ms(), stack)
-            self.identity, self._storage, self._ledger = records.identity, records.storage, records.ledger
+            archive_if_scheduled(self._folder)
+            joined = (self._folder / cluster_file.CLUSTER_FILE).exists()
+            self._provisioning = find_provisioning(self._folder, self._options.provision, has_joined=joined)
+            if self._provisioning is not None and self._provisioning.guest:
+                guest.clear_stale_identity(self._folder)
+            state = open_node_state(self._folder, self._provisioning, self._clock.utc_ms(), stack)
+            self.identity, self._storage, self._ledger = state.identity, state.storage, state.ledger
             self._listen(stack)
-            self._server.announce()
-            self._begin(records)
+            self._server.write_link_file()
+            self._resume_or_join(state)
             gc.freeze()
-            _log.info("node started: machine %s, listening on %s:%d", self.machine, *self._links.place[:2])
-            ready()
-            await self.lifecycle.over()
-            _log.info("node stops")
+            _log.info(
+                "node started: machine %s, listening on %s:%d", self.machine, *self._transport.address[:2]
+            )
+            on_ready()
+            await self.lifecycle.wait_for_stop()
+            _log.info("node stopping")
         failure = self.lifecycle.failure
         if failure is not None:
             raise NodeError(
-                f"The node had to stop: {failure}",
-                where=str(self._folder / FOLDER / NODE_LOG),
-                next_step=N_("Start it again; if it stops again, keep this file for support."),
+                f"The background service stopped unexpectedly: {failure}",
+                location=str(self._folder / LOG_FOLDER / NODE_LOG),
+                hint=translatable("Restart the service. If it stops again, send this file to support."),
             ) from failure
 
     def _listen(self, stack: contextlib.AsyncExitStack) -> None:
         context: Context = zmq.Context()
         context.set(zmq.MAX_SOCKETS, MAX_SOCKETS)
         stack.callback(context.destroy, linger=0)
-        admission = Admission(context, self._loop, self._clock.utc_ms)
-        stack.callback(admission.close)
-        self._links = PeerLinks(
+        authenticator = Authenticator(context, self._loop, self._clock.utc_ms)
+        stack.callback(authenticator.close)
+        self._transport = PeerTransport(
             context,
-            admission,
+            authenticator,
             self.identity,
             self._clock.utc_ms,
-            RunBook.load(self._folder),
+            BootRegistry.load(self._folder),
             timeouts=self._options.timeouts,
         )
-        stack.push_async_callback(self._links.close)
+        stack.push_async_callback(self._transport.close)
         host = self._options.host or "0.0.0.0"
-        self._links.listen(
+        self._transport.listen(
             f"tcp://{host}:{self._options.port or '*'}",
             f"tcp://{host}:{self._options.files_port or '*'}",
-            self._options.locate(),
+            self._options.advertised_host(),
         )
         self._server = LocalServer(context, self._loop, self.identity.curve, self._folder)
         stack.push_async_callback(self._server.close)
-        stack.push_async_callback(Flood(self._links, self._server, self.lifecycle.fail).close)
-        self._answer_apps()
-        Restoring(
+        stack.push_async_callback(FloodGuard(self._transport, self._server, self.lifecycle.fail).close)
+        self._register_handlers()
+        RestoreService(
             self._storage,
             self._ledger,
             self.identity,
             self._server,
             self._clock,
             self.lifecycle,
-            self._enter,
+            self._start_member,
         )
-        stack.push_async_callback(self._leave)
+        stack.push_async_callback(self._stop_member)
 
-    def _begin(self, records: Records) -> None:
-        """Go on with the school that this machine has, or join the one that it was given a file for."""
-        if records.school is not None and records.former is not None:
-            self._start_joining(Pass.by_former_key(records.school, records.former))
-        elif records.school is not None:
-            self._enter(records.school)
-        elif self._provision is not None:
-            self._start_joining(Pass.by_token(self._provision), guest=self._provision.guest)
-        elif self._storage.last_index:  # the ledger of a school that does not know this machine's key
-            self.lifecycle.become(State.LEFT_BEHIND)
+    def _resume_or_join(self, state: NodeState) -> None:
+        """Resume as a member of the stored cluster, or join the one in the provisioning file."""
+        if state.cluster is not None and state.cloned_identity is not None:
+            self._start_joining(JoinCredentials.from_cloned_identity(state.cluster, state.cloned_identity))
+        elif state.cluster is not None:
+            self._start_member(state.cluster)
+        elif self._provisioning is not None:
+            self._start_joining(
+                JoinCredentials.from_provisioning(self._provisioning), guest=self._provisioning.guest
+            )
+        elif self._storage.last_index:  # The ledger does not contain this machine's key.
+            self.lifecycle.transition_to(MachineState.LEFT_BEHIND)
 
-    def _enter(self, school: SchoolFile) -> None:
-        file = self._provision
-        if file is not None and file.cluster_id != school.cluster_id:
-            file = None
-        if file is not None:
-            school = replace(school, discovery=file.discovery)
-        self.lifecycle.become(State.GUEST if file is not None and file.guest else State.MEMBER)
-        self._school = school
-        self._part = SchoolNode(
-            ThisMachine(self._folder, self.identity, school),
+    def _start_member(self, cluster: ClusterInfo) -> None:
+        provisioning = self._provisioning
+        if provisioning is not None and provisioning.cluster_id != cluster.cluster_id:
+            provisioning = None
+        if provisioning is not None:
+            cluster = replace(cluster, discovery=provisioning.discovery)
+        self.lifecycle.transition_to(
+            MachineState.GUEST if provisioning is not None and provisioning.guest else MachineState.MEMBER
+        )
+        self._cluster = cluster
+        self._member = ClusterMember(
+            LocalMachine(self._folder, self.identity, cluster),
             self._storage,
             self._ledger,
-            self._links,
+            self._transport,
             self._server,
             self._options,
             self.lifecycle,
         )
-        if self._storage.set_aside is not None:
-            self._part.host.alarms.set(Alarm.LEDGER, file=self._storage.set_aside.name)
-        if file is not None and not file.guest:
-            self._part.host.on_role_change(self._use_up_file)
-        self._part.start()
+        if self._storage.quarantined_path is not None:
+            self._member.host.alarms.set(Alarm.LEDGER_CORRUPT, file=self._storage.quarantined_path.name)
+        if provisioning is not None and not provisioning.guest:
+            self._member.host.on_role_change(self._delete_provisioning_if_connected)
+        self._member.start()
 
-    def _use_up_file(self) -> None:
-        """Once the class is heard: a machine that was taken out needs the file to join again."""
-        if self._part is not None and self._part.host.leader is not None:
-            use_up_provisioning(self._folder)
+    def _delete_provisioning_if_connected(self) -> None:
+        """Delete the provisioning file once a leader is known. A removed machine needs it to rejoin."""
+        if self._member is not None and self._member.host.leader is not None:
+            delete_provisioning(self._folder)
 
-    async def _leave(self) -> None:
-        if self._joining is not None:
-            self._joining.cancel()
+    async def _stop_member(self) -> None:
+        if self._join_task is not None:
+            self._join_task.cancel()
             with contextlib.suppress(asyncio.CancelledError):
-                await self._joining
-        if self._part is not None:
-            await self._part.close()
+                await self._join_task
+        if self._member is not None:
+            await self._member.close()
 
     @property
     def cluster_id(self) -> bytes | None:
-        """The school that this machine belongs to or is joining, None before."""
-        return None if self.lifecycle.state is State.RESTORING else self._ledger.cluster_id
+        """The ID of the cluster that this machine belongs to or is joining, if any."""
+        return None if self.lifecycle.state is MachineState.RESTORING else self._ledger.cluster_id
 
     @property
     def machine(self) -> int | None:
-        """This machine's number, None before it is enrolled."""
-        return self._school.machine if self._school is not None else None
+        """This machine's ID, or None before it is enrolled."""
+        return self._cluster.machine if self._cluster is not None else None
 
-    # --- what apps ask ---
+    # --- Local API handlers ---
 
-    def _answer_apps(self) -> None:
+    def _register_handlers(self) -> None:
         server = self._server
-        server.on(local.Hello, self._hello)
-        server.on(local.Status, lambda _: self._status())
-        server.on(local.Identify, self._identify)
-        server.on(local.ListDropped, self._list_dropped)
-        server.on(local.ListMachines, self._list_machines)
-        server.on(local.ListHeardBy, self._list_heard_by)
-        server.on(local.FoundSchool, self._found)
-        server.on(local.JoinSchool, self._join_school)
-        server.on(local.CarryOut, self._carry_out)
-        server.on(local.StopNode, lambda _: self.lifecycle.stop())
+        server.register(local.Hello, self._hello)
+        server.register(local.GetStatus, lambda _: self._status())
+        server.register(local.GetIdentity, self._identify)
+        server.register(local.ListDropCounts, self._list_dropped)
+        server.register(local.ListMachines, self._list_machines)
+        server.register(local.ListPeersSeenBy, self._list_peers_seen_by)
+        server.register(local.CreateSchool, self._create_school)
+        server.register(local.JoinSchool, self._join_school)
+        server.register(local.RunAdminRequest, self._run_admin_request)
+        server.register(local.StopNode, lambda _: self.lifecycle.stop())
 
-    def _hello(self, asked: local.Hello) -> local.NodeInfo:
-        common = min(asked.highest, PROTOCOLS[1])
-        if common < max(asked.lowest, PROTOCOLS[0]):
-            raise RequestRefused(
+    def _hello(self, request: local.Hello) -> local.NodeInfo:
+        common = min(request.highest, PROTOCOLS[1])
+        if common < max(request.lowest, PROTOCOLS[0]):
+            raise RequestRejectedError(
                 "unsupported",
-                f"This node speaks versions {PROTOCOLS[0]} to {PROTOCOLS[1]} of the local protocol, "
-                f"the app versions {asked.lowest} to {asked.highest}",
-                next_step=N_("Update the older of the two."),
+                translatable(
+                    "The background service supports protocol versions {node_min} to {node_max}, but "
+                    "the app supports {app_min} to {app_max}",
+                    node_min=PROTOCOLS[0],
+                    node_max=PROTOCOLS[1],
+                    app_min=request.lowest,
+                    app_max=request.highest,
+                ),
+                hint=translatable("Update whichever is older."),
             )
-        genesis = None if self.lifecycle.state is State.RESTORING else self._ledger.genesis
+        genesis = None if self.lifecycle.state is MachineState.RESTORING else self._ledger.genesis
         return local.NodeInfo(
             common,
             __version__,
@@ -234,127 +249,141 @@ class Node:
             self.machine_name,
             genesis.school if genesis is not None else None,
             genesis.zone if genesis is not None else None,
-            rulebook.newest_rules(),
+            rules.supported_rules_version(),
             self.identity.nonce,
         )
 
     def _status(self) -> NodeStatus:
-        if self._part is not None:
-            return self._part.status()
-        return NodeStatus(self.lifecycle.state.value, None, 0, 0, 0, ZERO, ZERO, 0, False, self._refused)
+        if self._member is not None:
+            return self._member.status()
+        return NodeStatus(
+            self.lifecycle.state.value, None, 0, 0, 0, ZERO_HASH, ZERO_HASH, 0, False, self._join_alarms
+        )
 
-    def _identify(self, _: local.Identify) -> FirstMachine:
-        return self.identity.facts(self.machine_name, *self._links.place)
+    def _identify(self, _: local.GetIdentity) -> FirstMachine:
+        return self.identity.describe(self.machine_name, *self._transport.address)
 
-    def _list_dropped(self, _: local.ListDropped) -> tuple[local.Dropped, ...]:
-        dropped = ((True, self._links.dropped), (False, self._server.dropped))
+    def _list_dropped(self, _: local.ListDropCounts) -> tuple[local.DropCount, ...]:
+        dropped = ((True, self._transport.dropped), (False, self._server.dropped))
         return tuple(
-            local.Dropped(of_machines, reason, count)
-            for of_machines, counts in dropped
+            local.DropCount(from_peers, reason, count)
+            for from_peers, counts in dropped
             for reason, count in sorted(counts.items())
         )
 
-    async def _list_machines(self, _: local.ListMachines) -> local.MachinesSeen:
-        return await self._part.machines() if self._part is not None else local.MachinesSeen((), ())
+    async def _list_machines(self, _: local.ListMachines) -> local.ClusterOverview:
+        return (
+            await self._member.cluster_overview()
+            if self._member is not None
+            else local.ClusterOverview((), ())
+        )
 
-    async def _list_heard_by(self, asked: local.ListHeardBy) -> tuple[Sighting, ...]:
-        if self._part is None:
+    async def _list_peers_seen_by(self, request: local.ListPeersSeenBy) -> tuple[PeerObservation, ...]:
+        if self._member is None:
             return ()
-        sightings = self._part.sightings
-        return sightings.mine() if asked.machine == self.machine else await sightings.of(asked.machine)
+        observer = self._member.observer
+        return (
+            observer.local_observations()
+            if request.machine == self.machine
+            else await observer.request_from(request.machine)
+        )
 
-    def _carry_out(self, asked: local.CarryOut) -> Any:
-        """Do what an administrator of the school has signed for this run of this machine."""
-        order, school = Order.parse(asked.order), self.cluster_id
-        key = person_key(self._storage.db, order.author, Role.ADMINISTRATOR)
+    def _run_admin_request(self, request: local.RunAdminRequest) -> Any:
+        """Run a request that an administrator signed for this machine and boot."""
+        signed, cluster_id = SignedRequest.parse(request.signed_request), self.cluster_id
+        key = active_signing_key(self._storage.db, signed.author, Role.ADMINISTRATOR)
         if (
-            school is None
+            cluster_id is None
             or key is None
-            or (order.machine, order.nonce) != (self.machine, self.identity.nonce)
-            or not order.verify(school, key)
+            or (signed.machine, signed.nonce) != (self.machine, self.identity.nonce)
+            or not signed.verify(cluster_id, key)
         ):
-            raise RequestRefused(
+            raise RequestRejectedError(
                 "not_allowed",
-                N_("Only an administrator's signed order does this on this node"),
-                next_step=N_("Sign in as an administrator and try again."),
+                translatable("Only an administrator can do this"),
+                hint=translatable("Sign in as an administrator and try again."),
             )
-        return self._server.carry_out(order.request)
+        return self._server.dispatch_admin_request(signed.request)
 
-    def _found(self, asked: local.FoundSchool) -> None:
-        """Asked again for the same school, it was done."""
-        genesis = Genesis.parse(asked.genesis)
-        if self._part is not None and self.cluster_id == genesis.cluster_id:
+    def _create_school(self, request: local.CreateSchool) -> None:
+        """Bootstrap a new cluster on this machine. Repeating the request has no effect."""
+        genesis = Genesis.parse(request.genesis)
+        if self._member is not None and self.cluster_id == genesis.cluster_id:
             return
-        if self.lifecycle.state is not State.FRESH:
-            raise WrongState(self.lifecycle.state)
-        mine, machine = self.identity, genesis.machine
+        if self.lifecycle.state is not MachineState.FRESH:
+            raise InvalidMachineStateError(self.lifecycle.state)
+        identity, machine = self.identity, genesis.machine
         if (machine.signing_public, machine.curve_public, machine.incarnation) != (
-            mine.signing.public,
-            mine.curve.public,
-            mine.incarnation,
+            identity.signing.public,
+            identity.curve.public,
+            identity.incarnation,
         ):
-            raise OtherSchool(
-                N_("This school is to start on another machine"),
-                where=machine.name,
-                next_step=N_("Found it there, or ask this node who it is and try again."),
+            raise ClusterMismatchError(
+                translatable("This school was set up for a different computer"),
+                location=machine.name,
+                hint=translatable("Create the school on that computer, or restart setup on this one."),
             )
-        commands = [make_payload(Envelope.parse(raw).raw, []) for raw in asked.envelopes]
-        found_school(self._storage, self._ledger, genesis, commands, self._clock.utc_ms())
-        school = SchoolFile(genesis.cluster_id, self._ledger.epoch, FIRST_MACHINE, {})
-        school_file.save(self._folder, school)
+        commands = [encode_payload(Envelope.parse(raw).raw, []) for raw in request.envelopes]
+        bootstrap_cluster(self._storage, self._ledger, genesis, commands, self._clock.utc_ms())
+        cluster = ClusterInfo(genesis.cluster_id, self._ledger.epoch, FIRST_MACHINE, {})
+        cluster_file.save_cluster_info(self._folder, cluster)
         self.machine_name = machine.name
-        self._enter(school)
+        self._start_member(cluster)
 
-    def _join_school(self, asked: local.JoinSchool) -> None:
-        file = parse_provisioning(asked.file)
-        is_stranded = any(raised.alarm is Alarm.STRANDED for raised in self._status().shown_alarms)
-        if (self.lifecycle.state.is_out or is_stranded) and file.cluster_id == self.cluster_id:
-            self._join_again(asked.file)
+    def _join_school(self, request: local.JoinSchool) -> None:
+        provisioning = parse_provisioning(request.file)
+        is_stranded = any(active.alarm is Alarm.STRANDED for active in self._status().visible_alarms)
+        if (self.lifecycle.state.is_excluded or is_stranded) and provisioning.cluster_id == self.cluster_id:
+            self._rejoin(request.file)
             return
-        self.lifecycle.become(State.JOINING)  # refused before anything is written
-        if file.guest:  # this seat needs it again at each boot
-            replace_file(self._folder / PROVISIONING_FILE, asked.file, 0o600)
-            self._provision = file
-        self._start_joining(Pass.by_token(file), guest=file.guest)
+        self.lifecycle.transition_to(MachineState.JOINING)  # Raises before anything is written.
+        if provisioning.guest:  # A guest needs the file again on every boot.
+            write_atomically(self._folder / PROVISIONING_FILE, request.file, 0o600)
+            self._provisioning = provisioning
+        self._start_joining(JoinCredentials.from_provisioning(provisioning), guest=provisioning.guest)
 
-    def _join_again(self, provisioning: bytes) -> None:
-        """The school goes on without this machine: keep aside what it held, and join as a new one."""
-        if not may_join_again(self._folder, provisioning):
+    def _rejoin(self, provisioning: bytes) -> None:
+        """Archive this excluded machine's data and restart, to join as a new machine."""
+        if not consume_rejoin_permit(self._folder, provisioning):
             raise NodeError(
-                N_("Only who may write this machine's data folder decides that it joins again"),
-                where=str(self._folder),
-                next_step=N_("Run “lms-desktop admin join FILE” as an administrator of this computer."),
+                translatable("Rejoining the school requires write access to this computer's data folder"),
+                location=str(self._folder),
+                hint=translatable("Run “lms-desktop admin join FILE” as an administrator of this computer."),
             )
-        replace_file(self._folder / PROVISIONING_FILE, provisioning, 0o600)
-        ask_to_set_aside(self._folder)
-        self.lifecycle.begin_again()
+        write_atomically(self._folder / PROVISIONING_FILE, provisioning, 0o600)
+        schedule_rejoin(self._folder)
+        self.lifecycle.restart()
 
-    def _start_joining(self, admission: Pass, *, guest: bool = False) -> None:
-        self.lifecycle.become(State.JOINING)
-        if self._joining is not None:
-            self._joining.cancel()
-        self._joining = self._loop.create_task(self._join(admission, guest))
+    def _start_joining(self, credentials: JoinCredentials, *, guest: bool = False) -> None:
+        self.lifecycle.transition_to(MachineState.JOINING)
+        if self._join_task is not None:
+            self._join_task.cancel()
+        self._join_task = self._loop.create_task(self._join(credentials, guest))
 
-    async def _join(self, admission: Pass, is_guest: bool) -> None:
-        known = admission
+    async def _join(self, credentials: JoinCredentials, is_guest: bool) -> None:
+        current = credentials
         while True:
             try:
-                school = await join_school(
-                    self._links.context, known, self.identity, self.machine_name, self._links.place
+                cluster = await join_cluster(
+                    self._transport.context,
+                    current,
+                    self.identity,
+                    self.machine_name,
+                    self._transport.address,
                 )
                 break
             except PeerError as error:
-                self._refused = (raised(Alarm.JOINING, reason=str(error)),)
+                self._join_alarms = (make_alarm(Alarm.JOINING, reason=as_text(error)),)
                 self._server.publish(StatusChanged(self._status()))
-            if self._options.discovers(self._provision is None or self._provision.discovery):
-                moved = await moved_seeds(admission, self._options.locate())
-                known = replace(admission, seeds=[*admission.seeds, *moved])
-            await asyncio.sleep(RETRY_S)
-        take_up_work(self._folder, school)
-        self._storage.adopt(self.identity.incarnation)  # till now the disk could go back where it was
-        school_file.save(self._folder, school)
+            if self._options.is_discovery_enabled(self._provisioning is None or self._provisioning.discovery):
+                discovered = await discover_seeds(credentials, self._options.advertised_host())
+                current = replace(credentials, seeds=[*credentials.seeds, *discovered])
+            await asyncio.sleep(JOIN_RETRY_DELAY_S)
+        restore_archived_outbox(self._folder, cluster)
+        self._storage.set_incarnation(self.identity.incarnation)  # Until now, the disk kept its old vote.
+        cluster_file.save_cluster_info(self._folder, cluster)
         if is_guest:
-            guest.joined(self._folder, self._clock.utc_ms())
-        self._ledger.pin(school.cluster_id)
-        self._joining = None
-        self._enter(school)
+            guest.record_join(self._folder, self._clock.utc_ms())
+        self._ledger.pin(cluster.cluster_id)
+        self._join_task = None
+        self._start_member(cluster)

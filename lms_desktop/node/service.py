@@ -1,15 +1,8 @@
-"""The node process: its log, its signals, what it tells the service manager, and how it ends.
+"""The entry point of the node process: logging, signals, systemd notification and exit status.
 
-    lms-desktop node [--data DIR] [--host ADDRESS] [--port P] [--files-port Q] [--provision FILE]
-                     [--name NAME] [--embedded] [--reset-identity [--discard-work]]
-
-`--embedded`: a child of the app, which stops when its standard input ends. `--reset-identity`: empty the
-folder but for a provisioning file, and end; for the master of a disk image. Where people's work waits there,
-that takes `--discard-work` too.
-
-A node that cannot start says why in one sentence, its last line on standard error. Exit status: 0 when it was
-told to stop; 1 when it could not go on and may be started again; 2 for a wrong command line; 78 for what
-somebody must mend first.
+If the node cannot start, the last line on standard error says why. The exit status is 0 after a requested
+stop, 1 after a failure that a restart may fix, 2 for a usage error, and 78 if manual intervention is needed.
+See `cli.node` for the command line.
 """
 
 import asyncio
@@ -21,39 +14,28 @@ import socket
 import sqlite3
 import sys
 import threading
-from collections.abc import Callable, MutableMapping, Sequence
-from dataclasses import replace
+from collections.abc import Callable, MutableMapping
 
-from lms_desktop.logs import NODE_LOG, log_to
-from lms_desktop.loop import selector_loop
+from lms_desktop.errors import translatable
 from lms_desktop.node.errors import NodeError
-from lms_desktop.node.machine.folder import DataFolder, close_to_others, reset
-from lms_desktop.node.machine.lifecycle import State
-from lms_desktop.node.machine.loop import SYSTEM, Clock
-from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
+from lms_desktop.node.machine.data_dir import DataDirectory, clear_data_dir, restrict_permissions
+from lms_desktop.node.machine.lifecycle import MachineState
 from lms_desktop.node.node import Node
-from lms_desktop.node.options import Options, parse_options
-from lms_desktop.node.recovery.aside import waiting_work
-from lms_desktop.node.work.outbox import Trace, silent
-from lms_desktop.processes import take_account_of
-from lms_desktop.translation import N_
+from lms_desktop.node.options import NodeOptions
+from lms_desktop.node.recovery.archive import count_unsynced_work
+from lms_desktop.system.logs import NODE_LOG, configure_logging
+from lms_desktop.system.subprocesses import drop_privileges
+from lms_desktop.system.zmq_loop import new_selector_loop
 from lms_desktop.trust.errors import TrustError
 
-FAILED = 1
+EXIT_FAILURE = 1
 _log = logging.getLogger(__name__)
 
 
-def main(
-    arguments: Sequence[str],
-    *,
-    clock: Clock = SYSTEM,
-    timeouts: Timeouts = DEFAULT_TIMEOUTS,
-    trace: Trace = silent,
-) -> int:
-    """Run a node until it is told to stop; returns the exit status."""
-    options = replace(parse_options(arguments), clock=clock, timeouts=timeouts, trace=trace)
-    take_account_of(options.data)
-    notify = Notify(os.environ)
+def run(options: NodeOptions) -> int:
+    """Run a node until it stops, and return the exit status."""
+    drop_privileges(options.data)
+    notifier = SystemdNotifier(os.environ)
     if os.name == "posix":
         os.umask(0o077)
     try:
@@ -61,98 +43,98 @@ def main(
         if options.reset_identity:
             _reset(options)
             return 0
-        log_to(options.data, NODE_LOG)
-        close_to_others(options.data)
-        with asyncio.Runner(loop_factory=selector_loop) as runner:
-            runner.run(_serve(options, notify))
+        configure_logging(options.data, NODE_LOG)
+        restrict_permissions(options.data)
+        with asyncio.Runner(loop_factory=new_selector_loop) as runner:
+            runner.run(_serve(options, notifier))
     except (NodeError, TrustError, OSError, sqlite3.Error) as error:
-        _log.error("the node ends: %s", error)
+        _log.error("node exiting: %s", error)
         print(f"lms-desktop node: {error}", file=sys.stderr, flush=True)
-        return error.exit_status if isinstance(error, NodeError) else FAILED
+        return error.exit_status if isinstance(error, NodeError) else EXIT_FAILURE
     except KeyboardInterrupt:
         return 0
     return 0
 
 
-def _reset(options: Options) -> None:
-    """Empty the data folder. Raises NodeError where a node runs on it, or where work would be lost."""
-    DataFolder.open(options.data).close()
-    waiting = 0 if options.discard_work else waiting_work(options.data)
-    if waiting:
+def _reset(options: NodeOptions) -> None:
+    """Empty the data directory. Raises `NodeError` if it is in use or has unsynced work."""
+    DataDirectory.open(options.data).close()
+    unsynced = 0 if options.discard_work else count_unsynced_work(options.data)
+    if unsynced:
         raise NodeError(
-            f"Work waits on this machine that may be nowhere else, and would be deleted: {waiting}",
-            where=str(options.data),
-            next_step=N_(
-                "Run the node until the school's computers have taken it; if the machine was taken out of "
-                "the school, let it join again. To delete the work all the same, add --discard-work."
+            f"This would delete work that has not been synced: {unsynced}",
+            location=str(options.data),
+            hint=translatable(
+                "Run the background service until the work is synced. If this computer was removed from "
+                "the school, add it again first. To delete the work anyway, use --discard-work."
             ),
         )
-    reset(options.data)
+    clear_data_dir(options.data)
 
 
-async def _serve(options: Options, notify: "Notify") -> None:
+async def _serve(options: NodeOptions, notifier: "SystemdNotifier") -> None:
     loop = asyncio.get_running_loop()
     node = Node(options)
-    told = False
+    stop_requested = False
 
     def stop() -> None:
-        nonlocal told
-        told = True
-        notify.stopping()
+        nonlocal stop_requested
+        stop_requested = True
+        notifier.stopping()
         node.lifecycle.stop()
 
-    for number in (signal.SIGINT, signal.SIGTERM):
-        with contextlib.suppress(NotImplementedError):  # Windows: Ctrl+C ends the runner by itself
-            loop.add_signal_handler(number, stop)
+    for signum in (signal.SIGINT, signal.SIGTERM):
+        with contextlib.suppress(NotImplementedError):  # On Windows, the runner handles Ctrl+C itself.
+            loop.add_signal_handler(signum, stop)
     if options.embedded:
-        threading.Thread(target=_watch_input, args=(loop, stop), daemon=True).start()
-    await node.run(notify.ready)
-    while node.lifecycle.state is State.REBUILDING and not told:
+        threading.Thread(target=_stop_on_stdin_eof, args=(loop, stop), daemon=True).start()
+    await node.run(notifier.ready)
+    while node.lifecycle.state is MachineState.REBUILDING and not stop_requested:
         node = Node(options)
-        await node.run(notify.ready)
+        await node.run(notifier.ready)
 
 
-def _watch_input(loop: asyncio.AbstractEventLoop, stop: Callable[[], None]) -> None:
-    """Ends with the app, however the app ends: the system closes its end of the pipe."""
+def _stop_on_stdin_eof(loop: asyncio.AbstractEventLoop, stop: Callable[[], None]) -> None:
+    """Stop the node when stdin closes, which happens however the parent app exits."""
     with contextlib.suppress(OSError, ValueError):
-        # Not sys.stdin, which Python's end and a thread do not share well.
+        # Avoid sys.stdin: its buffer lock is unsafe in a daemon thread at interpreter shutdown.
         while os.read(0, 4096):
             pass
-    with contextlib.suppress(RuntimeError):  # the loop is closed already
+    with contextlib.suppress(RuntimeError):  # The loop has already closed.
         loop.call_soon_threadsafe(stop)
 
 
-class Notify:
-    """Tells the service manager how the node is: sd_notify, where systemd asks for it by NOTIFY_SOCKET.
+class SystemdNotifier:
+    """A client for sd_notify(3). It does nothing unless NOTIFY_SOCKET is set.
 
-    The protocol is a datagram of `NAME=value` lines to a Unix socket (man 3 sd_notify). Elsewhere nothing is
-    sent. Made from the environment, which then names the socket no longer: children must not speak for us."""
+    The constructor removes systemd's variables from `environment`, so that subprocesses do not inherit them.
+    """
 
     def __init__(self, environment: MutableMapping[str, str]) -> None:
         self._address = environment.pop("NOTIFY_SOCKET", "")
         period = environment.pop("WATCHDOG_USEC", "")
-        whose = environment.pop("WATCHDOG_PID", str(os.getpid()))
-        self._watched_s = int(period) / 1e6 if period.isdigit() and whose == str(os.getpid()) else 0.0
+        pid = environment.pop("WATCHDOG_PID", str(os.getpid()))
+        self._watchdog_s = int(period) / 1e6 if period.isdigit() and pid == str(os.getpid()) else 0.0
         self._timer: asyncio.TimerHandle | None = None
 
     def ready(self) -> None:
-        """The node serves: the unit is started. From now on the loop says at regular times that it lives."""
-        self._say("READY=1\nSTATUS=The node serves this machine.")
-        if self._watched_s and self._timer is None:
-            self._alive()
+        """Report that startup is complete, and start sending watchdog pings."""
+        self._send("READY=1\nSTATUS=Running")
+        if self._watchdog_s and self._timer is None:
+            self._ping_watchdog()
 
     def stopping(self) -> None:
-        """The node shuts down in order."""
+        """Report that shutdown has begun, and stop the watchdog pings."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        self._say("STOPPING=1")
+        self._send("STOPPING=1")
 
-    def _alive(self) -> None:
-        self._say("WATCHDOG=1")
-        self._timer = asyncio.get_running_loop().call_later(self._watched_s / 2, self._alive)
+    def _ping_watchdog(self) -> None:
+        self._send("WATCHDOG=1")
+        self._timer = asyncio.get_running_loop().call_later(self._watchdog_s / 2, self._ping_watchdog)
 
-    def _say(self, text: str) -> None:
+    def _send(self, text: str) -> None:
         if not self._address or not hasattr(socket, "AF_UNIX"):
             return
         address = "\0" + self._address[1:] if self._address.startswith("@") else self._address
@@ -161,4 +143,4 @@ class Notify:
                 sender.setblocking(False)
                 sender.sendto(text.encode(), address)
             except OSError as error:
-                _log.warning("the service manager was not told (%s)", error.strerror)
+                _log.warning("cannot notify systemd (%s)", error.strerror)

@@ -1,1 +1,1 @@
-"""What programs of the school say to each other, each message as one record that both ends import."""
+"""Wire messages between apps, nodes and the tutor worker. Both ends import the same records."""

@@ -1,334 +1,359 @@
-"""What people who look after a machine must know of it: each alarm with its words, its remedy and what the
-machine may not do meanwhile.
+"""Alarms: problems on a machine that an administrator needs to know about.
 
-A node raises and clears alarms; they travel as their names, with the values of their words
-(`local.RaisedAlarm`), and whoever shows them does so in the reader's language.
+Each alarm has a message, a remedy, and the capabilities that it disables while it is active. A node raises
+and clears alarms. They are sent by name with their message parameters (`local.ActiveAlarm`), so the receiver
+can show them in the user's language.
 """
 
 from enum import Enum, Flag, auto
 from typing import Final, NamedTuple
 
-from lms_desktop.translation import N_
+from lms_desktop.i18n import N_
 
 
-class Duty(Flag):
-    """What a machine does in its school unless an alarm forbids it."""
+class Capability(Flag):
+    """Something that a node may do unless an active alarm disables it."""
 
     APPLY = auto()
-    """Apply what is decided."""
+    """Apply committed entries."""
     LEAD = auto()
-    FEED = auto()
-    """Give others what they lack of the log. Who may not has records that may be broken."""
-    ACCUSE = auto()
-    """Show other machines as those whose records differ."""
-    RESTART = auto()
-    """Be the machine from which the school goes on in a new epoch."""
+    REPLICATE = auto()
+    """Serve log entries to peers. Disabled exactly when the local ledger may be corrupt."""
+    REPORT_DIVERGENCE = auto()
+    """Report other machines as diverged."""
+    START_EPOCH = auto()
+    """Start a new epoch from this machine's ledger (disaster recovery)."""
 
 
-ALL: Final = ~Duty(0)
-HEALING: Final = N_(
-    "Leave the machine on: it fetches what it lacks from the others by itself. If this comes again, its disk "
-    "is failing: replace it."
+ALL_CAPABILITIES: Final = ~Capability(0)
+SELF_REPAIR_REMEDY: Final = N_(
+    "Leave this computer on while it repairs itself from the others. If this happens again, replace its disk."
 )
-REBUILD: Final = N_(
-    "Keep this machine's data folder and what lies in it as evidence, and tell whoever looks after LMS "
-    "Desktop. Then let it fetch everything anew: lms-desktop admin rebuild."
+REBUILD_REMEDY: Final = N_(
+    "Keep this computer's data folder as evidence and contact your LMS Desktop administrator. Then "
+    "download its data again with: lms-desktop admin rebuild."
 )
-JOIN_AGAIN: Final = N_(
-    "Let this machine join again with a new provisioning file (lms-desktop admin join FILE). What it holds "
-    "is kept beside."
+REJOIN_REMEDY: Final = N_(
+    "Add this computer to the school again with a new provisioning file (lms-desktop admin join FILE). Its "
+    "current data will be archived."
 )
 
 
-class _About(NamedTuple):
-    """What an alarm is. Names in braces in `words` are values that come with it; `reason` is what a program
-    said in English. `copes`: the machine goes on, or comes back, by itself."""
+class _AlarmSpec(NamedTuple):
+    """The definition of an alarm.
+
+    Attributes:
+        message: Format string. Its `reason` parameter, if any, is an error message.
+        self_healing: The machine keeps working, or recovers, without intervention.
+    """
 
     name: str
-    words: str
+    message: str
     remedy: str
-    forbids: Duty = Duty(0)
-    copes: bool = False
+    disables: Capability = Capability(0)
+    self_healing: bool = False
 
 
 class Alarm(Enum):
-    """All alarms there are. The value is the name on the wire."""
+    """Every alarm that a node can raise. A member's value is its wire name."""
 
-    words: str
+    message: str
     remedy: str
-    forbids: Duty
-    copes: bool
+    disables: Capability
+    self_healing: bool
 
-    def __new__(cls, name: str, words: str, remedy: str, forbids: Duty, copes: bool) -> "Alarm":
+    def __new__(
+        cls, name: str, message: str, remedy: str, disables: Capability, self_healing: bool
+    ) -> "Alarm":
         alarm = object.__new__(cls)
         alarm._value_ = name
-        alarm.words, alarm.remedy, alarm.forbids, alarm.copes = words, remedy, forbids, copes
+        alarm.message, alarm.remedy, alarm.disables, alarm.self_healing = (
+            message,
+            remedy,
+            disables,
+            self_healing,
+        )
         return alarm
 
-    # --- records that differ, or may be broken ---
+    # --- Divergence and corruption ---
 
-    DIFFERS = _About(
-        "differs",
-        N_("This machine's state differs from that of the voters at entry {index}. It applies nothing more."),
-        REBUILD,
-        ALL,
-    )
-    SPLIT = _About(
-        "split",
+    STATE_DIVERGED = _AlarmSpec(
+        "state_diverged",
         N_(
-            "Half of the voters (machine {machines}) differ from this machine at entry {index}: no majority "
-            "can confirm its records, and it writes nothing more."
+            "This computer's data differs from the storage computers' data at log entry {index}. It "
+            "has stopped syncing."
+        ),
+        REBUILD_REMEDY,
+        ALL_CAPABILITIES,
+    )
+    VOTERS_SPLIT = _AlarmSpec(
+        "voters_split",
+        N_(
+            "Half of the storage computers (computer {machines}) disagree with this one at log entry "
+            "{index}. No majority can confirm its data, so it has stopped syncing."
         ),
         N_(
-            "Compare the logs and the evidence of the machines that it names. On those that are broken run: "
-            "lms-desktop admin rebuild. If too few are left then, run on a sound one: lms-desktop admin "
-            "restart-school."
+            "Compare the logs and evidence files of these computers. On each faulty one, run: lms-desktop "
+            "admin rebuild. If too few remain, run on a healthy one: lms-desktop admin restart-school."
         ),
-        Duty.APPLY | Duty.LEAD | Duty.FEED,
+        Capability.APPLY | Capability.LEAD | Capability.REPLICATE,
     )
-    DIVERGENCE = _About(
-        "divergence",
+    LOG_DIVERGED = _AlarmSpec(
+        "log_diverged",
         N_(
-            "Entry {index} of this machine differs from another machine's, as its log says. One of the two "
-            "is broken or was altered."
+            "Log entry {index} on this computer differs from another computer's copy. One of the two is "
+            "damaged or has been tampered with. See the log file for details."
         ),
-        REBUILD,
-        Duty.FEED,
+        REBUILD_REMEDY,
+        Capability.REPLICATE,
     )
-    FORK = _About(
+    FORK = _AlarmSpec(
         "fork",
         N_(
-            "A member of staff was shown other records of this school than its computers have (entry "
-            "{index}): the audit names them. Ask at which computer; keep its data folder."
+            "A staff member was shown data that does not match the school's (log entry {index}). Find them "
+            "in the audit log, ask which computer they used, and keep its data folder."
         ),
-        N_(
-            "Run the doctor on the computer where they worked. If its records differ: lms-desktop admin "
-            "rebuild."
-        ),
+        N_("Run lms-desktop doctor on that computer. If its data differs, run: lms-desktop admin rebuild."),
     )
-    HALTED = _About("halted", "{reason}", REBUILD, Duty.APPLY | Duty.LEAD | Duty.FEED | Duty.RESTART)
-    UNPROVEN = _About(
-        "unproven",
-        N_(
-            "Entry {index} came to this machine without its content, and no administrator erased it. This "
-            "machine applies nothing more. Look at the machine that leads."
-        ),
-        REBUILD,
-        ALL,
+    HALTED = _AlarmSpec(
+        "halted",
+        "{reason}",
+        REBUILD_REMEDY,
+        Capability.APPLY | Capability.LEAD | Capability.REPLICATE | Capability.START_EPOCH,
     )
-    UNANNOUNCED = _About(
-        "unannounced",
+    UNAUTHORISED_ERASURE = _AlarmSpec(
+        "unauthorised_erasure",
         N_(
-            "This machine was given a ledger that no keeper announced, up to entry {index}. It applies "
-            "nothing more."
+            "Log entry {index} arrived without its content, but no administrator erased it. This computer "
+            "has stopped syncing. Check the leader computer."
         ),
-        JOIN_AGAIN,
-        ALL,
+        REBUILD_REMEDY,
+        ALL_CAPABILITIES,
     )
-    ALTERED = _About(
-        "altered",
+    UNVERIFIED_LOG = _AlarmSpec(
+        "unverified_log",
         N_(
-            "The ledger of this machine is damaged on its disk ({reason}). No other machine votes, so it is "
-            "not set aside."
+            "This computer received data (up to log entry {index}) that no storage computer has confirmed. "
+            "It has stopped syncing."
         ),
-        N_("Make a backup now, and check the disk."),
-        Duty.FEED | Duty.RESTART,
+        REJOIN_REMEDY,
+        ALL_CAPABILITIES,
     )
-    OUTDATED = _About(
+    SOLE_LEDGER_CORRUPT = _AlarmSpec(
+        "sole_ledger_corrupt",
+        N_(
+            "This computer's database is damaged ({reason}). It is still in use because there is no "
+            "other storage computer."
+        ),
+        N_("Back up now and check the disk."),
+        Capability.REPLICATE | Capability.START_EPOCH,
+    )
+    OUTDATED = _AlarmSpec(
         "outdated",
-        N_("The school now works by rules that this version of LMS Desktop lacks."),
-        N_("Update this machine: install the newest version of LMS Desktop. Nothing on it is broken."),
-        Duty.APPLY | Duty.LEAD | Duty.RESTART,
+        N_("The school now requires a newer version of LMS Desktop."),
+        N_("Install the latest version of LMS Desktop on this computer. Its data is intact."),
+        Capability.APPLY | Capability.LEAD | Capability.START_EPOCH,
     )
-    LOST_RECORDS = _About(
-        "lost_records",
+    MAJORITY_ROLLBACK = _AlarmSpec(
+        "majority_rollback",
         N_(
-            "Most keepers of this school were put back to an earlier copy of their disks. The machine "
-            "“{machine}” still has the records that they lost, up to entry {index}. Rebuild and remove no "
-            "machine, and write as little as you can until the school was restarted from that one."
+            "Most storage computers were rolled back to an earlier disk image. “{machine}” still has the "
+            "lost data, up to log entry {index}. Do not rebuild or remove any computer, and avoid making "
+            "changes until the school is recovered from that computer."
         ),
         N_(
-            "On the machine that it names run: lms-desktop admin restart-school. The others then follow by "
-            "themselves, and have everything again."
+            "On that computer, run: lms-desktop admin restart-school. The others will then get the data "
+            "back automatically."
         ),
     )
 
-    # --- this machine and its school ---
+    # --- Cluster membership ---
 
-    JOINING = _About(
+    JOINING = _AlarmSpec(
         "joining",
-        N_("The school has not let this machine in yet: {reason}"),
-        N_("If this goes on, it needs a new provisioning file."),
-        copes=True,
+        N_("This computer has not joined the school yet: {reason}"),
+        N_("If the problem persists, use a new provisioning file."),
+        self_healing=True,
     )
-    REMOVED = _About(
+    REMOVED = _AlarmSpec(
         "removed",
-        N_("An administrator took this machine out of the school. What is done here waits."),
+        N_("An administrator removed this computer from the school. Work saved here will not sync."),
         N_(
-            "If it is to take part again, run lms-desktop admin join FILE with a new provisioning file: what "
-            "waits here then goes in."
+            "To add it again, run lms-desktop admin join FILE with a new provisioning file. Pending work "
+            "will then sync."
         ),
-        Duty.RESTART,
+        Capability.START_EPOCH,
     )
-    RESTARTED = _About(
-        "restarted",
+    RECOVERED_ELSEWHERE = _AlarmSpec(
+        "recovered_elsewhere",
         N_(
-            "This school was restarted on {day} from the machine “{machine}”, without this machine. Nothing "
-            "reaches the school from here."
+            "The school was recovered from “{machine}” on {day} without this computer. Work saved here "
+            "will not sync."
         ),
-        JOIN_AGAIN,
+        REJOIN_REMEDY,
     )
-    RESTORED = _About(
-        "restored",
+    RESTORED_ELSEWHERE = _AlarmSpec(
+        "restored_elsewhere",
         N_(
-            "This school was restored from a backup on {day}, on the machine “{machine}”. This machine is of "
-            "the time before: nothing reaches the school from here."
+            "The school was restored from a backup to “{machine}” on {day}. This computer has not rejoined "
+            "since, so work saved here will not sync."
         ),
-        JOIN_AGAIN,
+        REJOIN_REMEDY,
     )
-    RESTARTED_TWICE = _About(
-        "restarted_twice",
+    EPOCH_CONFLICT = _AlarmSpec(
+        "epoch_conflict",
         N_(
-            "The school was restarted twice: this machine is of one, “{machine}” of the other. They refuse "
-            "each other."
+            "The school was recovered twice. This computer and “{machine}” now belong to separate copies "
+            "and cannot sync."
         ),
         N_(
-            "Choose one of the two, and let the machines of the other join it again with a new provisioning "
-            "file (lms-desktop admin join FILE). What they hold is kept beside."
+            "Choose which copy to keep, then add the other computers to it with a new provisioning file "
+            "(lms-desktop admin join FILE). Their current data will be archived."
         ),
     )
-    REGRESSED = _About(
-        "regressed",
+    PEER_ROLLED_BACK = _AlarmSpec(
+        "peer_rolled_back",
         N_(
-            "Machine {machines} has forgotten what it had confirmed, as after a disk was set back. It does "
-            "not count until it has everything again."
+            "Computer {machines} has lost data that it had confirmed, probably because its disk was rolled "
+            "back. Its vote will not count until it has caught up."
         ),
         N_(
-            "It comes back by itself. A machine that is reset at each start should be a guest seat: let it "
-            "join with a room's provisioning file."
+            "It will recover automatically. If it is reset at every restart, add it as a guest computer "
+            "with a guest provisioning file."
         ),
-        copes=True,
+        self_healing=True,
     )
-    FORGETFUL = _About(
-        "forgetful",
-        N_("These machines forget at each reboot what they held: {names}."),
-        N_("Make them guest seats: give them a provisioning file for a room that is reset."),
+    REPEATED_ROLLBACKS = _AlarmSpec(
+        "repeated_rollbacks",
+        N_("These computers lose their data at every restart: {names}."),
+        N_("Add them as guest computers with a guest provisioning file."),
     )
 
-    # --- what keeps it from working as it should ---
+    # --- Local faults ---
 
-    CLOCK = _About(
-        "clock",
-        N_("The clocks of this machine and of the other keepers are {minutes} min apart."),
-        N_("Set the wrong one: until then this machine does not lead."),
-        Duty.LEAD,
+    CLOCK_SKEW = _AlarmSpec(
+        "clock_skew",
+        N_("This computer's clock differs from the other storage computers' clocks by {minutes} min."),
+        N_("Correct whichever clock is wrong. Until then, this computer cannot be the leader."),
+        Capability.LEAD,
     )
-    DISK = _About(
-        "disk",
+    DISK_FULL = _AlarmSpec(
+        "disk_full",
         N_("The disk is full, so nothing new can be saved. Nothing was lost."),
-        N_("Make room on this machine's disk: it goes on by itself."),
+        N_("Free up disk space on this computer. Syncing will resume automatically."),
     )
-    FILES = _About(
-        "files",
-        N_("This machine has no room for more files: {reason}."),
-        N_("Free some disk space on this machine; nothing stored is lost."),
+    BLOB_STORE_FULL = _AlarmSpec(
+        "blob_store_full",
+        N_("This computer has no space for more files: {reason}."),
+        N_("Free up disk space on this computer. Stored files are not affected."),
     )
-    BACKUP = _About(
-        "backup",
-        N_("No backup of the school has succeeded for two days on this machine. {reason}"),
-        N_("Check the backup's folder, then back up now."),
+    BACKUP_OVERDUE = _AlarmSpec(
+        "backup_overdue",
+        N_("This computer has not completed a backup for two days. {reason}"),
+        N_("Check the backup folder, then run a backup."),
     )
-    OUTBOX = _About(
-        "outbox",
-        N_("The list of work waiting on this machine was damaged; it was kept as {file}."),
-        N_("Ask those who worked here whether all they handed in is listed."),
-        copes=True,
+    OUTBOX_CORRUPT = _AlarmSpec(
+        "outbox_corrupt",
+        N_("The queue of unsynced work on this computer was damaged and has been archived as {file}."),
+        N_("Ask everyone who used this computer to check that their submissions are listed."),
+        self_healing=True,
     )
-    LEDGER = _About(
-        "ledger",
+    LEDGER_CORRUPT = _AlarmSpec(
+        "ledger_corrupt",
         N_(
-            "The ledger of this machine was damaged; it was kept as {file}, and a new one is fetched from "
-            "the other machines."
+            "This computer's database was damaged and has been archived as {file}. A new copy is being "
+            "downloaded from the other computers."
         ),
-        HEALING,
-        copes=True,
+        SELF_REPAIR_REMEDY,
+        self_healing=True,
     )
-    SEGMENT = _About(
-        "segment",
-        N_("Segment {number} of this machine's ledger is damaged or cannot be read. It is fetched again."),
-        HEALING,
-        copes=True,
+    SEGMENT_CORRUPT = _AlarmSpec(
+        "segment_corrupt",
+        N_("Log segment {number} on this computer is damaged or unreadable. It is being downloaded again."),
+        SELF_REPAIR_REMEDY,
+        self_healing=True,
     )
-    SEGMENTS_UNWRITTEN = _About(
-        "segments_unwritten",
-        N_("The ledger's older part cannot be written: {reason}."),
-        N_("Check this machine's disk."),
-        copes=True,
+    SEGMENT_WRITE_FAILED = _AlarmSpec(
+        "segment_write_failed",
+        N_("Could not write log segments: {reason}."),
+        N_("Check this computer's disk."),
+        self_healing=True,
     )
-    SEGMENTS_AWAITED = _About(
-        "segments_awaited",
-        N_("The older part of the ledger is awaited: {reason}."),
-        N_("Switch on more machines of the school."),
-        copes=True,
+    SEGMENTS_MISSING = _AlarmSpec(
+        "segments_missing",
+        N_("Waiting to download older data: {reason}."),
+        N_("Turn on more of the school's computers."),
+        self_healing=True,
     )
-    CONTENT_AWAITED = _About(
-        "content_awaited",
+    CONTENT_MISSING = _AlarmSpec(
+        "content_missing",
         N_(
-            "Entry {index} came to this machine without its content, and no purge that names it. It waits "
-            "there, and asks the other machines for the entry."
+            "Log entry {index} arrived without its content, and no matching erasure was found. Syncing is "
+            "paused while this computer requests the entry from the others."
         ),
-        N_("Look at the machine that leads."),
-        copes=True,
+        N_("Check the leader computer."),
+        self_healing=True,
     )
 
-    # --- other machines ---
+    # --- Peers ---
 
-    LEADER = _About(
-        "leader",
-        N_("Machine {machine} is not followed in this term: {reason}."),
-        N_("Look at the machine that it names, its clock first."),
-        copes=True,
+    LEADER_REJECTED = _AlarmSpec(
+        "leader_rejected",
+        N_("Computer {machine} was rejected as leader until the next election: {reason}."),
+        N_("Check that computer, starting with its clock."),
+        self_healing=True,
     )
-    FEED = _About(
-        "feed",
-        N_("Machine {machine} passed on {reason}. Nothing was taken from it, and others are asked."),
-        N_("Look at the machine that it names: its log, its version, its disk."),
-        copes=True,
+    BAD_REPLICATION_SOURCE = _AlarmSpec(
+        "bad_replication_source",
+        N_(
+            "Computer {machine} sent {reason}. The data was ignored and is being requested from other "
+            "computers."
+        ),
+        N_("Check that computer's log file, version and disk."),
+        self_healing=True,
     )
-    STRANDED = _About(
+    STRANDED = _AlarmSpec(
         "stranded",
-        N_("None of the keepers that this machine knows is there, but another machine is: {other}."),
+        N_("None of the known storage computers can be reached, but another computer can: {other}."),
         N_(
-            "Switch one of them on; if they were replaced while this machine was off, let it join again with "
-            "a new provisioning file: lms-desktop admin join FILE."
+            "Turn on a storage computer. If they were replaced while this computer was off, add it again "
+            "with a new provisioning file: lms-desktop admin join FILE."
         ),
     )
-    DROPPED = _About(
-        "dropped",
-        N_("Messages of other machines were dropped: {counts}."),
-        N_("Run the doctor: it says why."),
-        copes=True,
+    MESSAGES_DROPPED = _AlarmSpec(
+        "messages_dropped",
+        N_("Messages from other computers were dropped: {counts}."),
+        N_("Run lms-desktop doctor for details."),
+        self_healing=True,
     )
-    VERSIONS = _About(
-        "versions",
-        N_("This machine and machine {machines} cannot work together: their versions are too far apart."),
-        N_("Update LMS Desktop on the machines whose version is older: Machines lists them."),
+    INCOMPATIBLE_VERSIONS = _AlarmSpec(
+        "incompatible_versions",
+        N_("This computer and computer {machines} are running incompatible versions."),
+        N_(
+            "Update LMS Desktop on the computers with the older version. They are listed on the "
+            "Computers page."
+        ),
     )
-    NEWER = _About(
-        "newer",
-        N_("The LMS Desktop service here is newer than this app, and tells what the app does not know."),
-        N_("Close LMS Desktop here and open it again; if it comes back, update it."),
+    UNKNOWN = _AlarmSpec(
+        "unknown",
+        N_(
+            "The background service is newer than this app and reported a problem that the app does "
+            "not recognise."
+        ),
+        N_("Restart LMS Desktop. If the problem persists, update it."),
     )
 
     @classmethod
     def _missing_(cls, value: object) -> "Alarm":
-        return cls.NEWER
+        return cls.UNKNOWN
 
     @property
-    def unsound(self) -> bool:
-        """Whether this machine's own records may be broken: it can be rebuilt."""
-        return Duty.FEED in self.forbids
+    def suggests_corruption(self) -> bool:
+        """Whether the local ledger may be corrupt, in which case a rebuild is allowed."""
+        return Capability.REPLICATE in self.disables
 
 
-COMPARED: Final = frozenset((Alarm.DIFFERS, Alarm.SPLIT, Alarm.DIVERGENCE, Alarm.FORK, Alarm.STRANDED))
-"""What comes of comparing with others. Where most keepers lost records, it names the wrong machines."""
+PEER_COMPARISON_ALARMS: Final = frozenset(
+    (Alarm.STATE_DIVERGED, Alarm.VOTERS_SPLIT, Alarm.LOG_DIVERGED, Alarm.FORK, Alarm.STRANDED)
+)
+"""Alarms raised by comparing with peers. After a majority rollback they blame the wrong machines."""

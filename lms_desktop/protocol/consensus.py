@@ -1,9 +1,9 @@
-"""What machines say to each other to agree on one log: Raft's messages, and the entries that they carry.
+"""Raft messages, log entries and cluster configurations.
 
-Raft is that of Ongaro's dissertation, "Consensus: Bridging Theory and Practice" (2014), to whose sections
-"§" refers. Two things are added. The head of each entry is a hash over the whole log up to it: whoever agrees
-on a head agrees on all before it. And each server tells how far it ever acknowledged the log (`MatchIndex`):
-one whose disk was set back is found out by that.
+"§" refers to Ongaro's dissertation, "Consensus: Bridging Theory and Practice" (2014). There are two
+extensions. Each entry has a head, a hash chain over the log up to that entry, so equal heads imply equal
+prefixes. And each server reports the last entry that it ever acknowledged (`MatchIndex`), which reveals a
+disk rollback.
 """
 
 from collections.abc import Sequence
@@ -18,12 +18,12 @@ from lms_desktop.trust.wire import Count, Hash, Number, Record, decode, encode
 ZERO_HEAD: Final = bytes(32)
 """The head before entry 1."""
 
-Stamp = Annotated[int, Meta(le=(1 << 63) - 1)]
+Timestamp = Annotated[int, Meta(le=(1 << 63) - 1)]
 Incarnation = Annotated[bytes, Meta(min_length=16, max_length=16)]
 
 
 class EntryType(IntEnum):
-    """What an entry is for."""
+    """The kind of payload that a log entry carries."""
 
     NOOP = 0
     COMMAND = 1
@@ -31,52 +31,58 @@ class EntryType(IntEnum):
     GENESIS = 3
     RESTART = 4
     CLOCK = 5
-    """The class's time was ahead: it goes on from this entry's stamp, which may be earlier than the last."""
+    """Corrects a cluster time that ran ahead. Its timestamp may be earlier than the previous entry's."""
 
 
-CONFIGURING: Final = frozenset((EntryType.CONFIG, EntryType.GENESIS, EntryType.RESTART))
-"""The types of the entries that bring a configuration."""
+CONFIG_ENTRY_TYPES: Final = frozenset((EntryType.CONFIG, EntryType.GENESIS, EntryType.RESTART))
+"""Entry types that carry a cluster configuration."""
 
 
 class Position(Record, gc=False):
-    """A place in the log, and what proves all of it up to there."""
+    """A log position. `head` authenticates the whole log up to `index`."""
 
     index: Count
     term: Count
     head: Hash
-    stamp: Stamp
+    timestamp: Timestamp
 
 
-START: Final = Position(0, 0, ZERO_HEAD, 0)
-"""Before entry 1."""
+LOG_START: Final = Position(0, 0, ZERO_HEAD, 0)
+"""The position before entry 1."""
 
 
 class Entry(Record, gc=False):
-    """One entry of the log. `type` is one of EntryType, `stamp` UTC ms, and `head` the hash chain up to and
-    including this entry."""
+    """A Raft log entry.
+
+    Attributes:
+        type: An `EntryType` value.
+        timestamp: Cluster time in UTC milliseconds.
+        head: The hash chain up to and including this entry.
+    """
 
     index: Number
     term: Number
     type: Annotated[int, Meta(ge=0, le=5)]
-    stamp: Stamp
+    timestamp: Timestamp
     payload: bytes
     head: Hash
 
     @property
     def position(self) -> Position:
-        """Where the log stands after this entry."""
-        return Position(self.index, self.term, self.head, self.stamp)
+        """The log position of this entry."""
+        return Position(self.index, self.term, self.head, self.timestamp)
 
 
-def in_order(type_: int, stamp: int, before: int) -> bool:
-    """Whether an entry may have this stamp after the one `before`: they fall at a CLOCK entry alone."""
-    return stamp >= before or type_ == EntryType.CLOCK
+def is_timestamp_in_order(type_: int, timestamp: int, previous: int) -> bool:
+    """Return whether `timestamp` may follow `previous`. Only a CLOCK entry may go back in time."""
+    return timestamp >= previous or type_ == EntryType.CLOCK
 
 
 class MatchIndex(Record, order=True, gc=False):
     """The last entry that a server ever acknowledged.
 
-    Compared term first: an honest server's match never falls, though its bare index may."""
+    Ordered by term, then index. A correct server's match never decreases, although its index alone may.
+    """
 
     term: Count
     index: Count
@@ -86,7 +92,7 @@ NO_MATCH: Final = MatchIndex(0, 0)
 
 
 class VoterMatch(Record, gc=False):
-    """What is known of a voter's match."""
+    """The highest known match of one voter."""
 
     machine: Count
     match: MatchIndex
@@ -94,12 +100,16 @@ class VoterMatch(Record, gc=False):
 
 MAX_VOTERS: Final = 64
 VoterMatches = Annotated[tuple[VoterMatch, ...], Meta(max_length=MAX_VOTERS)]
-"""Of each voter of whom something is known, by ascending machine."""
+"""One item per voter with a known match, sorted by machine."""
 
 
 class HardState(Record):
-    """What a server must find again after a crash, beside its log. `match` is its own; `matches` is what
-    leaders said of the voters, itself included."""
+    """Raft state that must survive a crash, in addition to the log.
+
+    Attributes:
+        match: This server's own match.
+        matches: The matches of all voters, this server included, as reported by leaders.
+    """
 
     term: Count = 0
     vote: Count = 0
@@ -108,11 +118,11 @@ class HardState(Record):
     matches: VoterMatches = ()
 
 
-# --- who votes -------------------------------------------------------------------------------------------
+# --- Configurations ---
 
 
 class ConfigurationError(TrustError, ValueError):
-    """A configuration, or a change of it, that is not allowed."""
+    """A cluster configuration or configuration change is invalid."""
 
 
 class Server(Record, order=True, gc=False):
@@ -126,8 +136,11 @@ Servers = Annotated[tuple[Server, ...], Meta(max_length=1024)]
 
 
 class Configuration(Record):
-    """Who votes and who only listens. Both tuples ascend by machine; no machine is in both. Making another
-    one raises ConfigurationError."""
+    """The voters and learners of the cluster.
+
+    Invariant: both tuples are sorted by machine, and no machine appears twice. The constructor raises
+    `ConfigurationError` otherwise.
+    """
 
     voters: Servers
     learners: Servers
@@ -135,48 +148,61 @@ class Configuration(Record):
     def __post_init__(self) -> None:
         machines = {server.machine for server in self.voters + self.learners}
         if len(machines) < len(self.voters) + len(self.learners):
-            raise ConfigurationError("a machine is named twice in the configuration")
+            raise ConfigurationError("a machine appears twice in the configuration")
         if any(list(servers) != sorted(servers) for servers in (self.voters, self.learners)):
-            raise ConfigurationError("the servers of a configuration must ascend by machine number")
+            raise ConfigurationError("the servers of a configuration must be sorted by machine number")
 
     @classmethod
     def of(cls, voters: Sequence[Server], learners: Sequence[Server] = ()) -> "Configuration":
-        """The configuration of these servers, in any order."""
+        """Build a configuration from unsorted servers."""
         return cls(tuple(sorted(voters)), tuple(sorted(learners)))
 
     def server(self, machine: int) -> Server | None:
-        """The voter or learner of that number, None if there is none."""
-        return next((each for each in self.voters + self.learners if each.machine == machine), None)
+        """Return the voter or learner with this machine number, if any."""
+        return next((server for server in self.voters + self.learners if server.machine == machine), None)
 
 
 class ConfigurationChange(Record):
-    """The payload of a CONFIG entry. `admitted` is the index, applied by the leader, at which the server that
-    is added is an enrolled keeper."""
+    """The payload of a CONFIG entry.
 
-    admitted: Count
+    Attributes:
+        admitted_index: An index, applied by the leader, at which the added server is an enrolled storage
+            node.
+    """
+
+    admitted_index: Count
     configuration: Configuration
 
 
-def encode_configuration(configuration: Configuration, admitted: int) -> bytes:
-    """The bytes of a ConfigurationChange."""
-    return encode(ConfigurationChange(admitted, configuration))
+def encode_configuration(configuration: Configuration, admitted_index: int) -> bytes:
+    """Serialise the payload of a CONFIG entry (see `ConfigurationChange`)."""
+    return encode(ConfigurationChange(admitted_index, configuration))
 
 
 def decode_configuration(payload: bytes) -> tuple[Configuration, int]:
-    """The configuration and its admitted index. Raises WireError."""
+    """Parse the payload of a CONFIG entry into (configuration, admitted index).
+
+    Raises:
+        WireError: The payload is malformed.
+    """
     change = decode(ConfigurationChange, payload)
-    return change.configuration, change.admitted
+    return change.configuration, change.admitted_index
 
 
-# --- messages: who sends one is told by its connection ---------------------------------------------------
+# --- Messages (the connection identifies the sender) ---
 
 
 class RequestVote(Record, tag=1):
-    """Asks for a vote in `term`, or (`pre`) whether one would be given (§9.6). It is itself the sender's vote
-    for itself, so it carries the sender's own match. `transfer`: the leader asked for this campaign."""
+    """Requests a vote in `term`.
+
+    Attributes:
+        pre_vote: Only asks whether the vote would be granted (§9.6).
+        transfer: The election is part of a leadership transfer.
+        match: The sender's own match, because the request also counts as its vote for itself.
+    """
 
     term: Count
-    pre: bool
+    pre_vote: bool
     transfer: bool
     last_index: Count
     last_term: Count
@@ -184,16 +210,24 @@ class RequestVote(Record, tag=1):
 
 
 class VoteReply(Record, tag=2):
-    """`term` is the campaign's where granted, else the sender's own. `match` is the sender's own."""
+    """The response to `RequestVote`.
+
+    Attributes:
+        term: The election's term if the vote is granted, otherwise the sender's own.
+        match: The sender's own match.
+    """
 
     term: Count
-    pre: bool
+    pre_vote: bool
     granted: bool
     match: MatchIndex
 
 
 class AppendEntries(Record, tag=3):
-    """Entries after `prev_index`, none for a heartbeat. `round` rises within a term and is echoed."""
+    """Replicates the entries after `prev_index`; a heartbeat has none.
+
+    `round` increases within a term and is echoed in the reply.
+    """
 
     term: Count
     round: Count
@@ -206,9 +240,13 @@ class AppendEntries(Record, tag=3):
 
 
 class AppendReply(Record, tag=4):
-    """`ok`: the sender's log equals the leader's up to `index`, durably. Else `index` is what to try next.
+    """The response to `AppendEntries`, whose `round` and `prev_index` it echoes.
 
-    `prev_index` and `round` echo the append; `match` is the sender's own."""
+    Attributes:
+        index: If `ok`, the sender's log durably matches the leader's up to here. Otherwise, where the leader
+            should retry.
+        match: The sender's own match.
+    """
 
     term: Count
     round: Count
@@ -219,15 +257,18 @@ class AppendReply(Record, tag=4):
 
 
 class TimeoutNow(Record, tag=5):
-    """The leader of `term` hands over: the receiver campaigns at once (§3.10)."""
+    """Transfers leadership: the receiver starts an election immediately (§3.10)."""
 
     term: Count
 
 
 class InstallSegments(Record, tag=7):
-    """What the receiver lacks, its leader holds in segments only: up to `position`, which is decided. Sent in
-    place of heartbeats until the receiver has it; answered by an AppendReply whose `prev_index` is
-    `position.index`."""
+    """Tells a lagging follower to download log segments; the analogue of Raft's InstallSnapshot.
+
+    The entries that it lacks, up to the committed `position`, exist on the leader only as segments. This
+    message replaces heartbeats until the follower has them. The response is an `AppendReply` whose
+    `prev_index` is `position.index`.
+    """
 
     term: Count
     round: Count

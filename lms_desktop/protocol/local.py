@@ -1,16 +1,17 @@
-"""What an app and the node of its machine say to each other.
+"""The protocol between an app and the node on the same machine.
 
-A frame is the version byte, and then an app's call, or an array of the node's replies and events:
+A frame is a version byte followed by either one call from the app or an array of replies and events from the
+node:
 
-    call    [number, [name, field...]]          `calls.Call`, numbered from 1: a request below
-    reply   [number, refusal or nil, answer]    `calls.Reply`, in the form that the request names
-    event   [0, nil, [name, field...]]          one of `Event`, for whoever has subscribed
+    call    [number, [name, field...]]          `rpc.Call`, numbered from 1
+    reply   [number, error or nil, response]    `rpc.Reply`
+    event   [0, nil, [name, field...]]          an `Event`, sent to subscribers
 
-What came about together in the node travels in one frame, of 2 MiB at most. Every request may be repeated:
-after a node's restart the app sends what was under way again, byte for byte.
+The node batches replies and events into frames of at most 2 MiB. Every request is idempotent: after a node
+restart, the app resends its in-flight requests byte for byte.
 
-Times are ms UTC. A command is named by its author, the lane of that person in which it stands, and its place
-there (`seq`). What is called an envelope is the signed bytes of a command (`trust.envelope`).
+Times are UTC milliseconds. A command is identified by its author, client session and sequence number (`seq`).
+An envelope is a signed, serialised command (`trust.envelope`).
 """
 
 from collections.abc import Iterable
@@ -21,65 +22,75 @@ from typing import Annotated, Final, TypeVar
 import msgspec
 from msgspec import Meta
 
-from lms_desktop.protocol.alarms import COMPARED, Alarm
-from lms_desktop.protocol.calls import MAX_MESSAGE, MAX_WAIT_MS, OfCommand, Reply, Request
-from lms_desktop.protocol.peers import MAX_LABEL, Attempt, OrphanPage, Sighting
-from lms_desktop.protocol.tutor import AskId, MessageText, Update
-from lms_desktop.translation import _, overheard
+from lms_desktop.errors import Text, translatable
+from lms_desktop.i18n import _
+from lms_desktop.protocol.alarms import PEER_COMPARISON_ALARMS, Alarm
+from lms_desktop.protocol.peers import MAX_LABEL_LENGTH, OrphanPage, PeerObservation, RejectedConnection
+from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, MAX_WAIT_MS, CommandRequest, Reply, Request
+from lms_desktop.protocol.tutor import AnswerUpdate, MessageText, QuestionId
 from lms_desktop.trust.genesis import FirstMachine
-from lms_desktop.trust.signed import Order
-from lms_desktop.trust.wire import MAX_ITEMS, Count, Hash, Number, Record, WireError, decode, encode
+from lms_desktop.trust.signed import SignedRequest
+from lms_desktop.trust.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, WireError, decode, encode
 
 R = TypeVar("R")
 
 PROTOCOLS: Final = (1, 1)
-"""The lowest and the highest version of this protocol that the program speaks."""
+"""The lowest and highest supported versions of this protocol."""
 VERSION: Final = b"\x01"
-MAX_REPLIES: Final = 256
-"""Of one frame."""
-REPLY_BYTES: Final = MAX_MESSAGE - 4
-"""Of these together: the version and the array's head take the rest."""
-EVERYTHING: Final = (1 << 63) - 1
-"""The flags of a change of all that there is."""
+MAX_REPLIES_PER_FRAME: Final = 256
+MAX_REPLY_BYTES: Final = MAX_MESSAGE_BYTES - 4
+"""The total size of the replies in a frame, leaving space for the version byte and array header."""
+ALL_CHANGE_FLAGS: Final = (1 << 63) - 1
+"""The `Changed.flags` value that invalidates everything."""
 
-Machines = Annotated[tuple[int, ...], Meta(max_length=MAX_ITEMS)]
+Machines = Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
 Chunks = Annotated[tuple[Hash, ...], Meta(max_length=1 << 16)]
-_Replies = Annotated[tuple[Reply, ...], Meta(max_length=MAX_REPLIES)]
+_Replies = Annotated[tuple[Reply, ...], Meta(max_length=MAX_REPLIES_PER_FRAME)]
 
 
-def frame_of(replies: Iterable[bytes]) -> bytes:
-    """The frame that carries these replies and events."""
-    return VERSION + encode([msgspec.Raw(each) for each in replies])
+def encode_frame(replies: Iterable[bytes]) -> bytes:
+    """Pack serialised replies and events into one frame."""
+    return VERSION + encode([msgspec.Raw(reply) for reply in replies])
 
 
-def replies_in(frame: bytes) -> tuple[Reply, ...]:
-    """What a node's frame carries. Raises WireError."""
+def decode_frame(frame: bytes) -> tuple[Reply, ...]:
+    """Unpack the replies and events in a frame from the node.
+
+    Raises:
+        WireError: The frame is malformed or has another protocol version.
+    """
     if frame[:1] != VERSION:
-        raise WireError("the node speaks another version of the local protocol")
-    replies: tuple[Reply, ...] = decode(_Replies, frame[1:], limit=MAX_MESSAGE)
+        raise WireError("the node uses a different version of the local protocol")
+    replies: tuple[Reply, ...] = decode(_Replies, frame[1:], limit=MAX_MESSAGE_BYTES)
     return replies
 
 
 class Extensible(Record, forbid_unknown_fields=False):
-    """The base of what a node sends to apps: an older app skips the fields that it does not know."""
+    """Base class of records that a node sends to apps. Older apps ignore unknown fields."""
 
 
-class Ordered(Request[None]):
-    """The base of what an administrator alone may ask: it travels signed, in `CarryOut`."""
+class AdminRequest(Request[None]):
+    """Base class of administrator-only requests, which are signed and sent in `RunAdminRequest`."""
 
 
-class CarryOut(Request[None]):
-    """An administrator's order: an `Ordered` request, signed for this run of this machine."""
+class RunAdminRequest(Request[None]):
+    """Execute an `AdminRequest` that an administrator signed for this machine's current boot."""
 
-    order: Annotated[bytes, Meta(max_length=Order.LIMIT)]
+    signed_request: Annotated[bytes, Meta(max_length=SignedRequest.MAX_BYTES)]
 
 
-# --- the machine and its node ----------------------------------------------------------------------------
+# --- Node and cluster ---
 
 
 class NodeInfo(Extensible):
-    """Who the node is. `protocol` is the highest that both sides speak; `cluster_id`, `machine`, `school` and
-    `zone` are nil while this machine belongs to no school. `nonce` is another one in each run."""
+    """The node's identity.
+
+    `cluster_id`, `machine`, `school` and `zone` are nil until the machine belongs to a school.
+
+    Attributes:
+        protocol: The highest version that both sides support.
+        nonce: Changes at every boot.
+    """
 
     protocol: int
     version: str
@@ -93,7 +104,7 @@ class NodeInfo(Extensible):
 
 
 class Hello(Request[NodeInfo]):
-    """The first request of an app, with its version and the protocols that it speaks."""
+    """The handshake: an app's first request, with its version and supported protocol range."""
 
     version: str
     lowest: Annotated[int, Meta(ge=1)]
@@ -101,51 +112,60 @@ class Hello(Request[NodeInfo]):
 
 
 class Subscribe(Request[None]):
-    """From now on events come."""
+    """Start receiving events."""
 
 
-class LostRecords(Extensible):
-    """Most keepers were set back, and the `machine` of this name has the records that the school lost, up to
-    entry `index`; `here`: it is this one."""
+class MajorityRollback(Extensible):
+    """Reports that most storage nodes were rolled back and lost committed entries.
+
+    Attributes:
+        machine: The name of a machine that still has the entries.
+        index: The last entry that it has.
+        is_local: Whether that is this machine.
+    """
 
     machine: str
     index: int
-    here: bool
+    is_local: bool
 
 
-class RaisedAlarm(Extensible):
-    """An alarm that stands (`protocol/alarms.py`), with the values in its words, each by its name there."""
+class ActiveAlarm(Extensible):
+    """An active alarm, with its message parameters as (name, value) pairs."""
 
     alarm: Alarm
-    values: Annotated[tuple[tuple[str, str], ...], Meta(max_length=8)]
+    values: Annotated[tuple[tuple[str, Text], ...], Meta(max_length=8)]
 
     @property
-    def words(self) -> str:
-        """What is the matter, in the language in use."""
-        values = dict(self.values)
-        if "reason" in values:
-            values["reason"] = overheard(values["reason"])
-        return _(self.alarm.words).format(**values).strip()
+    def message(self) -> str:
+        """The translated description of the problem."""
+        return str(self.text).strip()
+
+    @property
+    def text(self) -> Text:
+        """The description of the problem, for another process to translate."""
+        return translatable(self.alarm.message, **dict(self.values))
 
     @property
     def remedy(self) -> str:
-        """What to do, in the language in use."""
+        """The translated advice on how to fix it."""
         return _(self.alarm.remedy)
 
 
-class Awaited(Extensible):
-    """What the class waits for while it cannot write: that so many of the machines `switch_on` are on. Where
-    none is named enough are on: they are agreeing who leads, and getting what was decided."""
+class QuorumShortfall(Extensible):
+    """What the cluster needs before it can commit again: `count` of the `offline` machines.
+
+    If `offline` is empty, enough machines are online and they are electing a leader or catching up.
+    """
 
     count: int
-    switch_on: Annotated[tuple[str, ...], Meta(max_length=MAX_ITEMS)]
+    offline: Annotated[tuple[str, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
 
     @property
-    def words(self) -> str:
-        """What is to be waited for, or done, in the language in use."""
-        *others, last = self.switch_on or ("",)
+    def message(self) -> str:
+        """The translated explanation, naming the computers to turn on."""
+        *others, last = self.offline or ("",)
         if not last:
-            return _("The school's computers are getting ready.")
+            return _("The school network is starting up.")
         if not others:
             names = last
         elif self.count > len(others):
@@ -153,17 +173,21 @@ class Awaited(Extensible):
         elif self.count == 1:
             names = _("{names} or {last}").format(names=", ".join(others), last=last)
         else:
-            names = _("{count} of these: {names}").format(count=self.count, names=", ".join(self.switch_on))
-        return _("Too few machines are on. Switch on {names}, or check the network.").format(names=names)
+            names = _("{count} of these: {names}").format(count=self.count, names=", ".join(self.offline))
+        return _("Not enough computers are online. Turn on {names}, or check the network.").format(
+            names=names
+        )
 
 
 class NodeStatus(Extensible):
-    """Where this machine's node stands; `role` is fresh, joining, restoring, left behind, learner, voter,
-    leader or removed.
+    """The current status of the local node.
 
-    `alarms` are what IT must know; `unsafe` counts what was written here and is not safe elsewhere
-    yet; `guest`: this seat forgets all at its next boot. `awaits` is there once the class could not write for
-    some seconds. `ahead_ms`: the class's clock is so far ahead of this computer's, in whole minutes.
+    Attributes:
+        role: One of fresh, joining, restoring, left behind, learner, voter, leader or removed.
+        unsynced: The number of local writes that are not yet durable on other machines.
+        guest: The machine loses all its data at the next boot.
+        quorum_shortfall: Set once the cluster has been unable to commit for a few seconds.
+        ahead_ms: How far cluster time is ahead of the local clock, rounded to whole minutes.
     """
 
     role: str
@@ -173,82 +197,99 @@ class NodeStatus(Extensible):
     commit: int
     head: bytes
     digest: bytes
-    stamp_ms: int
+    timestamp_ms: int
     quorum: bool
-    alarms: Annotated[tuple[RaisedAlarm, ...], Meta(max_length=64)]
-    unsafe: int = 0
+    alarms: Annotated[tuple[ActiveAlarm, ...], Meta(max_length=64)]
+    unsynced: int = 0
     guest: bool = False
-    awaits: Awaited | None = None
+    quorum_shortfall: QuorumShortfall | None = None
     ahead_ms: int = 0
-    forgotten: LostRecords | None = None
+    majority_rollback: MajorityRollback | None = None
 
     @property
-    def removed(self) -> bool:
-        """Whether an administrator took this machine out of the school, which goes on without it."""
+    def is_removed(self) -> bool:
+        """Whether an administrator removed this machine from the cluster."""
         return self.role == "removed"
 
     @property
-    def cut_off(self) -> str:
-        """What a person is told while the class takes nothing from here: why, and what would help. Empty
-        where it does."""
-        if self.removed:
+    def offline_message(self) -> str:
+        """The translated explanation of why writes cannot sync, or "" if they can."""
+        if self.is_removed:
             return _(
-                "This computer was taken out of the school: what you do here reaches nobody until it is let "
-                "in again. Use another computer."
+                "This computer was removed from the school, so your work will not sync until it is added "
+                "again. Use another computer."
             )
-        if self.awaits is None:
+        if self.quorum_shortfall is None:
             return ""
-        return self.awaits.words + " " + _("Everything can be read, and what you do waits here.")
+        return (
+            self.quorum_shortfall.message
+            + " "
+            + _("You can keep working. Changes are saved on this computer and will sync later.")
+        )
 
     @property
-    def unsound(self) -> bool:
-        """Whether the records here may be broken: they can be rebuilt. Where most keepers lost records they
-        must not be."""
-        return self.forgotten is None and any(raised.alarm.unsound for raised in self.alarms)
+    def needs_rebuild(self) -> bool:
+        """Whether the local ledger may be corrupt and should be rebuilt.
+
+        Always false after a majority rollback, when a rebuild could destroy the last copy.
+        """
+        return self.majority_rollback is None and any(
+            active.alarm.suggests_corruption for active in self.alarms
+        )
 
     @property
-    def shown_alarms(self) -> tuple[RaisedAlarm, ...]:
-        """The alarms to show: where most keepers lost records, none that would have the wrong machine
-        rebuilt."""
-        lost = any(raised.alarm is Alarm.LOST_RECORDS for raised in self.alarms)
-        return tuple(raised for raised in self.alarms if not lost or raised.alarm not in COMPARED)
+    def visible_alarms(self) -> tuple[ActiveAlarm, ...]:
+        """The alarms to display, omitting those that blame the wrong machine after a majority rollback."""
+        rolled_back = any(active.alarm is Alarm.MAJORITY_ROLLBACK for active in self.alarms)
+        return tuple(
+            active for active in self.alarms if not rolled_back or active.alarm not in PEER_COMPARISON_ALARMS
+        )
 
     @property
-    def alarm(self) -> str:
-        """What they say, each with its remedy, but for what `forgotten` tells; empty where all is well."""
+    def alarm_text(self) -> str:
+        """The translated messages and remedies of the visible alarms, or "" if there are none.
+
+        A majority rollback is left out because `majority_rollback` reports it.
+        """
         return " ".join(
-            f"{raised.words} {raised.remedy}"
-            for raised in self.shown_alarms
-            if raised.alarm is not Alarm.LOST_RECORDS
+            f"{active.message} {active.remedy}"
+            for active in self.visible_alarms
+            if active.alarm is not Alarm.MAJORITY_ROLLBACK
         )
 
 
-class Status(Request[NodeStatus]):
-    """How the node stands."""
+class GetStatus(Request[NodeStatus]):
+    """Get the node's current status."""
 
 
-class Identify(Request[FirstMachine]):
-    """The machine's public keys and address, as a school's genesis has them (`trust.genesis`)."""
+class GetIdentity(Request[FirstMachine]):
+    """Get the machine's public keys and address, in the form that `trust.genesis` needs."""
 
 
-class Dropped(Extensible):
-    """So many messages were dropped in this run of the node, of other machines or of programs here."""
+class DropCount(Extensible):
+    """The number of messages dropped for one reason since boot, from peers or from local apps."""
 
-    of_machines: bool
+    from_peers: bool
     reason: str
     count: int
 
 
-class ListDropped(Request[Annotated[tuple[Dropped, ...], Meta(max_length=64)]]):
-    """What came and was no message."""
+class ListDropCounts(Request[Annotated[tuple[DropCount, ...], Meta(max_length=64)]]):
+    """List the counts of invalid messages that the node dropped."""
 
 
-class MachineSeen(Extensible):
-    """A machine of the school as seen from here. `last_seen_ms` is nil where it was not heard in this run;
-    `differs` is the entry at which its records were seen to differ, or 0; `unsafe` counts what people wrote
-    there that is not safe elsewhere; `ahead_ms` is its clock against that of who heard it. `gpu_host`: it
-    runs the tutor for all; `guest`: it is reset at boot. It knows the school's `rules` up to that version.
-    `set_back`: it runs from an earlier copy of its disk, so that nothing counts that it says.
+class MachineInfo(Extensible):
+    """A cluster member, as observed from this node.
+
+    Attributes:
+        last_seen_ms: Nil if it has not been heard from since this node booted.
+        diverged_at: The log index at which its state was seen to diverge, or 0.
+        unsynced: The number of its local writes that are not yet durable elsewhere.
+        ahead_ms: Its clock offset from the observing node.
+        gpu_host: It runs the tutor for the whole cluster.
+        guest: It is reset at every boot.
+        rules_version: The newest version of the school's rules that it supports.
+        rolled_back: It is running from an earlier disk image, so its messages are ignored.
     """
 
     machine: int
@@ -257,154 +298,183 @@ class MachineSeen(Extensible):
     last_seen_ms: int | None
     role: str
     applied: int
-    differs: int
+    diverged_at: int
     version: str
     host: str
     port: int
     files_port: int
-    keeper: bool
-    unsafe: int
+    storage_node: bool
+    unsynced: int
     ahead_ms: int
-    here: bool
+    is_local: bool
     gpu_host: bool
     guest: bool
-    rules: int
-    set_back: bool = False
+    rules_version: int
+    rolled_back: bool = False
 
     @property
     def active(self) -> bool:
-        """Whether it is in the school still."""
+        """Whether the machine is still a cluster member."""
         return self.role != "removed"
 
 
-class MachinesSeen(Extensible):
-    """The machines of the school, and who else tried to connect."""
+class ClusterOverview(Extensible):
+    """The cluster's members and the connection attempts that were rejected."""
 
-    machines: Annotated[tuple[MachineSeen, ...], Meta(max_length=MAX_ITEMS)]
-    refused: Annotated[tuple[Attempt, ...], Meta(max_length=MAX_ITEMS)]
-
-
-class ListMachines(Request[MachinesSeen]):
-    """How the school's machines are now; of those that do not tell this one, a voter is asked."""
+    machines: Annotated[tuple[MachineInfo, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
+    rejected: Annotated[tuple[RejectedConnection, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
 
 
-class ListHeardBy(Request[Annotated[tuple[Sighting, ...], Meta(max_length=MAX_ITEMS)]]):
-    """Whom a machine hears, as it says itself."""
+class ListMachines(Request[ClusterOverview]):
+    """Get the status of every machine. A voter is asked about those that do not report to this node."""
+
+
+class ListPeersSeenBy(Request[Annotated[tuple[PeerObservation, ...], Meta(max_length=MAX_ARRAY_ITEMS)]]):
+    """Ask another machine which peers it hears from."""
 
     machine: Number
 
 
-class FoundSchool(Request[None]):
-    """Found a school here, by its genesis and its administrator's first commands: all of it or nothing."""
+class CreateSchool(Request[None]):
+    """Atomically create a school from its genesis record and its administrator's first commands."""
 
     genesis: bytes
-    envelopes: Annotated[tuple[bytes, ...], Meta(max_length=MAX_ITEMS)]
+    envelopes: Annotated[tuple[bytes, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
 
 
 class JoinSchool(Request[None]):
-    """Begin to join a school by the bytes of a provisioning file. A machine that was told that its school
-    goes on without it takes one only where `join-again-with` in its data folder holds the file's hash."""
+    """Start joining a school, given the contents of a provisioning file.
+
+    A machine that was removed or left behind accepts the file only if `rejoin-permit` in its data folder
+    contains the file's hash.
+    """
 
     file: bytes
 
 
-class StopNode(Ordered):
-    """End this run of the node."""
+class StopNode(AdminRequest):
+    """Shut the node down."""
 
 
-class Rebuild(Ordered):
-    """Fetch this machine's records anew from the others; what it holds is kept beside."""
+class Rebuild(AdminRequest):
+    """Archive the local ledger and download it again from peers."""
 
 
-# --- questions -------------------------------------------------------------------------------------------
+# --- Queries ---
 
 
 class RowsPage(Extensible):
-    """Rows of a query, all of one state of the ledger, which is applied up to `applied`. `following` is the
-    row to go on from, nil after the last."""
+    """One page of query results.
+
+    Attributes:
+        applied: The applied index at which all the rows were read.
+        next_start: The offset of the next page, or nil on the last one.
+    """
 
     applied: int
     rows: msgspec.Raw
-    following: int | None
+    next_start: int | None
 
-    def read(self, row: type[R]) -> tuple[R, ...]:
-        """The rows as records of that class. Raises WireError."""
-        found: tuple[R, ...] = decode(GenericAlias(tuple, (row, ...)), bytes(self.rows), limit=MAX_MESSAGE)
-        return found
+    def decode_rows(self, row_type: type[R]) -> tuple[R, ...]:
+        """Decode the rows as instances of `row_type`.
+
+        Raises:
+            WireError: The rows do not match that type.
+        """
+        rows: tuple[R, ...] = decode(
+            GenericAlias(tuple, (row_type, ...)), bytes(self.rows), limit=MAX_MESSAGE_BYTES
+        )
+        return rows
 
 
 class RunQuery(Request[RowsPage]):
-    """Ask a query of `school` by its name; `arguments` is their array, `start` the row to begin with."""
+    """Run a named `school` query with an array of `arguments`, returning rows from offset `start`."""
 
     name: Annotated[str, Meta(max_length=100)]
     arguments: msgspec.Raw
     start: Count = 0
 
 
-class DecidedEntry(Extensible):
-    """An entry that is applied here: its head and stamp, the outcome's code, the hash of the envelope, and
-    who voted there and in each later configuration."""
+class CommittedEntry(Extensible):
+    """The facts about an applied entry that are needed to verify a receipt.
+
+    Attributes:
+        code: The command's outcome code.
+        voters: The voters at that entry and in each later configuration.
+    """
 
     head: bytes
-    stamp: int
+    timestamp: int
     code: int
     envelope_hash: bytes
-    voters: Annotated[tuple[Machines, ...], Meta(max_length=MAX_ITEMS)]
+    voters: Annotated[tuple[Machines, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
 
 
-class GetEntry(Request[DecidedEntry | None]):
-    """What proves an entry; nil while it is not applied here."""
+class GetEntry(Request[CommittedEntry | None]):
+    """Look up an entry. The response is nil until the entry is applied locally."""
 
     index: Count
 
 
 class GetCommand(Request[bytes | None]):
-    """The envelope that was decided at an entry; nil where none is, or its content is erased."""
+    """Get the envelope committed at a log index, or nil if there is none or it was erased."""
 
     index: Count
 
 
 class CatchUp(Request[int]):
-    """Wait until all that was accepted before is applied here, as a majority confirms; up to which entry that
-    is. Refused by `timeout` where no majority answers."""
+    """Wait until all earlier commits are applied locally (Raft's ReadIndex), and return that index.
+
+    Fails with `timeout` if no quorum responds.
+    """
 
 
-# --- what people write -----------------------------------------------------------------------------------
+# --- Writes ---
 
 
 class ItemState(StrEnum):
-    """How far a write has come: on this computer only, under way, accepted, safe; or refused, dropped."""
+    """The progress of an outbox item.
+
+    It goes from saved (locally only) through sending and accepted (committed) to durable (replicated), unless
+    the ledger rejects it or its author drops it.
+    """
 
     SAVED = "saved"
     SENDING = "sending"
     ACCEPTED = "accepted"
-    SAFE = "safe"
-    REFUSED = "refused"
+    DURABLE = "durable"
+    REJECTED = "rejected"
     DROPPED = "dropped"
 
     @property
-    def settled(self) -> bool:
-        """True when the class has decided, or the person took it back."""
+    def is_settled(self) -> bool:
+        """Whether the item has an outcome or was dropped by its author."""
         return self not in (ItemState.SAVED, ItemState.SENDING)
 
 
-class KeeperProgress(Extensible):
-    """Bytes of one file that one keeper holds, and whether it has no room for the rest."""
+class UploadProgress(Extensible):
+    """The bytes of a blob that one storage node has. `full` means that it has no space for the rest."""
 
-    keeper: int
+    storage_node: int
     done: int
     total: int
     full: bool
 
 
 class OutboxItem(Extensible):
-    """One write of a person on this computer, and how far it has come. `code`, `index` and `stamp_ms` are the
-    ledger's once there is an outcome; `holders` are the keepers that have the whole file of `manifest`, and
-    `copies` the machines that hold the write too, sealed, until the class can accept it. `finished`: the
-    outbox has nothing left to do for it; with too few storage nodes an item finishes as `accepted`."""
+    """A write made on this machine, and its progress.
+
+    `code`, `index` and `timestamp_ms` are nil until the ledger has an outcome.
+
+    Attributes:
+        holders: The storage nodes that have the complete blob of `manifest`.
+        copies: The machines that hold an encrypted copy until the cluster can commit (hinted handoff).
+        finished: The outbox has nothing left to do. With too few storage nodes an item finishes as
+            `accepted`.
+    """
 
     author: int
-    lane: bytes
+    client_session: bytes
     seq: int
     kind: int
     label: str
@@ -412,8 +482,8 @@ class OutboxItem(Extensible):
     queued_ms: int
     code: int | None
     index: int | None
-    stamp_ms: int | None
-    progress: Annotated[tuple[KeeperProgress, ...], Meta(max_length=MAX_ITEMS)]
+    timestamp_ms: int | None
+    progress: Annotated[tuple[UploadProgress, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
     holders: Machines
     manifest: bytes | None
     copies: Machines
@@ -421,142 +491,153 @@ class OutboxItem(Extensible):
 
     @property
     def key(self) -> tuple[int, bytes, int]:
-        """What names the item: author, lane, seq."""
-        return self.author, self.lane, self.seq
+        """The command ID: (author, client session, sequence number)."""
+        return self.author, self.client_session, self.seq
 
 
 class Submit(Request[OutboxItem]):
-    """Take a command; answered once it is durable here. The same bytes again are no new item. A file that it
-    brings lies here already, whole, under its manifest's hash; `label` tells people what it is."""
+    """Add a command to the outbox. Idempotent; responds once the command is on the local disk.
+
+    Attributes:
+        manifest: The hash of the command's blob, which must already be complete in the local store.
+        label: Describes the item to users.
+    """
 
     envelope: bytes
     manifest: Hash | None
-    label: Annotated[str, Meta(max_length=MAX_LABEL)]
+    label: Annotated[str, Meta(max_length=MAX_LABEL_LENGTH)]
 
 
 class Drop(Request[OutboxItem]):
-    """Put an author's signed Void in the place of what has no outcome yet; as `Submit`."""
+    """Replace a pending outbox item with a `Void` signed by its author. Responds like `Submit`."""
 
     envelope: bytes
 
 
-class ListOutbox(Request[Annotated[tuple[OutboxItem, ...], Meta(max_length=MAX_ITEMS)]]):
-    """The items of an author, or of all."""
+class ListOutbox(Request[Annotated[tuple[OutboxItem, ...], Meta(max_length=MAX_ARRAY_ITEMS)]]):
+    """List an author's outbox items, or everyone's if `author` is nil."""
 
     author: int | None
 
 
-class GetEnvelope(OfCommand[bytes | None]):
-    """The envelope of an item of the outbox."""
+class GetEnvelope(CommandRequest[bytes | None]):
+    """Get the envelope of an outbox item."""
 
 
-class Decision(Extensible):
-    """What the school decided of a command, at which entry, and when; `code` 0: it was accepted."""
+class CommandResult(Extensible):
+    """A command's outcome code (0 if accepted), with the index and timestamp of its entry."""
 
     index: int
     code: int
-    stamp_ms: int
+    timestamp_ms: int
 
 
-class GetDecision(OfCommand[Decision | None]):
-    """The outcome of a command as far as this machine knows."""
+class GetCommandResult(CommandRequest[CommandResult | None]):
+    """Get a command's outcome, or nil if this machine does not know it."""
 
 
 class SignedReceipt(Extensible):
-    """The part of a receipt that a voter signed (`trust.receipts`), and whether it says safe."""
+    """The voter-signed part of a receipt (`trust.receipts`), and whether it attests durability."""
 
     part: bytes
-    safe: bool
+    durable: bool
 
 
-class GetReceipt(OfCommand[SignedReceipt | None]):
-    """The best receipt of a submission that can be had now."""
+class GetReceipt(CommandRequest[SignedReceipt | None]):
+    """Get the strongest receipt that is currently available for a submission."""
 
 
 class ListEarlierReceipts(Request[Annotated[tuple[bytes, ...], Meta(max_length=16)]]):
-    """What voters signed for an author's commands in epochs before a restart, a few from this place on; none:
-    that was all."""
+    """List an author's receipts from earlier epochs, from offset `start`. Empty after the last page."""
 
     author: int
     start: Count
 
 
 class CountOrphans(Request[Count]):
-    """How many orphaned commands of this author are neither restored nor discarded."""
+    """Count an author's orphaned commands that are neither restored nor discarded."""
 
     author: Number
 
 
 class ListOrphans(Request[OrphanPage]):
-    """One page of all authors' orphaned commands; empty at the end."""
+    """List one page of all authors' orphaned commands. Empty after the last page."""
 
     start: Count
 
 
-class ReopenLane(OfCommand[Count]):
-    """The next free `seq` in this command's lane. If the command is a pending orphan, the outbox drops the
-    lane's items that a restart of the school ended."""
+class ReopenClientSession(CommandRequest[Count]):
+    """Get the next free sequence number in this command's client session.
+
+    If the command is a pending orphan, the outbox also drops the session's items that disaster recovery
+    ended.
+    """
 
 
 class ValidateCommand(Request[int]):
-    """The outcome code that a signed command would get now, ignoring lane order. Changes nothing."""
+    """Dry-run a signed command, ignoring its sequence number, and get its outcome code."""
 
     envelope: bytes
 
 
-# --- files -----------------------------------------------------------------------------------------------
+# --- Blobs ---
 
 
 class PutManifest(Request[Chunks]):
-    """Keep a manifest (`trust.manifest`); which of its chunks are not here."""
+    """Store a manifest (`trust.manifest`). Responds with the hashes of the missing chunks."""
 
     manifest: bytes
 
 
 class PutChunk(Request[None]):
-    """Keep a chunk; answered once it is durable here."""
+    """Store a chunk. Responds once it is on the local disk."""
 
-    name: Hash
+    digest: Hash
     data: bytes
 
 
 class FetchManifest(Request[bytes]):
-    """A manifest by its hash, from another machine where it is not here."""
+    """Get a manifest by hash, downloading it from a peer if necessary."""
 
-    name: Hash
+    digest: Hash
 
 
 class FetchChunk(Request[bytes]):
-    """A chunk by its hash, from another machine where it is not here."""
+    """Get a chunk by hash, downloading it from a peer if necessary."""
 
-    name: Hash
-
-
-class KeeperRoom(Extensible):
-    """How many more bytes of files a keeper takes."""
-
-    keeper: int
-    room: int
+    digest: Hash
 
 
-class ListRoom(Request[Annotated[tuple[KeeperRoom, ...], Meta(max_length=MAX_ITEMS)]]):
-    """The room on each keeper that can be asked now."""
+class StorageSpace(Extensible):
+    """The space that a storage node has left for blobs."""
+
+    storage_node: int
+    free_bytes: int
 
 
-# --- the tutor -------------------------------------------------------------------------------------------
+class ListStorageSpace(Request[Annotated[tuple[StorageSpace, ...], Meta(max_length=MAX_ARRAY_ITEMS)]]):
+    """List the free space of every reachable storage node."""
+
+
+# --- Tutor ---
 
 
 class TutorState(Extensible):
-    """Which tutor answers now. `where`: host (a tagged machine), here (the light tutor of this computer) or
-    none; `machine` is its name and `number` its number.
+    """Which tutor would answer a question now, and its status.
 
-    `state`: ready, starting, indexing, down or unreachable; `done` of `total` documents are indexed; `model`
-    is empty where no language model is loaded; `words` say what is wrong. `queued` asks wait already, and
-    `active` are being answered. `memory` (bytes) is what the tutor holds there, `speed` how many tokens a
-    second its model has written (0: not known).
+    Attributes:
+        location: "host" (a GPU host), "here" (this machine's light tutor) or "none".
+        machine: The answering machine's name; `number` is its machine number.
+        model: The loaded language model, or "".
+        state: One of ready, starting, indexing, down or unreachable.
+        queued: The number of waiting questions; `active` counts those being answered.
+        done: The number of documents indexed, out of `total`.
+        message: Describes any problem.
+        memory: The worker's memory use in bytes.
+        speed: Generated tokens per second, or 0 if unknown.
     """
 
-    where: str
+    location: str
     machine: str = ""
     engine: str = ""
     model: str = ""
@@ -564,7 +645,7 @@ class TutorState(Extensible):
     queued: int = 0
     done: int = 0
     total: int = 0
-    words: str = ""
+    message: Text = ""
     number: int | None = None
     active: int = 0
     memory: int = 0
@@ -572,41 +653,46 @@ class TutorState(Extensible):
 
     @property
     def can_ask(self) -> bool:
-        """An ask would be taken (it may wait for a start or for the index)."""
-        return self.where != "none"
+        """Whether a question would be accepted, though it may wait for start-up or indexing."""
+        return self.location != "none"
 
 
 class GetTutorState(Request[TutorState]):
-    """How the tutor is that answers this machine's apps on a course (0: on none); the light tutor starts."""
+    """Get the status of the tutor for a course (0 for none), starting the light tutor if needed."""
 
     course: int
 
 
-class ListTutors(Request[Annotated[tuple[TutorState, ...], Meta(max_length=MAX_ITEMS)]]):
-    """How the tutor is on each machine that is tagged to answer for all."""
+class ListTutors(Request[Annotated[tuple[TutorState, ...], Meta(max_length=MAX_ARRAY_ITEMS)]]):
+    """List the tutor status of every GPU host."""
 
 
 class AskTutor(Request[None]):
-    """Put a question (`trust.asks`) to a machine, or (0) to whichever answers; answered once it was taken.
-    The same bytes again are the same one."""
+    """Send a signed question (`trust.tutor_messages`) to `machine`, or to any tutor if that is 0.
 
-    ask: bytes
+    Idempotent. Responds once the question is accepted.
+    """
+
+    question: bytes
     machine: Count = 0
 
 
-class ReadAnswer(Request[Annotated[tuple[Update, ...], Meta(max_length=MAX_ITEMS)]]):
-    """What a question has led to after its first `after` updates, waited for; none after that time. They are
-    kept for ten minutes after the last one. Refused by `unknown_ask` where it is to be handed in again."""
+class ReadAnswer(Request[Annotated[tuple[AnswerUpdate, ...], Meta(max_length=MAX_ARRAY_ITEMS)]]):
+    """Long-poll for a question's updates, skipping the first `after`. Empty on timeout.
 
-    ask_id: AskId
+    Updates are retained for ten minutes after the last one. Fails with `unknown_question` if the question must be
+    sent again.
+    """
+
+    question_id: QuestionId
     after: Count
     wait_ms: Annotated[int, Meta(ge=0, le=MAX_WAIT_MS)]
 
 
-class CancelAsk(Request[None]):
-    """Withdraw a question: it ends with `Failed`, if it has not ended."""
+class CancelQuestion(Request[None]):
+    """Cancel a question. If it is still in progress, it ends with `AnswerFailed`."""
 
-    ask_id: AskId
+    question_id: QuestionId
 
 
 class CheckSafety(Request[bool]):
@@ -615,15 +701,21 @@ class CheckSafety(Request[bool]):
     text: MessageText
 
 
-# --- backups and restarts --------------------------------------------------------------------------------
+# --- Backup and disaster recovery ---
 
 
-class Covers(Extensible):
-    """What a backup has in it: every ledger entry up to `entries`, of `reaches_ms`, and what they make.
-    `bytes` are those of the files; `missing` files were not on the machine that made it."""
+class BackupContents(Extensible):
+    """A summary of what a backup contains.
+
+    Attributes:
+        entries: The index of the last log entry.
+        last_entry_ms: That entry's timestamp.
+        bytes: The total size of the files.
+        missing: The number of files that the backing-up machine did not have.
+    """
 
     entries: int
-    reaches_ms: int
+    last_entry_ms: int
     people: int
     courses: int
     assignments: int
@@ -633,71 +725,78 @@ class Covers(Extensible):
     missing: int
 
 
-class BackupMade(Extensible):
-    """A backup that was made and read back: when, its list's file name, and how many bytes of it were new."""
+class CompletedBackup(Extensible):
+    """A backup that was written and verified. `name` is the file name of its index."""
 
-    made_ms: int
+    created_ms: int
     name: str
-    covers: Covers
+    contents: BackupContents
     new_bytes: int
 
 
 class BackupProgress(Extensible):
-    """What is under way: `backup` or `check`, bytes done and in all."""
+    """The progress, in bytes, of a running `operation`: "backup" or "check"."""
 
-    what: str
+    operation: str
     done: int
     total: int
 
 
 class SchoolBackup(Extensible):
-    """The school's last backup that is known here: the name of the machine that made it, and when."""
+    """The latest known backup of the school. `machine` is the name of the machine that made it."""
 
     machine: str
-    made_ms: int
+    created_ms: int
 
 
 class BackupState(Extensible):
-    """The settings of this machine, and how its backups go. `folder` is empty where it makes none; then
-    `elsewhere`: another machine does. `failed_ms` is when the last one failed, or 0, and `words` why;
-    `checked` is what the last check found, in words. `warns`: no machine of the school has made one for two
-    days; or none ever, which its first keeper tells."""
+    """This machine's backup settings and status.
+
+    Attributes:
+        folder: The destination, or "" if this machine makes no backups.
+        keep: The number of backups to retain.
+        elsewhere: Another machine makes the backups instead.
+        failed_ms: When the last attempt failed, or 0; `error` is the reason.
+        check_result: A description of the last verification.
+        overdue: No machine has made a backup for two days. If there never was one, only the first storage
+            node reports this.
+    """
 
     folder: str
     hour: int
     keep: int
     elsewhere: bool
     running: BackupProgress | None
-    made: BackupMade | None
+    completed: CompletedBackup | None
     failed_ms: int
-    words: str
-    checked: str
+    error: Text
+    check_result: Text
     last: SchoolBackup | None
-    warns: bool
+    overdue: bool
 
 
 class GetBackupState(Request[BackupState]):
-    """How this machine's backups go."""
+    """Get this machine's backup settings and status."""
 
 
-class BackupFound(Extensible):
-    """A backup in the folder; `problem`: why it cannot be used, empty for a whole one."""
+class BackupInfo(Extensible):
+    """A backup in the backup folder. `problem` says why it is unusable, or is ""."""
 
     name: str
-    problem: str
+    problem: Text
     school: str
     machine: int
-    made_ms: int
+    created_ms: int
     epoch: int
-    covers: Covers
+    contents: BackupContents
 
 
-class ListBackups(Request[Annotated[tuple[BackupFound, ...], Meta(max_length=MAX_ITEMS)]]):
-    """What lies in the backup folder, first what reaches furthest."""
+class ListBackups(Request[Annotated[tuple[BackupInfo, ...], Meta(max_length=MAX_ARRAY_ITEMS)]]):
+    """List the backups in the backup folder, most up to date first."""
 
 
-class SetBackup(Ordered):
-    """Where this machine backs the school up each night (empty: it does not), when, and how many stay."""
+class ConfigureBackup(AdminRequest):
+    """Set the nightly backup's folder ("" to disable it), hour and retention count."""
 
     folder: str
     hour: int
@@ -705,66 +804,78 @@ class SetBackup(Ordered):
     elsewhere: bool
 
 
-class StartBackup(Ordered):
-    """Begin a backup now."""
+class StartBackup(AdminRequest):
+    """Start a backup now."""
 
 
-class CheckBackup(Ordered):
-    """Begin to read a backup back, named by its list's file."""
+class VerifyBackup(AdminRequest):
+    """Start verifying a backup, given the file name of its index."""
 
     name: str
 
 
-class CancelBackup(Ordered):
-    """Stop what is under way; the next backup goes on where it was."""
+class CancelBackup(AdminRequest):
+    """Cancel the running backup or verification. The next backup resumes where it stopped."""
 
 
-class MachineReached(Extensible):
-    """A machine that was heard to have had the ledger up to this entry."""
+class MachineProgress(Extensible):
+    """The highest log index that a machine is known to have reached."""
 
     machine: int
     index: int
 
 
-class RestartFacts(Extensible):
-    """What an administrator has to know before the school goes on from this machine: its epoch and last
-    entry, who had more (the furthest first), how many items wait here, and this machine's proof. Where most
-    keepers forgot records that are here: how many, and how many were written without them since."""
+class RecoveryPreview(Extensible):
+    """What an administrator needs to know before recovering the school from this machine.
+
+    Attributes:
+        ahead: The machines known to have a longer log, longest first.
+        pending: The number of items waiting in the local outbox.
+        proof: This machine's proof of key possession, for the recovery command.
+        lost_entries: After a majority rollback, how many local entries the cluster lost.
+        entries_since: How many entries the cluster has committed since that rollback.
+    """
 
     epoch: int
-    last: int
-    ahead: Annotated[tuple[MachineReached, ...], Meta(max_length=MAX_ITEMS)]
-    waiting: int
+    last_index: int
+    ahead: Annotated[tuple[MachineProgress, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
+    pending: int
     proof: bytes
-    forgotten: int = 0
-    since: int = 0
+    lost_entries: int = 0
+    entries_since: int = 0
 
 
-class GetRestartFacts(Request[RestartFacts]):
-    """What a restart of the school from here would mean, for this administrator."""
+class GetRecoveryPreview(Request[RecoveryPreview]):
+    """Preview a disaster recovery from this machine by the administrator `author`."""
 
     author: Number
 
 
-class RestartSchool(Request[None]):
-    """Begin the school's next epoch on this machine, by an administrator's signed SchoolRestart."""
+class RecoverSchool(Request[None]):
+    """Start a new epoch on this machine, given an administrator's signed `SchoolRecovery`."""
 
     envelope: bytes
 
 
-class BeginRestore(Request[None]):
-    """Bring a school back on this machine, which has none; one that was under way begins anew."""
+class StartRestore(Request[None]):
+    """Start restoring a backup on a machine without a school, discarding any restore in progress."""
 
 
 class RestoreEntries(Request[int]):
-    """The content of a backup's part with entries (`backup.format`); up to which one the ledger is back."""
+    """Replay one log part of a backup (`backup.format`). Responds with the last restored index."""
 
     content: bytes
 
 
-class RestoredFacts(Extensible):
-    """What came back: the ledger's state, the number of the next principal, the signing key of the machine
-    that was named, the rows of the query `sign_in` for the login, and for each this machine's proof."""
+class RestoredState(Extensible):
+    """The state of a restored ledger.
+
+    Attributes:
+        next_number: The next free principal number.
+        machine_key: The signing key of the requested machine.
+        people: The `list_keys_by_username` rows for the requested username.
+        proofs: This machine's proof of key possession for each of those people.
+    """
 
     cluster_id: bytes
     index: int
@@ -774,76 +885,76 @@ class RestoredFacts(Extensible):
     next_number: int
     machine_key: bytes | None
     people: msgspec.Raw
-    proofs: Annotated[tuple[bytes, ...], Meta(max_length=MAX_ITEMS)]
+    proofs: Annotated[tuple[bytes, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
 
 
-class GetRestoredFacts(Request[RestoredFacts]):
-    """What an administrator checks, and signs the new epoch by."""
+class GetRestoredState(Request[RestoredState]):
+    """Get what an administrator needs to verify the restored ledger and sign the new epoch."""
 
-    login: str
+    username: str
     machine: int
 
 
 class RestoreManifest(Request[Chunks]):
-    """A manifest of a backup; which of its chunks are not here."""
+    """Restore a manifest. Responds with the hashes of the missing chunks."""
 
     manifest: bytes
 
 
 class RestoreChunk(Request[None]):
-    """A chunk of a backup; answered once it is durable here."""
+    """Restore a chunk. Responds once it is on the local disk."""
 
-    name: Hash
+    digest: Hash
     data: bytes
 
 
 class FinishRestore(Request[None]):
-    """An administrator's signed SchoolRestart; answered once this machine has the school."""
+    """Complete the restore with a signed `SchoolRecovery`. Responds once the school is running."""
 
     envelope: bytes
 
 
 class CancelRestore(Request[None]):
-    """Leave this machine as it was before."""
+    """Abort the restore and discard its data."""
 
 
-# --- events ----------------------------------------------------------------------------------------------
+# --- Events ---
 
 
 class Changed(Extensible, tag=True):
-    """The tables changed: `flags` say which parts (`school`'s Changes), `applied` up to which entry."""
+    """The ledger advanced to index `applied`. `flags` marks the changed areas (`Changes`)."""
 
     flags: int
     applied: int
 
 
 class ItemChanged(Extensible, tag=True):
-    """An item of the outbox moved."""
+    """An outbox item's state or progress changed."""
 
     item: OutboxItem
 
 
 class StatusChanged(Extensible, tag=True):
-    """The node's standing changed."""
+    """The node's status changed."""
 
     status: NodeStatus
 
 
 class Resync(Extensible, tag=True):
-    """Too many events waited, and were dropped: ask everything again."""
+    """The event queue overflowed, so the app must reload everything."""
 
 
-class Unsupported(Extensible, tag=True):
-    """A frame was of another version than the protocols that this node speaks."""
+class UnsupportedVersion(Extensible, tag=True):
+    """The app sent a frame outside the node's supported protocol range."""
 
     lowest: int
     highest: int
 
 
-class Malformed(Extensible, tag=True):
-    """A frame was no call."""
+class MalformedFrame(Extensible, tag=True):
+    """The app sent a frame that is not a valid call."""
 
-    words: str
+    message: str
 
 
-Event = Changed | ItemChanged | StatusChanged | Resync | Unsupported | Malformed
+Event = Changed | ItemChanged | StatusChanged | Resync | UnsupportedVersion | MalformedFrame

@@ -1,10 +1,9 @@
-"""What machines of a school say to each other: the header of each message, and the messages of both ports.
+"""The protocol between nodes: the message header and the messages of both ports.
 
-On the consensus port travel one-way messages (`Message`): Raft's (`consensus`), each machine's word about
-itself, and commands on their way to the leader. On the files port travel calls (`calls`) of the requests
-below; the answers name no files, but what others have and know.
+The consensus port carries one-way messages (`Message`): Raft traffic, status reports, and commands forwarded
+to the leader. The files port carries RPCs (`rpc`), for blobs and for everything else that needs a response.
 
-Times are ms UTC. What is called an envelope is the signed bytes of a command (`trust.envelope`).
+Times are UTC milliseconds. An envelope is a signed, serialised command (`trust.envelope`).
 """
 
 from functools import cached_property
@@ -13,52 +12,66 @@ from typing import Annotated, Final, TypeAlias
 from msgspec import Meta
 
 from lms_desktop.protocol import consensus
-from lms_desktop.protocol.calls import MAX_WAIT_MS, OfCommand, Request
-from lms_desktop.protocol.consensus import Entry, Incarnation, Stamp
-from lms_desktop.protocol.tutor import AskId, MessageText, Update, WorkerState
-from lms_desktop.trust.envelope import MAX_ENVELOPE, MAX_PAYLOAD, MAX_TICKET, MAX_TICKETS, Lane, Tickets
+from lms_desktop.protocol.consensus import Entry, Incarnation, Timestamp
+from lms_desktop.protocol.rpc import MAX_WAIT_MS, CommandRequest, Request
+from lms_desktop.protocol.tutor import AnswerUpdate, MessageText, QuestionId, WorkerState
+from lms_desktop.trust.envelope import (
+    MAX_ATTESTATION_BYTES,
+    MAX_ATTESTATIONS,
+    MAX_ENVELOPE_BYTES,
+    MAX_PAYLOAD_BYTES,
+    Attestations,
+    ClientSessionId,
+)
 from lms_desktop.trust.manifest import MAX_MANIFEST_BYTES
-from lms_desktop.trust.signed import HeadAnnouncement
-from lms_desktop.trust.wire import MAX_ITEMS, Count, Hash, Number, Record, encode
+from lms_desktop.trust.signed import CommitAnnouncement
+from lms_desktop.trust.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, encode
 
 PROTOCOLS: Final = (1, 1)
-"""The lowest and the highest protocol that this program speaks with other machines."""
-FOUNDED: Final = bytes(16)
-"""Stands for the restart of the first epoch, which the school was founded with."""
-MAX_TIME: Final = 253_370_764_799_999
-"""The last ms that a calendar can show in every zone."""
-MAX_LABEL: Final = 200
-"""Characters: what a node keeps beside a write, to tell people what it is."""
-MAX_FORWARDED: Final = 512
+"""The lowest and highest supported versions of the peer protocol."""
+GENESIS_EPOCH_ID: Final = bytes(16)
+"""The epoch ID of the first epoch, which was not started by a disaster recovery."""
+MAX_TIME_MS: Final = 253_370_764_799_999
+"""The latest time that is a valid date in every time zone."""
+MAX_LABEL_LENGTH: Final = 200
+"""The maximum number of characters in an outbox item's label."""
+MAX_FORWARDED_COMMANDS: Final = 512
 ORPHANS_PER_PAGE: Final = 16
-MAX_TOLD_ATTEMPTS: Final = 8
-MAX_BODIES: Final = 1024
-MAX_FED: Final = 512
-MAX_FEED_WAIT_MS: Final = 2_000
-MAX_TIPS: Final = 16
-MAX_NAMED: Final = 64
-MODEL_PIECE: Final = 1 << 20
+MAX_REPORTED_ATTEMPTS: Final = 8
+MAX_SEGMENT_PAYLOADS: Final = 1024
+MAX_PULL_ENTRIES: Final = 512
+MAX_PULL_WAIT_MS: Final = 2_000
+MAX_REDIRECT_TARGETS: Final = 16
+MAX_ROLLBACK_COUNTS: Final = 64
+MODEL_CHUNK_BYTES: Final = 1 << 20
 
 Protocol = Annotated[int, Meta(ge=1, le=255)]
 Port = Annotated[int, Meta(ge=1, le=65_535)]
 PlainName = Annotated[str, Meta(pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$")]
-"""Of a file or a folder, the same on every system."""
-Text = Annotated[str, Meta(max_length=200)]
-Time = Annotated[int, Meta(ge=0, le=MAX_TIME)]
+"""A file or folder name that is portable across operating systems."""
+ShortString = Annotated[str, Meta(max_length=200)]
+Time = Annotated[int, Meta(ge=0, le=MAX_TIME_MS)]
 Host = Annotated[str, Meta(max_length=253)]
-Payload = Annotated[bytes, Meta(max_length=MAX_PAYLOAD)]
-SignedTicket = Annotated[bytes, Meta(max_length=MAX_TICKET)]
-SignedCommand = Annotated[bytes, Meta(max_length=MAX_ENVELOPE)]
-SignedAnnouncement = Annotated[bytes, Meta(max_length=HeadAnnouncement.LIMIT)]
+Payload = Annotated[bytes, Meta(max_length=MAX_PAYLOAD_BYTES)]
+SignedAttestation = Annotated[bytes, Meta(max_length=MAX_ATTESTATION_BYTES)]
+SignedCommand = Annotated[bytes, Meta(max_length=MAX_ENVELOPE_BYTES)]
+SignedAnnouncement = Annotated[bytes, Meta(max_length=CommitAnnouncement.MAX_BYTES)]
 
 
 class Header(Record):
-    """Who speaks: a machine (0: not enrolled yet) in one run of one incarnation; `confirmed` is the boot
-    counter of the last earlier run that most voters knew. `began` tells restarts of one epoch apart: the
-    first 16 bytes of the hash of its SchoolRestart's envelope, FOUNDED in the first. `lowest` and `highest`
-    are the protocols that it speaks.
+    """Identifies the sender of a message: one boot of one incarnation of a machine.
 
-    It has this form in all protocols, so that machines that share none can still tell people why."""
+    The layout is the same in every protocol version, so that incompatible machines can still report the
+    mismatch.
+
+    Attributes:
+        machine: 0 if the sender is not enrolled yet.
+        confirmed: The counter of the latest earlier boot that a majority of voters knew.
+        epoch_id: Distinguishes competing recoveries with the same epoch number: the first 16 bytes of the
+            hash of the `SchoolRecovery` envelope, or `GENESIS_EPOCH_ID`.
+        lowest: The lowest supported protocol version.
+        highest: The highest supported protocol version.
+    """
 
     cluster_id: Hash
     epoch: Count
@@ -67,7 +80,7 @@ class Header(Record):
     boot: Count
     nonce: Incarnation
     confirmed: Count = 0
-    began: Incarnation = FOUNDED
+    epoch_id: Incarnation = GENESIS_EPOCH_ID
     lowest: Protocol = PROTOCOLS[0]
     highest: Protocol = PROTOCOLS[1]
 
@@ -76,12 +89,12 @@ class Header(Record):
             raise ValueError("the lowest protocol is above the highest")
 
     def frame(self, protocol: int = PROTOCOLS[0]) -> bytes:
-        """The first frame of a message in that protocol: one byte for it, then this header."""
+        """Encode the first frame of a message: the protocol version byte, then this header."""
         return bytes([protocol]) + encode(self)
 
 
 class Peer(Record):
-    """Where a machine listens, and the CURVE key that it must prove."""
+    """A machine's network address and the CURVE key that it must authenticate with."""
 
     curve_public: Hash
     host: Host
@@ -89,285 +102,330 @@ class Peer(Record):
     files_port: Port
 
 
-# --- the consensus port ----------------------------------------------------------------------------------
+# --- Consensus port ---
 
 
-class Attempt(Record):
-    """A CURVE key that tried to connect and may not, `count` times from that address."""
+class RejectedConnection(Record):
+    """An unauthorised CURVE key that tried to connect `count` times from `address`."""
 
     key: Annotated[bytes, Meta(max_length=32)]
-    address: Text
-    reason: Text
+    address: ShortString
+    reason: ShortString
     last_ms: Time
     count: Number
 
 
-class RecordsHolder(Record, dict=True):
-    """The `machine` has records that the school lost, up to the entry that a keeper `announced`."""
+class RollbackSurvivor(Record, dict=True):
+    """A machine that still has the entries lost in a majority rollback.
+
+    `announcement` is a storage node's signed commit announcement for the last of them.
+    """
 
     machine: Number
-    announced: SignedAnnouncement
+    announcement: SignedAnnouncement
 
     @cached_property
-    def last(self) -> HeadAnnouncement:
-        """That entry. Raises WireError."""
-        return HeadAnnouncement.parse(self.announced)
+    def last(self) -> CommitAnnouncement:
+        """The parsed announcement.
+
+        Raises:
+            WireError: It is malformed.
+        """
+        return CommitAnnouncement.parse(self.announcement)
 
 
 class MachineStatus(Record, tag=6):
-    """How far a machine is, with what result, where it listens, and whom it refused. It holds every
-    submission that the ledger names up to `whole_upto`; `unsafe` counts what people wrote there that is not
-    safe elsewhere. `announced` is the last HeadAnnouncement whose entries it has: what it says of itself is
-    shown to nobody beyond that. `holder` has what the school lost. `forked`: the receiver has decided other
-    entries than the sender, which only the one that is further can see."""
+    """A machine's periodic status report.
+
+    Attributes:
+        blobs_complete_index: The sender stores every submission up to this log index.
+        unsynced: The number of its local writes that are not yet durable elsewhere.
+        attempts: The connections that it rejected.
+        announcement: The latest commit announcement whose entries it has. Progress that it claims beyond this
+            is not displayed.
+        survivor: A machine that has entries lost in a majority rollback.
+        forked: The receiver committed different entries. Only the machine that is further ahead can detect
+            this.
+    """
 
     applied: Count
     head: Hash
     digest: Hash
-    role: Text
-    whole_upto: Count
-    unsafe: Count
-    version: Text
+    role: ShortString
+    blobs_complete_index: Count
+    unsynced: Count
+    version: ShortString
     utc_ms: Time
     host: Host
     port: Port
     files_port: Port
-    attempts: Annotated[tuple[Attempt, ...], Meta(max_length=MAX_TOLD_ATTEMPTS)]
-    announced: SignedAnnouncement | None = None
-    holder: RecordsHolder | None = None
+    attempts: Annotated[tuple[RejectedConnection, ...], Meta(max_length=MAX_REPORTED_ATTEMPTS)]
+    announcement: SignedAnnouncement | None = None
+    survivor: RollbackSurvivor | None = None
     forked: bool = False
 
 
-class Forwarded(Record, tag=16):
-    """Payloads of commands, for the leader to propose."""
+class ForwardedCommands(Record, tag=16):
+    """Command payloads for the leader to propose."""
 
-    payloads: Annotated[tuple[Payload, ...], Meta(max_length=MAX_FORWARDED)]
-
-
-Message: TypeAlias = consensus.Message | MachineStatus | Forwarded
+    payloads: Annotated[tuple[Payload, ...], Meta(max_length=MAX_FORWARDED_COMMANDS)]
 
 
-# --- the files port: who is in the school ----------------------------------------------------------------
+Message: TypeAlias = consensus.Message | MachineStatus | ForwardedCommands
+
+
+# --- Files port: membership ---
 
 
 class GetSponsor(Request[Number]):
-    """In whose name a newcomer's MachineJoin is to be: of the token, or the machine, by whose key it
-    connects."""
+    """Get the author for a new machine's `MachineJoin`: the token or machine whose key it connects with."""
 
 
 class Admitted(Record):
-    """A newcomer's number in the school, the epoch, the restart that began it, and the other machines."""
+    """The response to `Admit`: the new machine's number, the current epoch, and its peers."""
 
     machine: Number
     epoch: Count
-    began: Incarnation
-    others: Annotated[tuple[tuple[Number, Peer], ...], Meta(max_length=MAX_ITEMS)]
+    epoch_id: Incarnation
+    others: Annotated[tuple[tuple[Number, Peer], ...], Meta(max_length=MAX_ARRAY_ITEMS)]
 
 
 class Admit(Request[Admitted]):
-    """Let a machine in by its MachineJoin, signed by the key that it connects with, and in its body by the
-    key that it will have."""
+    """Ask to join the cluster with a `MachineJoin`.
+
+    The envelope is signed with the key that the caller connects with, and its body with the machine's new
+    key.
+    """
 
     envelope: SignedCommand
 
 
-class TellRestarted(Request[None]):
-    """The school was restarted, by this SchoolRestart, at that time. Who is told checks it by its own
-    ledger."""
+class NotifyNewEpoch(Request[None]):
+    """Announce a disaster recovery. The receiver verifies the `SchoolRecovery` against its own ledger."""
 
     envelope: SignedCommand
-    stamp_ms: Time
+    timestamp_ms: Time
 
 
-class TellRemoved(Request[None]):
-    """This MachineSet took the machine that is told out of the school. It checks that by its own ledger."""
+class NotifyRemoved(Request[None]):
+    """Tell a machine that it was removed. It verifies the `MachineUpdate` against its own ledger."""
 
     envelope: SignedCommand
 
 
-class KnownRun(Record):
-    """The highest boot counter by which the asker is known, with its nonce; how often machines that forget at
-    each boot were set back, as (machine, times); and who has what the school lost."""
+class KnownBoot(Record):
+    """The caller's highest boot counter that the responder has seen, with that boot's nonce.
+
+    Attributes:
+        rollback_counts: (machine, count) for machines that are rolled back at every boot.
+        survivor: A machine that has entries lost in a majority rollback.
+    """
 
     boot: Count
     nonce: Incarnation
-    forgetful: Annotated[tuple[tuple[Number, Count], ...], Meta(max_length=MAX_NAMED)]
-    holder: RecordsHolder | None
+    rollback_counts: Annotated[tuple[tuple[Number, Count], ...], Meta(max_length=MAX_ROLLBACK_COUNTS)]
+    survivor: RollbackSurvivor | None
 
 
-class GetKnownRun(Request[KnownRun]):
-    """Whether this run of the asker is its latest, as far as known there. A boot counter more than 2^16 above
-    its own is no answer. `confirmed`: most voters said so."""
+class GetKnownBoot(Request[KnownBoot]):
+    """Check whether the responder knows of a later boot of the caller.
+
+    The caller ignores a counter more than 2^16 above its own. `confirmed` means that a majority of voters has
+    already confirmed this boot.
+    """
 
     confirmed: bool = False
 
 
-class Remembered(Record):
-    """The highest boot counter by which the asker is known, with its nonce; the last announcement of a voter
-    whose entries are there; and whether most voters last started from an earlier disk, as far as known."""
+class RollbackEvidence(Record):
+    """What a peer knows that could reveal a rollback of the caller.
+
+    Attributes:
+        boot: The caller's highest known boot counter; `nonce` belongs to that boot.
+        announcement: The latest commit announcement whose entries the responder has.
+        majority_rolled_back: Most voters are known to have last booted from an earlier disk image.
+    """
 
     boot: Count
     nonce: Incarnation
-    announced: SignedAnnouncement | None
-    most_forgot: bool
+    announcement: SignedAnnouncement | None
+    majority_rolled_back: bool
 
 
-class GetRemembered(Request[Remembered]):
-    """What the machine remembers of the asker, and of what was decided."""
+class GetRollbackEvidence(Request[RollbackEvidence]):
+    """Ask a peer for the caller's latest known boot and the latest known commit."""
 
 
-class DecidedHead(Record):
-    """How far the log is decided there, and the head of the entry that was asked for; nil: it has none."""
+class CommittedHead(Record):
+    """The responder's commit index (`last`) and the requested entry's head, or nil if it lacks it."""
 
     last: Count
     head: Hash | None
 
 
-class GetHead(Request[DecidedHead]):
-    """What is decided at this entry."""
+class GetHead(Request[CommittedHead]):
+    """Get the head of the committed entry at `index`."""
 
     index: Count
 
 
 class StaysVoter(Request[bool]):
-    """Whether the machine votes, and was not ordered to fetch its records anew."""
+    """Ask whether the machine is a voter with no rebuild pending."""
 
 
-class Sighting(Record):
-    """One machine as another hears it; `silent_ms` is nil where it was not heard since that one's start,
-    `ahead_ms` by how much its clock is, and `differs` the entry at which its state was seen to differ, or 0.
+class PeerObservation(Record):
+    """One machine's status, as observed by another.
+
+    Attributes:
+        silent_ms: The time since its last message, or nil if there was none since the observer booted.
+        ahead_ms: Its clock offset from the observer.
+        diverged_at: The log index at which its state was seen to diverge, or 0.
     """
 
     machine: Number
     silent_ms: Count | None
     applied: Count
-    unsafe: Count
-    version: Text
-    ahead_ms: Annotated[int, Meta(ge=-MAX_TIME, le=MAX_TIME)]
-    differs: Count
+    unsynced: Count
+    version: ShortString
+    ahead_ms: Annotated[int, Meta(ge=-MAX_TIME_MS, le=MAX_TIME_MS)]
+    diverged_at: Count
 
 
-class ListSightings(Request[Annotated[tuple[Sighting, ...], Meta(max_length=10_000)]]):
-    """Whom the machine hears."""
+class ListPeerObservations(Request[Annotated[tuple[PeerObservation, ...], Meta(max_length=10_000)]]):
+    """List the peers that the responder hears from."""
 
 
-class BackupDone(Record, order=True):
-    """A backup that succeeded: when, and which machine made it; zeros: none is known."""
+class BackupRecord(Record, order=True):
+    """When a backup succeeded and on which machine. All zeros if none is known."""
 
     ms: Time = 0
     machine: Count = 0
 
 
-class CompareBackups(Request[BackupDone]):
-    """The school's last backup that the asker knows of; answered by what the other knows then."""
+class CompareBackups(Request[BackupRecord]):
+    """Gossip the latest known backup. Responds with the newer of the caller's and the responder's."""
 
-    known: BackupDone
-
-
-# --- the files port: the ledger --------------------------------------------------------------------------
+    known: BackupRecord
 
 
-class GetSpine(Request[bytes | None]):
-    """The spine of a segment (`node.storage.segment_format`); nil where it is not here. Refused by `busy`."""
+# --- Files port: log replication ---
+
+
+class GetSegmentIndex(Request[bytes | None]):
+    """Get a segment's index (`node.storage.segment_format`), or nil if absent. May fail with `busy`."""
 
     segment: Count
 
 
-class GetBodies(Request[Annotated[tuple[bytes, ...], Meta(max_length=MAX_BODIES)] | None]):
-    """Payloads of a segment from the place `start` on, before `stop`; fewer where they are large. As
-    `GetSpine`."""
+class GetSegmentPayloads(Request[Annotated[tuple[bytes, ...], Meta(max_length=MAX_SEGMENT_PAYLOADS)] | None]):
+    """Get a segment's payloads at offsets [start, stop), or nil if absent.
+
+    Large payloads shorten the response. May fail with `busy`.
+    """
 
     segment: Count
     start: Count
     stop: Count
 
 
-class FedEntries(Record, tag=True):
-    """What follows the asker's log, up to an entry that a voter announced; a newer announcement alone, or
-    neither, where nothing does."""
+class PulledEntries(Record, tag=True):
+    """The entries after the caller's log, up to a commit announcement.
 
-    entries: Annotated[tuple[Entry, ...], Meta(max_length=MAX_FED)]
+    If there are none, the response may still carry a newer announcement.
+    """
+
+    entries: Annotated[tuple[Entry, ...], Meta(max_length=MAX_PULL_ENTRIES)]
     announcement: SignedAnnouncement | None
 
 
-class FedSegments(Record, tag=True):
-    """What follows lies in segments, up to the entry announced, which has this term and stamp."""
+class SegmentsAvailable(Record, tag=True):
+    """The caller must download segments up to the announced entry, which has this term and timestamp."""
 
     announcement: SignedAnnouncement
     term: Count
-    stamp: Stamp
+    timestamp: Timestamp
 
 
-class FedElsewhere(Record, tag=True):
-    """Ask one of these, or whom you like."""
+class PullRedirect(Record, tag=True):
+    """The caller should replicate from another peer. `machines` are suggestions."""
 
-    machines: Annotated[tuple[Number, ...], Meta(max_length=MAX_TIPS)]
+    machines: Annotated[tuple[Number, ...], Meta(max_length=MAX_REDIRECT_TARGETS)]
 
 
-class Feed(Request[FedEntries | FedSegments | FedElsewhere]):
-    """What follows entry `after`, whose head is `head`, waited for. Who is `starved` had no news for long.
-    Where another entry is decided there a voter announces that one, and anyone else refuses by `other_head`.
+class PullEntries(Request[PulledEntries | SegmentsAvailable | PullRedirect]):
+    """Long-poll for the committed entries after index `after`, whose head is `head`.
+
+    `starved` means that the caller has received nothing for a long time. If a different entry is committed at
+    `after`, a voter responds with an announcement of it and any other machine fails with `head_mismatch`.
     """
 
     after: Count
     head: Hash
-    wait_ms: Annotated[int, Meta(ge=0, le=MAX_FEED_WAIT_MS)]
+    wait_ms: Annotated[int, Meta(ge=0, le=MAX_PULL_WAIT_MS)]
     starved: bool
 
 
-class GetWhole(Request[bytes | None]):
-    """The payload of an entry, where it is applied and not erased there."""
+class GetEntryPayload(Request[bytes | None]):
+    """Get an entry's payload, or nil unless the responder has applied it and not erased it."""
 
     index: Count
 
 
 class GetReadIndex(Request[Count]):
-    """Of the leader: up to which entry all that was accepted before is, once a majority has answered it."""
+    """Get the leader's commit index once a quorum has confirmed its leadership (Raft's ReadIndex)."""
 
 
-# --- the files port: people's work -----------------------------------------------------------------------
+# --- Files port: blobs and outbox ---
 
 
 class GetManifest(Request[bytes | None]):
-    """A manifest by its hash (`trust.manifest`)."""
+    """Get a manifest (`trust.manifest`) by hash."""
 
-    name: Hash
+    digest: Hash
 
 
-class GetHeld(Request[Annotated[bytes, Meta(max_length=8_192)] | None]):
-    """Which chunks of a manifest are there: a bitmap, little-endian, chunk 0 the lowest bit."""
+class GetChunkBitmap(Request[Annotated[bytes, Meta(max_length=8_192)] | None]):
+    """Get a little-endian bitmap of a blob's chunks that the responder has. Chunk 0 is the lowest bit."""
 
     manifest: Hash
 
 
 class GetChunk(Request[bytes | None]):
-    """A chunk by its hash. Refused by `busy`."""
+    """Get a chunk by hash. May fail with `busy`."""
 
-    name: Hash
+    digest: Hash
 
 
-class Fetching(Record):
-    """Bytes of a file that a keeper has by now."""
+class FetchProgress(Record):
+    """The number of bytes of a blob that a storage node has downloaded so far."""
 
     done: Count
 
 
-class Keep(Request[bytes | Fetching]):
-    """Keep the file that a command brings; the keeper's ticket, or how far it is: then ask again."""
+class StoreBlob(Request[bytes | FetchProgress]):
+    """Ask a storage node to store a command's blob.
+
+    Responds with its signed attestation, or with `FetchProgress`, in which case the caller polls again.
+    """
 
     envelope: SignedCommand
     manifest: Annotated[bytes, Meta(max_length=MAX_MANIFEST_BYTES)]
 
 
 class OrphanDetails(Record):
-    """An orphaned command as its abandoned history knew it. `audit` is its encoded audit row, `label` its
-    outbox label if it was never committed, and `submissions` the number of submissions to its
-    assignment. People from number `first_new_person` on existed only in that history."""
+    """An orphaned command, as recorded in the abandoned history.
+
+    Attributes:
+        audit: Its encoded audit row.
+        label: Its outbox label, if it was never committed.
+        submissions: The number of submissions to its assignment.
+        first_new_person: People with this number or higher existed only in that history.
+    """
 
     envelope: SignedCommand
-    timestamp: Annotated[int, Meta(ge=0, le=MAX_TIME)]
+    timestamp: Annotated[int, Meta(ge=0, le=MAX_TIME_MS)]
     audit: Annotated[bytes, Meta(max_length=16_384)] | None
-    label: Annotated[str, Meta(max_length=MAX_LABEL)]
+    label: Annotated[str, Meta(max_length=MAX_LABEL_LENGTH)]
     course: Count
     assignment: Count
     submissions: Count
@@ -375,11 +433,13 @@ class OrphanDetails(Record):
 
 
 class Orphan(Record):
-    """A command that a restart of the school left out. It has no `details` once it was dealt with;
-    `replacement` is then its new reference, if it got one."""
+    """A command that disaster recovery left out of the new epoch.
+
+    Once it is restored or discarded, `details` is nil and `replacement` is its new record ID, if any.
+    """
 
     author: Number
-    lane: Lane
+    client_session: ClientSessionId
     seq: Count
     details: OrphanDetails | None
     replacement: Count = 0
@@ -387,7 +447,7 @@ class Orphan(Record):
     @property
     def key(self) -> tuple[int, bytes, int]:
         """Its original command ID."""
-        return self.author, self.lane, self.seq
+        return self.author, self.client_session, self.seq
 
 
 OrphanPage = Annotated[tuple[Orphan, ...], Meta(max_length=ORPHANS_PER_PAGE)]
@@ -399,74 +459,84 @@ class GetOrphans(Request[OrphanPage]):
     start: Count
 
 
-class GetRoom(Request[Count]):
-    """How many more bytes of files the machine takes."""
+class GetFreeSpace(Request[Count]):
+    """Get the number of bytes that the machine has left for blobs."""
 
 
-class SignReceipt(OfCommand[bytes]):
-    """A voter's receipt of an accepted submission, with these later tickets; or the one that the machine kept
-    that brought it."""
+class SignReceipt(CommandRequest[bytes]):
+    """Get a receipt for an accepted submission.
 
-    tickets: Tickets
+    A voter signs one that includes these later attestations. The submitting machine returns its stored copy.
+    """
+
+    attestations: Attestations
 
 
-class Hold(Request[bool]):
-    """Hold a copy of a command, with its file, while the school cannot write; whether it is held durably:
-    else ask again. Tickets go along as (keeper, ticket). A Void takes the place of what is held for it.
-    Refused by `not_needed` where a leader is known, by `bad_signature` for what no active person signed."""
+class StoreHandoff(Request[bool]):
+    """Ask a peer to hold a command and its blob while the cluster cannot commit (hinted handoff).
+
+    Responds true once the copy is durable; on false the caller polls again. A `Void` replaces the command
+    held under the same ID. Fails with `not_needed` if a leader is known, and with `bad_signature` unless an
+    active person signed the command.
+
+    Attributes:
+        attestations: (storage node, signed attestation) pairs collected so far.
+    """
 
     envelope: SignedCommand
     manifest: Hash | None
-    label: Annotated[str, Meta(max_length=MAX_LABEL)]
-    tickets: Annotated[tuple[tuple[Number, SignedTicket], ...], Meta(max_length=MAX_TICKETS)]
+    label: Annotated[str, Meta(max_length=MAX_LABEL_LENGTH)]
+    attestations: Annotated[tuple[tuple[Number, SignedAttestation], ...], Meta(max_length=MAX_ATTESTATIONS)]
 
 
-# --- the files port: the tutor, of a machine that answers for others -------------------------------------
+# --- Files port: GPU hosts ---
 
 
-class RelayAsk(Request[Number]):
-    """A question of one of the asker's apps (`trust.asks`). The same bytes again are the same one. Answered
-    with the machine that takes it: where `names` is true that may be another one, less busy, which is yet to
-    be asked."""
+class RelayQuestion(Request[Number]):
+    """Relay a signed question (`trust.tutor_messages`) from one of the caller's apps. Idempotent.
 
-    ask: bytes
-    names: bool
+    Responds with the number of the machine that will answer. With `allow_redirect` this may be a less busy
+    host, to which the caller must then relay the question.
+    """
 
-
-class QuestionNews(Record):
-    """What is news of one question; nil: the machine that was asked does not know it."""
-
-    ask_id: AskId
-    updates: Annotated[tuple[Update, ...], Meta(max_length=MAX_ITEMS)] | None
+    question: bytes
+    allow_redirect: bool
 
 
-class GetQuestionNews(Request[Annotated[tuple[QuestionNews, ...], Meta(max_length=256)]]):
-    """What followed the first updates of each question, as (question, how many), waited for."""
+class QuestionUpdates(Record):
+    """New updates for one question. `updates` is nil if the responder does not know the question."""
 
-    read: Annotated[tuple[tuple[AskId, Count], ...], Meta(max_length=256)]
+    question_id: QuestionId
+    updates: Annotated[tuple[AnswerUpdate, ...], Meta(max_length=MAX_ARRAY_ITEMS)] | None
+
+
+class PollQuestionUpdates(Request[Annotated[tuple[QuestionUpdates, ...], Meta(max_length=256)]]):
+    """Long-poll for updates. Each cursor is (question ID, number of updates already received)."""
+
+    cursors: Annotated[tuple[tuple[QuestionId, Count], ...], Meta(max_length=256)]
     wait_ms: Annotated[int, Meta(ge=0, le=MAX_WAIT_MS)]
 
 
-class WithdrawAsk(Request[None]):
-    """Nobody waits for this answer any more."""
+class CancelRelayedQuestion(Request[None]):
+    """Cancel a relayed question."""
 
-    ask_id: AskId
+    question_id: QuestionId
 
 
 class RelaySafetyCheck(Request[bool]):
-    """Run the safety classifier on a message. Refused with `busy` while the worker starts."""
+    """Run the safety classifier on a message. Fails with `busy` while the worker starts."""
 
     text: MessageText
 
 
 class GetWorkerState(Request[WorkerState]):
-    """How the machine's worker stands, with a course or (0) with all."""
+    """Get the tutor worker's status for one course, or for all if `course` is 0."""
 
     course: Count
 
 
 class ModelFile(Record):
-    """A file of a language model: its size in bytes, its SHA-256."""
+    """One file of a language model. `size` is in bytes."""
 
     name: PlainName
     size: Count
@@ -474,18 +544,18 @@ class ModelFile(Record):
 
 
 class SharedModel(Record):
-    """A language model by its name."""
+    """A language model that other GPU hosts can download."""
 
     name: PlainName
     files: Annotated[tuple[ModelFile, ...], Meta(max_length=64)]
 
 
 class GetModel(Request[SharedModel | None]):
-    """The language model that the machine uses, for another one that answers for all; nil: none."""
+    """Get the responder's language model, or nil if it has none. For GPU hosts only."""
 
 
-class ReadModel(Request[Annotated[bytes, Meta(max_length=MODEL_PIECE)]]):
-    """The next piece of a file of that model. Refused by `unknown_file`."""
+class ReadModel(Request[Annotated[bytes, Meta(max_length=MODEL_CHUNK_BYTES)]]):
+    """Read one chunk of a model file. May fail with `unknown_file`."""
 
     file: PlainName
     offset: Count

@@ -1,57 +1,62 @@
-"""Trying the tutor with a list of questions, by the command or in the app: the list's form, and the words for
-the verdicts in the files that both write."""
+"""The question list and result labels shared by `lms-desktop tutor try` and the app's tutor test."""
 
 from pathlib import Path
 from types import MappingProxyType
 from typing import Final, NamedTuple
 
-from lms_desktop.csvfile import MAX_BYTES, BadTable, read_columns
-from lms_desktop.translation import _, whole
-from lms_desktop.trust.asks import QUESTION_LENGTH, Verdict
+from lms_desktop.formats.csv_table import MAX_BYTES, CsvFormatError, read_columns
+from lms_desktop.i18n import _, format_integer
+from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH, AnswerStatus
 
 MAX_QUESTIONS: Final = 1_000
-VERDICTS: Final = MappingProxyType(
+VERDICT_LABELS: Final = MappingProxyType(
     {
-        Verdict.ANSWERED: "answer",
-        Verdict.BORDERLINE: "ask",
-        Verdict.DECLINED: "decline",
-        Verdict.UNFINISHED: "failed",
+        AnswerStatus.ANSWERED: "answer",
+        AnswerStatus.BORDERLINE: "ask",
+        AnswerStatus.DECLINED: "decline",
+        AnswerStatus.UNFINISHED: "failed",
     }
 )
 
 
 class TrialQuestion(NamedTuple):
-    """A question, and the one before it where it follows on another (else empty)."""
+    """A test question. For a follow-up, `previous` is the preceding question."""
 
     question: str
     previous: str = ""
 
 
 def read_questions(path: Path) -> list[TrialQuestion]:
-    """Read a CSV file with the column `question`, and `previous` where there are follow-ups.
+    """Read a CSV file with a `question` column and an optional `previous` column.
 
-    Raises BadTable, OSError.
+    Raises:
+        CsvFormatError: The file is malformed or fails `validate_questions`.
+        OSError: The file cannot be read.
     """
     with path.open("rb") as file:
         data = file.read(MAX_BYTES + 1)
-    return checked([TrialQuestion(*cells) for cells in read_columns(data, "question", "previous")])
+    return validate_questions([TrialQuestion(*cells) for cells in read_columns(data, "question", "previous")])
 
 
-def checked(questions: list[TrialQuestion]) -> list[TrialQuestion]:
-    """Return the questions, if they can be asked. Raises BadTable."""
+def validate_questions(questions: list[TrialQuestion]) -> list[TrialQuestion]:
+    """Check the number and length of the questions, and return them unchanged.
+
+    Raises:
+        CsvFormatError: There are none, there are too many, or one is too long.
+    """
     if not questions:
-        raise BadTable(_("There is no question in the list."))
+        raise CsvFormatError(_("The list contains no questions."))
     if len(questions) > MAX_QUESTIONS:
-        raise BadTable(
-            _("These are {count} questions: try at most {most} at once.").format(
-                count=whole(len(questions)), most=whole(MAX_QUESTIONS)
+        raise CsvFormatError(
+            _("The list contains {count} questions. The maximum is {most}.").format(
+                count=format_integer(len(questions)), most=format_integer(MAX_QUESTIONS)
             )
         )
-    for text in (text for each in questions for text in each):
-        if len(text) > QUESTION_LENGTH:
-            raise BadTable(
+    for text in (text for question in questions for text in question):
+        if len(text) > MAX_QUESTION_LENGTH:
+            raise CsvFormatError(
                 _("“{text} ...” is longer than {most} characters.").format(
-                    text=text[:40], most=whole(QUESTION_LENGTH)
+                    text=text[:40], most=format_integer(MAX_QUESTION_LENGTH)
                 )
             )
     return questions

@@ -1,13 +1,13 @@
-"""What a node and its tutor's worker say to each other, and what a question leads to on its way to the app.
+"""The protocol between a node and its tutor worker, and the answer updates forwarded to apps.
 
-The node binds a CURVE ROUTER on 127.0.0.1 and gives the child it starts the port and keys as one line of JSON
-on its standard input (`WorkerLink`); the child ends when its standard input ends. A frame is one `Order` to
-the worker or one `Report` of it, at most 1 MiB.
+The node binds a CURVE ROUTER socket on 127.0.0.1 and passes the port and keys to the worker subprocess as one
+line of JSON on stdin (`WorkerConfig`). The worker exits when stdin closes. Each frame is one `WorkerCommand`
+or `WorkerReport` of at most 1 MiB.
 
-For each `PermittedAsk` the worker reports any number of `Accepted`, `Judged`, `Quoted` and `Token`, then
-exactly one of `Finished`, `Failed` and `Busy`, which ends it. A declined or borderline question ends in a
-`Finished` whose engine and text are empty. Scores are integers in thousandths, from -1000 to 1000. Nothing
-here knows a person's name.
+For each `AuthorisedQuestion` the worker sends any number of `QuestionQueued`, `RelevanceChecked`,
+`SourcesRetrieved` and `TextDelta` updates, then exactly one of `AnswerFinished`, `AnswerFailed` and
+`WorkerBusy`. A declined or borderline question finishes with an empty engine and text. Scores are integer
+thousandths, from -1000 to 1000. No message identifies a person by name.
 """
 
 from enum import StrEnum
@@ -15,25 +15,33 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
-from lms_desktop.trust.asks import HISTORY, ID_BYTES, QUESTION_LENGTH, SHOWN_LENGTH, QuotedPassage, Verdict
+from lms_desktop.errors import Text
 from lms_desktop.trust.receipts import MAX_FILES
-from lms_desktop.trust.wire import MAX_ITEMS, Hash, Record
+from lms_desktop.trust.tutor_messages import (
+    MAX_ATTACHED_TEXT_LENGTH,
+    MAX_HISTORY_TURNS,
+    MAX_QUESTION_LENGTH,
+    QUESTION_ID_BYTES,
+    AnswerStatus,
+    QuotedPassage,
+)
+from lms_desktop.trust.wire import MAX_ARRAY_ITEMS, Hash, Record
 
-MAX_FRAME = 1 << 20
+MAX_FRAME_BYTES = 1 << 20
 SAFETY_TIMEOUT_S = 90.0
 SAMPLE_COURSE = 0
-"""A text that every worker brings along, which administrators may ask about."""
-FAULT = "fault: "
-"""Begins the line of a worker's standard error that says where it failed, which quotes nothing."""
+"""The built-in sample course, which administrators can use to test the tutor."""
+FAULT_PREFIX = "fault: "
+"""Marks the line on a worker's stderr that locates a crash. That line contains no user content."""
 
-AskId = Annotated[bytes, Meta(min_length=ID_BYTES, max_length=ID_BYTES)]
-MessageText = Annotated[str, Meta(max_length=QUESTION_LENGTH)]
-History = Annotated[tuple[tuple[str, str], ...], Meta(max_length=HISTORY)]
+QuestionId = Annotated[bytes, Meta(min_length=QUESTION_ID_BYTES, max_length=QUESTION_ID_BYTES)]
+MessageText = Annotated[str, Meta(max_length=MAX_QUESTION_LENGTH)]
+History = Annotated[tuple[tuple[str, str], ...], Meta(max_length=MAX_HISTORY_TURNS)]
 QuotedSources = Annotated[tuple[QuotedPassage, ...], Meta(max_length=64)]
 
 
 # Not `mimetypes`: its table differs between Python versions, and it parses file names as URLs.
-_READABLE: Final = (
+_INDEXABLE_SUFFIXES: Final = (
     *(".pdf", ".txt", ".text", ".md", ".markdown", ".rst", ".tex", ".csv", ".tsv", ".srt", ".vtt"),
     *(".html", ".htm", ".xml", ".css", ".js", ".py", ".java", ".c", ".h", ".cpp", ".cs", ".pl", ".bat"),
     *(".png", ".jpg", ".jpeg", ".jpe", ".gif", ".bmp", ".tif", ".tiff", ".webp", ".avif", ".heic", ".heif"),
@@ -41,15 +49,20 @@ _READABLE: Final = (
 )
 
 
-def has_text(name: str) -> bool:
-    """Whether a file of this name is a PDF, a text or a picture, which the tutor reads."""
-    return name.lower().endswith(_READABLE)
+def is_indexable(file_name: str) -> bool:
+    """Return whether the tutor can extract text from this type of file: PDF, text or image."""
+    return file_name.lower().endswith(_INDEXABLE_SUFFIXES)
 
 
-class WorkerLink(Record):
-    """What a child reads from its standard input before all else: where its node listens, the node's CURVE
-    key, the key pair made for this child, the folder of the tutor's data, and whether to be the light
-    tutor (no language model, whatever is installed)."""
+class WorkerConfig(Record):
+    """The start-up parameters that a worker reads from stdin.
+
+    Attributes:
+        server: The node's public CURVE key.
+        public: With `secret`, the CURVE key pair generated for this worker.
+        folder: The tutor's data folder.
+        light: Run without a language model, even if one is installed.
+    """
 
     port: int
     server: bytes
@@ -60,15 +73,19 @@ class WorkerLink(Record):
 
 
 class TutorMessage(Record, tag=True):
-    """The base of what travels: on the wire the array begins with the record's name."""
+    """Base class of worker messages, encoded as an array that starts with the class name."""
 
 
-# --- from the node ---
+# --- Node to worker ---
 
 
 class DocumentFile(Record):
-    """A PDF, a text or a picture of a document: its `number` among the document's files, from 0, and its
-    `path` on this disk, empty where it has not arrived."""
+    """An indexable attachment of a document.
+
+    Attributes:
+        number: Its zero-based position among the document's files.
+        path: Its local path, or "" if it has not been downloaded.
+    """
 
     number: int
     path: str
@@ -76,8 +93,7 @@ class DocumentFile(Record):
 
 
 class Document(Record):
-    """A material or an assignment in force, by its reference in the school, with those of its files that can
-    be read."""
+    """A published material or assignment with its indexable files. `document` is its record ID."""
 
     document: int
     kind: str
@@ -86,24 +102,36 @@ class Document(Record):
     files: Annotated[tuple[DocumentFile, ...], Meta(max_length=MAX_FILES)] = ()
 
 
-class Open(TutorMessage):
-    """What a course consists of now; `more`: the rest comes in the messages that follow at once. To be
-    indexed in the background. `edition` is another number each time that the course is told."""
+class IndexCourse(TutorMessage):
+    """Index a course's current documents in the background.
+
+    Attributes:
+        revision: Changes each time that the course is sent.
+        more: The document list continues in the next message.
+    """
 
     course: int
-    edition: int
-    documents: Annotated[tuple[Document, ...], Meta(max_length=MAX_ITEMS)]
+    revision: int
+    documents: Annotated[tuple[Document, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
     more: bool
 
 
-class PermittedAsk(TutorMessage):
-    """A question, judged and permitted by the node already. `history` is the conversation so far, as
-    (question, answer); `hints_only`: passages, no generated answer; `closed`: documents that it may neither
-    be about nor be answered from; `deadline_ms` counts from now. Who wants their work done is helped in at
-    most so many `steps`: a hint, a bigger one, a worked example. Nothing is quoted from `solutions`, though
-    questions may well be about what they solve. `shown` is a draft or an error message of theirs."""
+class AuthorisedQuestion(TutorMessage):
+    """A question that the node has verified and authorised.
 
-    id: AskId
+    Attributes:
+        history: The conversation so far, as (question, answer) pairs.
+        hints_only: Quote passages but generate no answer.
+        confirmed: The student confirmed that a borderline question is about the course.
+        closed: Documents that may be neither asked about nor used as sources.
+        deadline_ms: The time limit, relative to now.
+        steps: How far to help a student who asks for a solution: 1 for a hint, 2 for a bigger hint, 3 for a
+            worked example.
+        solutions: Documents that count towards relevance but are never quoted.
+        attached_text: A draft or error message that the student attached.
+    """
+
+    id: QuestionId
     student: int
     course: int
     assignment: int
@@ -111,21 +139,21 @@ class PermittedAsk(TutorMessage):
     history: History
     hints_only: bool
     confirmed: bool
-    closed: Annotated[tuple[int, ...], Meta(max_length=MAX_ITEMS)]
+    closed: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
     deadline_ms: int
     steps: Annotated[int, Meta(ge=1, le=3)] = 3
-    solutions: Annotated[tuple[int, ...], Meta(max_length=MAX_ITEMS)] = ()
-    shown: Annotated[str, Meta(max_length=SHOWN_LENGTH)] = ""
+    solutions: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)] = ()
+    attached_text: Annotated[str, Meta(max_length=MAX_ATTACHED_TEXT_LENGTH)] = ""
 
 
 class Cancel(TutorMessage):
-    """Nobody waits for this answer any more. It still ends in one terminal message."""
+    """Cancel a question. The worker still sends one terminal update for it."""
 
-    id: AskId
+    id: QuestionId
 
 
 class Ping(TutorMessage):
-    """To be answered by `Pong` with the same number."""
+    """A health check, answered by a `Pong` with the same number."""
 
     number: int
 
@@ -137,26 +165,35 @@ class SafetyCheck(TutorMessage):
     text: MessageText
 
 
-Order = Open | PermittedAsk | Cancel | Ping | SafetyCheck
-"""What a node sends."""
+WorkerCommand = IndexCourse | AuthorisedQuestion | Cancel | Ping | SafetyCheck
+"""Any message from the node to the worker."""
 
 
-# --- from the worker ---
+# --- Worker to node ---
 
 
 class Ready(TutorMessage):
-    """The worker takes questions. `engine` is `extractive`, `generative` or, while a model is loaded,
-    `loading`; `notes` says in words what IT should know, such as why a model was not loaded."""
+    """The worker is accepting questions.
+
+    Attributes:
+        engine: "extractive", "generative", or "loading" while a model loads.
+        notes: Warnings for administrators, such as why a model failed to load.
+    """
 
     engine: str
     model: str
-    notes: str
+    notes: Text
 
 
 class Pong(TutorMessage):
-    """Sign of life: questions waiting and being answered, memory held in bytes, for how many milliseconds the
-    present step of the language model has run (0: none runs), and how many tokens a second it has written
-    while it wrote (0: not known)."""
+    """The response to `Ping`, with load statistics.
+
+    Attributes:
+        queued: The number of waiting questions; `active` counts those being answered.
+        memory: Memory use in bytes.
+        step_ms: How long the current inference step has been running, or 0 if idle.
+        speed: Tokens per second while generating, or 0 if unknown.
+    """
 
     number: int
     queued: int
@@ -166,23 +203,31 @@ class Pong(TutorMessage):
     speed: int
 
 
-class Indexed(TutorMessage):
-    """How far the index of a course is, as it was told in that `edition`: `building` or `ready`, documents
-    done of all, and what people should know of single documents, as (document, words), such as that it is
-    damaged."""
+class IndexProgress(TutorMessage):
+    """The indexing progress of one revision of a course.
+
+    Attributes:
+        state: "building" or "ready".
+        done: The number of documents indexed, out of `total`.
+        notes: (document, warning) pairs, for example about a damaged file.
+    """
 
     course: int
-    edition: int
+    revision: int
     state: str
     done: int
     total: int
-    notes: Annotated[tuple[tuple[int, str], ...], Meta(max_length=MAX_ITEMS)]
+    notes: Annotated[tuple[tuple[int, Text], ...], Meta(max_length=MAX_ARRAY_ITEMS)]
 
 
 class WorkerState(Record):
-    """How the worker of a machine stands. `state`: ready, starting, indexing, down. `queued` questions wait,
-    and `active` are being answered; `memory` and `speed` as in `Pong`. `courses` is what it told of each
-    last; `words` is what people should know."""
+    """The status of a machine's tutor worker. The load statistics are those of `Pong`.
+
+    Attributes:
+        state: One of ready, starting, indexing or down.
+        courses: The latest indexing progress of each course.
+        message: Any warning to show to users.
+    """
 
     engine: str
     model: str
@@ -191,58 +236,60 @@ class WorkerState(Record):
     active: int
     memory: int
     speed: int
-    courses: Annotated[tuple[Indexed, ...], Meta(max_length=MAX_ITEMS)]
-    words: str
+    courses: Annotated[tuple[IndexProgress, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
+    message: Text
 
 
-class Accepted(TutorMessage):
-    """The question waits at this position (0: it is its turn) for so long; told again when it moves up."""
+class QuestionQueued(TutorMessage):
+    """The question's queue position (0 when it is its turn) and estimated wait. Resent as it moves up."""
 
     position: int
     eta_ms: int
 
 
 class RelevanceReason(StrEnum):
-    """Why a question got its verdict, and what kind of answer it gets. What people read of it is written
-    where it is shown."""
+    """The reason for a relevance verdict, which also selects the kind of answer.
+
+    The views map each reason to user-facing text.
+    """
 
     ON_TOPIC = "on_topic"
     FOLLOW_UP = "follow_up"
-    TASK = "task"  # about a task of the assignment that it was asked on
-    CONFIRMED = "confirmed"  # it was unclear, and the student said that it is about the course
+    TASK = "task"  # about a task in the selected assignment
+    CONFIRMED = "confirmed"  # borderline, and the student confirmed that it is about the course
 
-    # Answered by the app of who asks, from what the school knows (`RECORDS`).
+    # The student's app answers these from school records (`RECORD_LOOKUP_REASONS`).
     DUE = "due"
     LATE = "late"
     POINTS = "points"
-    HAND_IN = "hand_in"
+    HOW_TO_SUBMIT = "hand_in"
     MISSING = "missing"
     ARRIVED = "arrived"
     GRADE = "grade"
     FEEDBACK = "feedback"
 
-    # The work is to be done for them: help in steps.
+    # The student asked for a solution and gets graduated help instead.
     HINT = "hint"
     BIGGER_HINT = "bigger_hint"
     WORKED_EXAMPLE = "worked_example"
 
-    DRAFT = "draft"  # they showed their work: the tasks quoted are not in it yet
+    DRAFT = "draft"  # the student attached a draft that does not cover the quoted tasks yet
 
     UNSURE = "unsure"
     OFF_TOPIC = "off_topic"
     NOT_IN_MATERIAL = "not_in_material"
-    TO_THE_TUTOR = "to_the_tutor"  # about the tutor and its rules
+    ABOUT_TUTOR = "to_the_tutor"  # about the tutor and its rules
     NO_WORDS = "no_words"
-    NO_TEXT = "no_text"  # the course has none to compare with
-    CLOSED = "closed"  # nearest to a document that may not be asked about now
+    NO_TEXT = "no_text"  # the course has no text to compare with
+    CLOSED = "closed"  # the best match is a document that is closed to questions
 
 
-RECORDS: Final = frozenset(
+RECORD_LOOKUP_REASONS: Final = frozenset(
     {
         RelevanceReason.DUE,
         RelevanceReason.LATE,
         RelevanceReason.POINTS,
-        RelevanceReason.HAND_IN,
+        RelevanceReason.HOW_TO_SUBMIT,
         RelevanceReason.MISSING,
         RelevanceReason.ARRIVED,
         RelevanceReason.GRADE,
@@ -251,71 +298,96 @@ RECORDS: Final = frozenset(
 )
 
 
-class Judged(TutorMessage):
-    """Whether the question belongs to the course: verdict, score and threshold, why (`RelevanceReason`), and
-    the nearest passage."""
+class RelevanceChecked(TutorMessage):
+    """The result of the relevance check, with the closest passage. `reason` is a `RelevanceReason`."""
 
-    verdict: Verdict
+    verdict: AnswerStatus
     score: int
     threshold: int
     reason: str
     nearest: QuotedPassage | None
 
 
-class Quoted(TutorMessage):
-    """The passages that answer it, the best first."""
+class SourcesRetrieved(TutorMessage):
+    """The passages that answer the question, best first."""
 
     sources: QuotedSources
 
 
-class Token(TutorMessage):
+class TextDelta(TutorMessage):
     """The next sentences of the generated text."""
 
     text: str
 
 
-class Finished(TutorMessage):
-    """Answered, by which engine (`extractive`, `generative`, `records`: from what the school knows, or empty:
-    not answered); the whole text, and the spans of it (characters) that no source supports."""
+class AnswerFinished(TutorMessage):
+    """The complete answer.
+
+    Attributes:
+        engine: "extractive", "generative", "records" (answered from school records), or "" if unanswered.
+        unsupported: Character spans of `text` that no source supports.
+    """
 
     engine: str
     text: str
-    unsupported: Annotated[tuple[tuple[int, int], ...], Meta(max_length=MAX_ITEMS)]
+    unsupported: Annotated[tuple[tuple[int, int], ...], Meta(max_length=MAX_ARRAY_ITEMS)]
 
 
-class Failed(TutorMessage):
-    """Not answered. Codes: cancelled, deadline, too_long, interrupted, out_of_memory, crashed, no_text."""
+class AnswerFailed(TutorMessage):
+    """The question could not be answered.
+
+    `code` is one of cancelled, deadline, too_long, interrupted, out_of_memory, crashed or no_text.
+    """
 
     code: str
-    words: str
+    message: Text
     retryable: bool
 
 
-class Busy(TutorMessage):
-    """Too many wait; to be asked again later."""
+class WorkerBusy(TutorMessage):
+    """The queue is full. Retry later."""
 
 
-class Restarted(TutorMessage):
-    """What was streamed so far is void: the answer begins again, and `words` say why. Said by a node."""
+class AnswerRestarted(TutorMessage):
+    """Sent by a node when an answer starts over. The app discards what was streamed so far."""
 
-    words: str
+    message: Text
 
 
-class Answered(TutorMessage):
-    """The answer, signed by the machine that answered (`trust.asks`): a node makes it of `Finished`."""
+class AnswerSigned(TutorMessage):
+    """The final answer (`trust.tutor_messages`), which the answering node builds from `AnswerFinished` and
+    signs.
+    """
 
     answer: bytes
 
 
-Update = Accepted | Judged | Quoted | Token | Restarted | Answered | Failed | Busy
-"""What an app is told of a question. Exactly one of the last three ends it, and is the last one."""
+AnswerUpdate = (
+    QuestionQueued
+    | RelevanceChecked
+    | SourcesRetrieved
+    | TextDelta
+    | AnswerRestarted
+    | AnswerSigned
+    | AnswerFailed
+    | WorkerBusy
+)
+"""An update sent to an app. Every stream ends with exactly one of the last three types."""
 
 
-class AskUpdate(TutorMessage):
-    """What is news of one question."""
+class QuestionUpdate(TutorMessage):
+    """One update from the worker about a question."""
 
-    id: AskId
-    update: Accepted | Judged | Quoted | Token | Finished | Failed | Busy
+    id: QuestionId
+    update: (
+        QuestionQueued
+        | RelevanceChecked
+        | SourcesRetrieved
+        | TextDelta
+        | AnswerFinished
+        | AnswerFailed
+        | WorkerBusy
+    )
 
 
 class SafetyResult(TutorMessage):
@@ -325,5 +397,5 @@ class SafetyResult(TutorMessage):
     detected: bool
 
 
-Report = Ready | Pong | Indexed | AskUpdate | SafetyResult
-"""What a worker sends."""
+WorkerReport = Ready | Pong | IndexProgress | QuestionUpdate | SafetyResult
+"""Any message from the worker to the node."""

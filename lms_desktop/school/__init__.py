@@ -1,7 +1,8 @@
-"""The school's domain: what may be said, by whom, and what it changes; one module an area.
+"""The domain model: the commands of the replicated state machine, their rules and the queries.
 
-An area has its records, its tables, its rules and its queries, in this order. It registers its commands with
-`rulebook` and its queries with `queries` as it is imported; `areas` imports all.
+Each module covers one area and defines its records, tables, rules and queries, in that order. On import it
+registers its commands with `rules` and its queries with `queries`. `registry` imports them all.
 
-No Qt, no sockets, no clock, no randomness. SQLite by the connection that a caller hands in.
+The package is deterministic: it uses no Qt, sockets, clock or randomness, and reaches SQLite only through a
+connection that the caller supplies.
 """

@@ -1,40 +1,48 @@
-"""Announcements: what staff tell a course, and administrators the whole school, and who has read it.
+"""Course and school-wide announcements, and who has read them.
 
-An announcement of ``course`` 0 is the school's.
+A ``course`` of 0 denotes a school-wide announcement.
 """
 
 from typing import Annotated
 
+from lms_desktop.i18n import N_
 from lms_desktop.school import limits
-from lms_desktop.school.courses import is_enrolled, is_in_charge, require_teacher
-from lms_desktop.school.drafts import PUBLISHERS, FromDraft, publish_to
+from lms_desktop.school.courses import is_enrolled, is_staff_or_assistant, require_instructor
+from lms_desktop.school.drafts import PUBLISHERS, DraftReference, publish_to_course
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people import require_administrator
-from lms_desktop.school.queries import Row, query, rows
-from lms_desktop.school.rulebook import CommandContext, Done, find, insert, refuse_unless, rule, tables
-from lms_desktop.school.schema import Command, Content, Database, Number, Title, prose
-from lms_desktop.school.versions import ReaderRow, edit, empties_revisions, publish
-from lms_desktop.translation import N_
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.revisions import ReaderRow, add_first_revision, add_revision, revision_eraser
+from lms_desktop.school.rules import (
+    CommandContext,
+    RuleResult,
+    insert,
+    register_tables,
+    require,
+    require_row,
+    rule,
+)
+from lms_desktop.school.schema import Command, Database, Erasable, Number, Title, multiline
 from lms_desktop.trust.wire import Record
 
 
 class Announcement(Record):
-    """What is announced."""
+    """The content of an announcement."""
 
     title: Title
-    text: Annotated[str, prose(limits.ANNOUNCEMENT), Content("")]
+    text: Annotated[str, multiline(limits.MAX_ANNOUNCEMENT_LENGTH), Erasable("")]
 
 
 class AnnouncementPublish(Command):
-    """Staff tell a course something, in clear; without a course an administrator tells the whole school."""
+    """Post an unencrypted announcement to a course (staff) or to the whole school (administrators)."""
 
     course: Number | None
     content: Announcement
-    draft: FromDraft | None = None
+    draft: DraftReference | None = None
 
 
 class AnnouncementEdit(Command):
-    """Who may publish there changes an announcement. ``replaces`` is the revision that they saw."""
+    """Edit an announcement. ``replaces`` is the revision that the edit is based on."""
 
     announcement: Number
     replaces: Number
@@ -42,40 +50,49 @@ class AnnouncementEdit(Command):
 
 
 class AnnouncementWithdraw(Command):
-    """Who may publish there takes an announcement out of sight, or shows it again."""
+    """Withdraw an announcement, or reinstate a withdrawn one."""
 
     announcement: Number
     withdrawn: bool
 
 
 class AnnouncementSeen(Command):
-    """Someone whom it is for has read an announcement."""
+    """Mark an announcement as read by the command's author."""
 
     announcement: Number
 
 
-tables("""
+register_tables("""
 CREATE TABLE IF NOT EXISTS school_announcements (
-    announcement INTEGER PRIMARY KEY, course INTEGER NOT NULL, revision INTEGER NOT NULL,
-    withdrawn INTEGER NOT NULL, author INTEGER NOT NULL, stamp INTEGER NOT NULL, position INTEGER NOT NULL);
+    announcement INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    revision INTEGER NOT NULL,
+    withdrawn INTEGER NOT NULL,
+    author INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    position INTEGER NOT NULL
+);
 CREATE INDEX IF NOT EXISTS school_announcements_course ON school_announcements (course, position);
 CREATE TABLE IF NOT EXISTS school_announcements_seen (
-    announcement INTEGER NOT NULL, person INTEGER NOT NULL, stamp INTEGER NOT NULL,
-    PRIMARY KEY (announcement, person)) WITHOUT ROWID;
+    announcement INTEGER NOT NULL,
+    person INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    PRIMARY KEY (announcement, person)
+) WITHOUT ROWID;
 """)
 
 
 def _require_publisher(db: Database, course: int | None, ctx: CommandContext) -> None:
-    """Refuses unless the author may speak there: staff to an open course, administrators to the school."""
+    """Require staff of an active course, or an administrator if `course` is None."""
     if course is None:
         require_administrator(db, ctx)
     else:
-        require_teacher(db, course, ctx)
+        require_instructor(db, course, ctx)
 
 
 def _require_announcement(db: Database, number: int) -> int | None:
-    """The announcement's course, none for the school's. Refuses unknown ones."""
-    (course,) = find(
+    """Return the announcement's course, or None if it is school-wide. Reject an unknown ID."""
+    (course,) = require_row(
         db,
         Outcome.UNKNOWN_ANNOUNCEMENT,
         "SELECT course FROM school_announcements WHERE announcement = ?",
@@ -88,18 +105,20 @@ def _require_announcement(db: Database, number: int) -> int | None:
     AnnouncementPublish,
     220,
     N_("{who} tried to publish an announcement."),
-    N_("{who} announced “{subject}” to {audience}."),
-    N_("{who} announced “{subject}” to {audience}, as {person} had planned."),
+    N_("{who} posted the announcement “{subject}” to {audience}."),
+    N_("{who} posted the announcement “{subject}” to {audience}, as scheduled by {person}."),
     signers=PUBLISHERS,
-    erase=empties_revisions(Announcement),
+    erase=revision_eraser(Announcement),
 )
-def _announcement_publish(db: Database, command: AnnouncementPublish, ctx: CommandContext) -> Done:
-    planner = None
+def _apply_announcement_publish(
+    db: Database, command: AnnouncementPublish, ctx: CommandContext
+) -> RuleResult:
+    scheduled_by = None
     if command.course is None:
         require_administrator(db, ctx)
-        announcement = publish(db, command.content, ctx)
+        announcement = add_first_revision(db, command.content, ctx)
     else:
-        announcement, planner, *_ = publish_to(db, command, command.course, ctx)
+        announcement, scheduled_by, *_ = publish_to_course(db, command, command.course, ctx)
     insert(
         db,
         "school_announcements",
@@ -107,18 +126,18 @@ def _announcement_publish(db: Database, command: AnnouncementPublish, ctx: Comma
         course=command.course or 0,
         revision=announcement,
         withdrawn=False,
-        author=planner or ctx.author,
-        stamp=ctx.stamp,
+        author=scheduled_by or ctx.author,
+        timestamp=ctx.timestamp,
         position=ctx.index,
     )
-    return Done(
+    return RuleResult(
         (announcement, command.course),
         Changes.ANNOUNCEMENTS,
         course=command.course,
-        person=planner,
-        count=int(planner is not None),
+        person=scheduled_by,
+        count=int(scheduled_by is not None),
         subject=command.content.title,
-        quoted=ctx.index,
+        subject_index=ctx.index,
     )
 
 
@@ -127,32 +146,36 @@ def _announcement_publish(db: Database, command: AnnouncementPublish, ctx: Comma
     221,
     N_("{who} tried to edit an announcement."),
     N_("{who} edited the announcement “{subject}” to {audience}."),
-    erase=empties_revisions(Announcement),
+    erase=revision_eraser(Announcement),
 )
-def _announcement_edit(db: Database, command: AnnouncementEdit, ctx: CommandContext) -> Done:
+def _apply_announcement_edit(db: Database, command: AnnouncementEdit, ctx: CommandContext) -> RuleResult:
     course = _require_announcement(db, command.announcement)
     _require_publisher(db, course, ctx)
-    conflicting = edit(db, "announcement", command.announcement, command.replaces, command.content, ctx)
-    return Done(
-        (command.announcement, ctx.reference, conflicting),
+    conflicting = add_revision(
+        db, "announcement", command.announcement, command.replaces, command.content, ctx
+    )
+    return RuleResult(
+        (command.announcement, ctx.record_id, conflicting),
         Changes.ANNOUNCEMENTS,
         course=course,
         subject=command.content.title,
-        quoted=ctx.index,
+        subject_index=ctx.index,
     )
 
 
 @rule(
     AnnouncementWithdraw,
     222,
-    N_("{who} tried to take back an announcement."),
-    N_("{who} showed the announcement “{subject}” to {audience} again."),
-    N_("{who} took back the announcement “{subject}” to {audience}."),
+    N_("{who} tried to unpublish an announcement."),
+    N_("{who} republished the announcement “{subject}” to {audience}."),
+    N_("{who} unpublished the announcement “{subject}” to {audience}."),
 )
-def _announcement_withdraw(db: Database, command: AnnouncementWithdraw, ctx: CommandContext) -> Done:
+def _apply_announcement_withdraw(
+    db: Database, command: AnnouncementWithdraw, ctx: CommandContext
+) -> RuleResult:
     course = _require_announcement(db, command.announcement)
     _require_publisher(db, course, ctx)
-    title, quoted = db.execute(
+    title, subject_index = db.execute(
         "SELECT r.title, r.position FROM school_announcements a "
         "JOIN school_revisions r ON r.revision = a.revision WHERE a.announcement = ?",
         (command.announcement,),
@@ -161,13 +184,13 @@ def _announcement_withdraw(db: Database, command: AnnouncementWithdraw, ctx: Com
         "UPDATE school_announcements SET withdrawn = ? WHERE announcement = ?",
         (command.withdrawn, command.announcement),
     )
-    return Done(
+    return RuleResult(
         (command.announcement, command.withdrawn),
         Changes.ANNOUNCEMENTS,
         course=course,
         count=int(command.withdrawn),
         subject=title,
-        quoted=quoted,
+        subject_index=subject_index,
     )
 
 
@@ -177,25 +200,30 @@ def _announcement_withdraw(db: Database, command: AnnouncementWithdraw, ctx: Com
     N_("{who} tried to mark an announcement as read."),
     N_("{who} read an announcement."),
 )
-def _announcement_seen(db: Database, command: AnnouncementSeen, ctx: CommandContext) -> Done:
-    """The first time stays."""
+def _apply_announcement_seen(db: Database, command: AnnouncementSeen, ctx: CommandContext) -> RuleResult:
+    """Record only the first time it was read."""
     course = _require_announcement(db, command.announcement)
     if course is not None:
-        belongs = is_enrolled(db, course, ctx.author) or is_in_charge(db, course, ctx.author)
-        refuse_unless(belongs, Outcome.NOT_IN_COURSE)
+        is_member = is_enrolled(db, course, ctx.author) or is_staff_or_assistant(db, course, ctx.author)
+        require(is_member, Outcome.NOT_IN_COURSE)
     db.execute(
         "INSERT OR IGNORE INTO school_announcements_seen VALUES (?, ?, ?)",
-        (command.announcement, ctx.author, ctx.stamp),
+        (command.announcement, ctx.author, ctx.timestamp),
     )
-    return Done((command.announcement,), Changes.ANNOUNCEMENTS, course=course, audited=False)
+    return RuleResult((command.announcement,), Changes.ANNOUNCEMENTS, course=course, audited=False)
 
 
 class AnnouncementRow(Row):
-    """An announcement as one person stands to it; ``course`` 0 (no title) is the whole school.
+    """An announcement as one person sees it.
 
-    ``edited`` is when its text last changed, nil if it never did. ``seen`` is when the person read it;
-    ``new``: they have still to. ``readers`` of its ``audience`` have read it: the enrolled students of its
-    course, or everyone in the school but its author. ``mine``: the person may edit and withdraw it.
+    Attributes:
+        course: 0, with an empty `course_title`, if the announcement is school-wide.
+        edited: When it was last edited, or None.
+        seen: When this person read it, or None.
+        new: It is unread, and was posted by someone else after this person joined.
+        readers: How many of the audience have read it.
+        audience: The number of enrolled students, or of everyone but the author if it is school-wide.
+        can_edit: This person may edit and withdraw it.
     """
 
     announcement: int
@@ -205,28 +233,28 @@ class AnnouncementRow(Row):
     content: Announcement
     author: int
     author_name: str
-    stamp: int
+    timestamp: int
     edited: int | None
     withdrawn: bool
     seen: int | None
     new: bool
     readers: int
     audience: int
-    mine: bool
+    can_edit: bool
 
 
-_MINE = """CASE WHEN a.course = 0
+_CAN_EDIT = """CASE WHEN a.course = 0
         THEN EXISTS (SELECT 1 FROM school_people i WHERE i.person = :person AND i.role = 1)
         ELSE EXISTS (SELECT 1 FROM school_staff s
             WHERE s.course = a.course AND s.person = :person AND s."group" = 0) END"""
-_SINCE = """(SELECT e.stamp FROM school_enrolments e
+_ENROLLED_AT = """(SELECT e.timestamp FROM school_enrolments e
         WHERE e.course = a.course AND e.student = :person AND e.active)"""
 _ANNOUNCEMENTS = f"""
 SELECT a.*, coalesce(c.title, '') AS course_title, r.content, p.name AS author_name,
-    CASE WHEN a.revision <> a.announcement THEN r.stamp END AS edited, d.stamp AS seen,
-    NOT a.withdrawn AND d.stamp IS NULL AND a.author <> :person AND a.stamp >= coalesce(
-        CASE WHEN a.course = 0 THEN (SELECT i.stamp FROM school_people i WHERE i.person = :person)
-            ELSE {_SINCE} END, 0) AS new,
+    CASE WHEN a.revision <> a.announcement THEN r.timestamp END AS edited, d.timestamp AS seen,
+    NOT a.withdrawn AND d.timestamp IS NULL AND a.author <> :person AND a.timestamp >= coalesce(
+        CASE WHEN a.course = 0 THEN (SELECT i.timestamp FROM school_people i WHERE i.person = :person)
+            ELSE {_ENROLLED_AT} END, 0) AS new,
     CASE WHEN a.course = 0
         THEN (SELECT count(*) FROM school_announcements_seen o
             JOIN school_principals q ON q.number = o.person AND q.active
@@ -240,7 +268,7 @@ SELECT a.*, coalesce(c.title, '') AS course_title, r.content, p.name AS author_n
             - EXISTS (SELECT 1 FROM school_principals q WHERE q.number = a.author AND q.active)
         ELSE (SELECT count(*) FROM school_enrolments e WHERE e.course = a.course AND e.active)
         END AS audience,
-    {_MINE} AS mine
+    {_CAN_EDIT} AS can_edit
 FROM school_announcements a
 JOIN school_revisions r ON r.revision = a.revision
 JOIN school_people p ON p.person = a.author
@@ -248,21 +276,27 @@ LEFT JOIN school_courses k ON k.course = a.course
 LEFT JOIN school_revisions c ON c.revision = k.revision
 LEFT JOIN school_announcements_seen d ON d.announcement = a.announcement AND d.person = :person
 """
-_NEWEST_FIRST = f"ORDER BY a.position DESC LIMIT {limits.ANNOUNCEMENTS_AT_ONCE}"
+_NEWEST_FIRST = f"ORDER BY a.position DESC LIMIT {limits.MAX_ANNOUNCEMENTS_PER_QUERY}"
 
 
 @query
-def announcements(db: Database, person: int, course: int) -> list[AnnouncementRow]:
-    """A course's announcements, or (course 0) the school's own, the newest first, a bounded number; what was
-    withdrawn only for those who may show it again."""
-    where = f"WHERE a.course = :course AND (NOT a.withdrawn OR {_MINE}) {_NEWEST_FIRST}"
-    return rows(AnnouncementRow, db.execute(_ANNOUNCEMENTS + where, {"person": person, "course": course}))
+def list_announcements(db: Database, person: int, course: int) -> list[AnnouncementRow]:
+    """Return the latest announcements of a course (0 for school-wide), newest first.
+
+    Withdrawn announcements are included only if `person` may edit them.
+    """
+    where = f"WHERE a.course = :course AND (NOT a.withdrawn OR {_CAN_EDIT}) {_NEWEST_FIRST}"
+    return fetch_rows(
+        AnnouncementRow, db.execute(_ANNOUNCEMENTS + where, {"person": person, "course": course})
+    )
 
 
 @query
-def my_announcements(db: Database, person: int) -> list[AnnouncementRow]:
-    """What is for a person: the school's announcements, and those of the open courses that they attend,
-    teach or assist in, the newest first, a bounded number. They are chosen before readers are counted."""
+def list_announcements_for_person(db: Database, person: int) -> list[AnnouncementRow]:
+    """Return the latest announcements of the school and of a person's active courses, newest first.
+
+    The row limit is applied before readers are counted, to keep the query cheap.
+    """
     where = f"""WHERE a.announcement IN (
         SELECT a.announcement FROM school_announcements a WHERE NOT a.withdrawn AND a.course IN (
             SELECT 0
@@ -271,40 +305,40 @@ def my_announcements(db: Database, person: int) -> list[AnnouncementRow]:
             UNION SELECT s.course FROM school_staff s JOIN school_courses o ON o.course = s.course
                 WHERE s.person = :person AND NOT o.archived)
         {_NEWEST_FIRST}) ORDER BY a.position DESC"""
-    return rows(AnnouncementRow, db.execute(_ANNOUNCEMENTS + where, {"person": person}))
+    return fetch_rows(AnnouncementRow, db.execute(_ANNOUNCEMENTS + where, {"person": person}))
 
 
 @query
-def announcement(db: Database, number: int, person: int) -> list[AnnouncementRow]:
-    """One announcement as a person stands to it, or nothing where there is none for them to see."""
-    return rows(
+def get_announcement(db: Database, number: int, person: int) -> list[AnnouncementRow]:
+    """Return an announcement by ID, or no rows if `person` cannot see it."""
+    return fetch_rows(
         AnnouncementRow,
         db.execute(
-            _ANNOUNCEMENTS + f"WHERE a.announcement = :number AND (NOT a.withdrawn OR {_MINE})",
+            _ANNOUNCEMENTS + f"WHERE a.announcement = :number AND (NOT a.withdrawn OR {_CAN_EDIT})",
             {"number": number, "person": person},
         ),
     )
 
 
 @query
-def announcement_readers(db: Database, announcement: int) -> list[ReaderRow]:
-    """Everybody whom an announcement is for, as `AnnouncementRow` counts them, by name."""
-    return rows(
+def list_announcement_readers(db: Database, announcement: int) -> list[ReaderRow]:
+    """Return an announcement's audience with each person's read status, sorted by name."""
+    return fetch_rows(
         ReaderRow,
         db.execute(
             """
-            SELECT p.person, p.name, p.login, d.stamp AS read, d.stamp IS NOT NULL AS current
+            SELECT p.person, p.name, p.username, d.timestamp AS read, d.timestamp IS NOT NULL AS current
             FROM (
                 SELECT e.student AS person FROM school_announcements a
-                JOIN school_enrolments e ON e.course = a.course AND e.active WHERE a.announcement = :it
+                JOIN school_enrolments e ON e.course = a.course AND e.active WHERE a.announcement = :id
                 UNION ALL
                 SELECT q.number FROM school_announcements a JOIN school_principals q ON q.active
-                    AND q.kind = 1 AND q.number <> a.author WHERE a.announcement = :it AND a.course = 0
+                    AND q.kind = 1 AND q.number <> a.author WHERE a.announcement = :id AND a.course = 0
             ) m
             JOIN school_people p ON p.person = m.person
-            LEFT JOIN school_announcements_seen d ON d.announcement = :it AND d.person = p.person
+            LEFT JOIN school_announcements_seen d ON d.announcement = :id AND d.person = p.person
             ORDER BY p.name, p.person
             """,
-            {"it": announcement},
+            {"id": announcement},
         ),
     )

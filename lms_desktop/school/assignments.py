@@ -1,87 +1,98 @@
-"""Assignments: what is to be done, and until when."""
+"""Assignments: publishing, editing, closing and archiving."""
 
 from typing import Annotated, NamedTuple
 
 from msgspec import Meta
 
+from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses import (
-    open_course,
-    require_member,
+    require_active_course,
+    require_ever_enrolled,
     require_staff,
-    require_staff_of,
+    require_staff_for_student,
 )
-from lms_desktop.school.drafts import PUBLISHERS, FromDraft, publish_to
+from lms_desktop.school.drafts import PUBLISHERS, DraftReference, publish_to_course
 from lms_desktop.school.materials import Files
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.queries import Row, query, rows
-from lms_desktop.school.rulebook import (
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.revisions import add_revision, revision_eraser
+from lms_desktop.school.rules import (
     CommandContext,
-    Done,
     Effects,
-    find,
+    RuleResult,
     insert,
-    refuse_unless,
+    register_tables,
+    require,
+    require_row,
     rule,
-    tables,
 )
 from lms_desktop.school.schema import (
     Command,
-    Content,
     Database,
+    Erasable,
     Number,
     Points,
-    Stamp,
     Text,
+    Timestamp,
     Title,
     Zone,
-    line,
-    size,
+    length_range,
+    single_line,
 )
-from lms_desktop.school.versions import edit, empties_revisions
-from lms_desktop.translation import N_
 from lms_desktop.trust.receipts import MAX_FILES
 from lms_desktop.trust.wire import Record
 
-FileNames = Annotated[tuple[Annotated[str, line(limits.NAME)], ...], size(1, limits.NAMES_ASKED)]
+FileNames = Annotated[
+    tuple[Annotated[str, single_line(limits.MAX_NAME_LENGTH)], ...], length_range(1, limits.MAX_FILE_PATTERNS)
+]
 
 
-class AskedFile(Record):
-    """Files that belong into a hand-in: at least ``count``, each named as one of the ``names`` says, where *
-    stands for any letters."""
+class RequiredFile(Record):
+    """A requirement that a submission has at least ``count`` files matching one of ``names``.
+
+    Names may contain the wildcard ``*``.
+    """
 
     names: FileNames
     count: Annotated[int, Meta(ge=1, le=MAX_FILES)] = 1
 
 
 class Assignment(Record):
-    """What is to be done. ``due`` is UTC; ``zone`` is where its date and time were meant.
+    """The content of an assignment.
 
-    Apps tell students which of the files ``asked`` for are missing, and take no others where it is ``only``
-    those: no rule can, for the names are sealed. ``largest`` is how many bytes one hand-in may have.
+    Attributes:
+        due: The due date, as Unix time in ms.
+        zone: The time zone in which the due date was entered.
+        points: Points possible, in hundredths.
+        required_files: Checked by the app. The rules cannot check them, because file names are encrypted.
+        required_files_only: The app accepts no other files.
+        max_bytes: Maximum size of one submission.
     """
 
     title: Title
     text: Text
     files: Files
-    due: Stamp
+    due: Timestamp
     zone: Zone
     points: Points
-    asked: Annotated[tuple[AskedFile, ...], size(0, limits.FILES_ASKED), Content(())] = ()
-    only: bool = False
-    largest: Annotated[int, Meta(ge=1, le=limits.WORK_BYTES_MAX)] = limits.WORK_BYTES
+    required_files: Annotated[
+        tuple[RequiredFile, ...], length_range(0, limits.MAX_REQUIRED_FILES), Erasable(())
+    ] = ()
+    required_files_only: bool = False
+    max_bytes: Annotated[int, Meta(ge=1, le=limits.MAX_SUBMISSION_BYTES)] = limits.DEFAULT_SUBMISSION_BYTES
 
 
 class AssignmentPublish(Command):
-    """Staff publish an assignment."""
+    """Publish an assignment (course staff)."""
 
     course: Number
     content: Assignment
-    draft: FromDraft | None = None
+    draft: DraftReference | None = None
 
 
 class AssignmentEdit(Command):
-    """Staff edit an assignment. ``replaces`` is the revision that they saw."""
+    """Edit an assignment (course staff). ``replaces`` is the revision that the edit is based on."""
 
     assignment: Number
     replaces: Number
@@ -89,31 +100,39 @@ class AssignmentEdit(Command):
 
 
 class AssignmentArchive(Command):
-    """Staff put an assignment into the archive, where it takes no submissions, or take it out."""
+    """Archive or restore an assignment (course staff). Archived assignments accept no submissions."""
 
     assignment: Number
     archived: bool
 
 
 class AssignmentClose(Command):
-    """Staff close an assignment, which then takes work only from students whose extension lies ahead, or
-    open it again."""
+    """Close or reopen an assignment (course staff).
+
+    A closed assignment accepts submissions only from students with an unexpired extension.
+    """
 
     assignment: Number
     closed: bool
 
 
-tables("""
+register_tables("""
 CREATE TABLE IF NOT EXISTS school_assignments (
-    assignment INTEGER PRIMARY KEY, course INTEGER NOT NULL, revision INTEGER NOT NULL,
-    archived INTEGER NOT NULL, closed INTEGER NOT NULL, stamp INTEGER NOT NULL, position INTEGER NOT NULL,
-    stable_id INTEGER NOT NULL);
+    assignment INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    revision INTEGER NOT NULL,
+    archived INTEGER NOT NULL,
+    closed INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    position INTEGER NOT NULL,
+    stable_id INTEGER NOT NULL
+);
 CREATE INDEX IF NOT EXISTS school_assignments_course ON school_assignments (course);
 """)
 
 
-class KnownAssignment(NamedTuple):
-    """What rules ask of an assignment: its course, and its current revision, that came at ``position``."""
+class AssignmentInfo(NamedTuple):
+    """The assignment fields that rules need. ``position`` is the log index of the current revision."""
 
     number: int
     course: int
@@ -122,53 +141,56 @@ class KnownAssignment(NamedTuple):
     due: int
     archived: bool
     closed: bool
-    largest: int
+    max_bytes: int
 
-    def done(
+    def rule_result(
         self, effects: Effects, changes: Changes, *, person: int | None = None, count: int | None = None
-    ) -> Done:
-        """What was done about it, as the audit tells it."""
-        return Done(effects, changes, self.course, person, count, self.title, self.position)
+    ) -> RuleResult:
+        """Build a `RuleResult` whose audit entry names this assignment and its course."""
+        return RuleResult(effects, changes, self.course, person, count, self.title, self.position)
 
 
-def find_assignment(db: Database, number: int) -> KnownAssignment:
-    """The assignment, of an archived course too. Refuses if there is none."""
+def require_assignment(db: Database, number: int) -> AssignmentInfo:
+    """Return an assignment, even if its course is archived. Reject the command if it does not exist."""
     sql = """
-        SELECT a.assignment, a.course, r.title, r.position, r.due, a.archived, a.closed, r.largest
+        SELECT a.assignment, a.course, r.title, r.position, r.due, a.archived, a.closed, r.max_bytes
         FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision WHERE a.assignment = ?
         """
-    return KnownAssignment(*find(db, Outcome.UNKNOWN_ASSIGNMENT, sql, (number,)))
+    return AssignmentInfo(*require_row(db, Outcome.UNKNOWN_ASSIGNMENT, sql, (number,)))
 
 
-def require_assignment(db: Database, number: int) -> KnownAssignment:
-    """The assignment of an open course. Refuses if there is none."""
-    found = find_assignment(db, number)
-    open_course(db, found.course)
-    return found
+def require_active_assignment(db: Database, number: int) -> AssignmentInfo:
+    """Return an assignment. Reject the command if it does not exist or its course is archived."""
+    info = require_assignment(db, number)
+    require_active_course(db, info.course)
+    return info
 
 
-def taught_assignment(
+def require_assignment_staff(
     db: Database, number: int, ctx: CommandContext, student: int | None = None
-) -> KnownAssignment:
-    """The assignment, for staff of its course only; where it is about a ``student``, who must be of the
-    course, for the assistants of their group too."""
-    assignment = require_assignment(db, number)
+) -> AssignmentInfo:
+    """Return an assignment. Reject the command unless its author is on the course staff.
+
+    If `student` is given, they must be a current or former student of the course, and their group's teaching
+    assistants are also allowed.
+    """
+    assignment = require_active_assignment(db, number)
     if student is None:
         require_staff(db, assignment.course, ctx)
     else:
-        require_staff_of(db, assignment.course, student, ctx)
-        require_member(db, assignment.course, student)
+        require_staff_for_student(db, assignment.course, student, ctx)
+        require_ever_enrolled(db, assignment.course, student)
     return assignment
 
 
-def require_place(db: Database, course: int, assignment: int | None) -> KnownAssignment | None:
-    """The assignment, if one is named, of an open course. Refuses one of another course."""
-    open_course(db, course)
+def require_course_assignment(db: Database, course: int, assignment: int | None) -> AssignmentInfo | None:
+    """Require an active course and return `assignment`, which must belong to it, or None if not given."""
+    require_active_course(db, course)
     if assignment is None:
         return None
-    found = require_assignment(db, assignment)
-    refuse_unless(found.course == course, Outcome.UNKNOWN_ASSIGNMENT)
-    return found
+    info = require_active_assignment(db, assignment)
+    require(info.course == course, Outcome.UNKNOWN_ASSIGNMENT)
+    return info
 
 
 @rule(
@@ -176,12 +198,12 @@ def require_place(db: Database, course: int, assignment: int | None) -> KnownAss
     80,
     N_("{who} tried to publish an assignment."),
     N_("{who} published the assignment “{subject}” in “{course}”."),
-    N_("{who} published the assignment “{subject}” in “{course}”, as {person} had planned."),
+    N_("{who} published the assignment “{subject}” in “{course}”, as scheduled by {person}."),
     signers=PUBLISHERS,
-    erase=empties_revisions(Assignment),
+    erase=revision_eraser(Assignment),
 )
-def _assignment_publish(db: Database, command: AssignmentPublish, ctx: CommandContext) -> Done:
-    assignment, planner, stable_id, _ = publish_to(db, command, command.course, ctx)
+def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: CommandContext) -> RuleResult:
+    assignment, scheduled_by, stable_id, _ = publish_to_course(db, command, command.course, ctx)
     insert(
         db,
         "school_assignments",
@@ -191,17 +213,17 @@ def _assignment_publish(db: Database, command: AssignmentPublish, ctx: CommandCo
         stable_id=stable_id,
         archived=False,
         closed=False,
-        stamp=ctx.stamp,
+        timestamp=ctx.timestamp,
         position=ctx.index,
     )
-    return Done(
+    return RuleResult(
         (command.course, assignment, command.content.due),
         Changes.ASSIGNMENTS,
         course=command.course,
-        person=planner,
-        count=int(planner is not None),
+        person=scheduled_by,
+        count=int(scheduled_by is not None),
         subject=command.content.title,
-        quoted=ctx.index,
+        subject_index=ctx.index,
     )
 
 
@@ -210,34 +232,34 @@ def _assignment_publish(db: Database, command: AssignmentPublish, ctx: CommandCo
     81,
     N_("{who} tried to edit an assignment."),
     N_("{who} edited the assignment “{subject}” in “{course}”."),
-    erase=empties_revisions(Assignment),
+    erase=revision_eraser(Assignment),
 )
-def _assignment_edit(db: Database, command: AssignmentEdit, ctx: CommandContext) -> Done:
-    assignment = taught_assignment(db, command.assignment, ctx)
-    conflicting = edit(db, "assignment", assignment.number, command.replaces, command.content, ctx)
-    return Done(
-        (assignment.number, ctx.reference, conflicting, command.content.due),
+def _apply_assignment_edit(db: Database, command: AssignmentEdit, ctx: CommandContext) -> RuleResult:
+    assignment = require_assignment_staff(db, command.assignment, ctx)
+    conflicting = add_revision(db, "assignment", assignment.number, command.replaces, command.content, ctx)
+    return RuleResult(
+        (assignment.number, ctx.record_id, conflicting, command.content.due),
         Changes.ASSIGNMENTS,
         course=assignment.course,
         subject=command.content.title,
-        quoted=ctx.index,
+        subject_index=ctx.index,
     )
 
 
 @rule(
     AssignmentArchive,
     82,
-    N_("{who} tried to archive or restore an assignment."),
-    N_("{who} restored the assignment “{subject}” in “{course}”."),
+    N_("{who} tried to archive or unarchive an assignment."),
+    N_("{who} unarchived the assignment “{subject}” in “{course}”."),
     N_("{who} archived the assignment “{subject}” in “{course}”."),
 )
-def _assignment_archive(db: Database, command: AssignmentArchive, ctx: CommandContext) -> Done:
-    assignment = taught_assignment(db, command.assignment, ctx)
+def _apply_assignment_archive(db: Database, command: AssignmentArchive, ctx: CommandContext) -> RuleResult:
+    assignment = require_assignment_staff(db, command.assignment, ctx)
     db.execute(
         "UPDATE school_assignments SET archived = ? WHERE assignment = ?",
         (command.archived, assignment.number),
     )
-    return assignment.done(
+    return assignment.rule_result(
         (assignment.number, command.archived), Changes.ASSIGNMENTS, count=int(command.archived)
     )
 
@@ -245,24 +267,27 @@ def _assignment_archive(db: Database, command: AssignmentArchive, ctx: CommandCo
 @rule(
     AssignmentClose,
     85,
-    N_("{who} tried to close or open an assignment."),
-    N_("{who} opened the assignment “{subject}” in “{course}” again."),
+    N_("{who} tried to close or reopen an assignment."),
+    N_("{who} reopened the assignment “{subject}” in “{course}”."),
     N_("{who} closed the assignment “{subject}” in “{course}”."),
 )
-def _assignment_close(db: Database, command: AssignmentClose, ctx: CommandContext) -> Done:
-    assignment = taught_assignment(db, command.assignment, ctx)
+def _apply_assignment_close(db: Database, command: AssignmentClose, ctx: CommandContext) -> RuleResult:
+    assignment = require_assignment_staff(db, command.assignment, ctx)
     db.execute(
         "UPDATE school_assignments SET closed = ? WHERE assignment = ?", (command.closed, assignment.number)
     )
-    return assignment.done(
+    return assignment.rule_result(
         (assignment.number, command.closed), Changes.ASSIGNMENTS, count=int(command.closed)
     )
 
 
 class AssignmentRow(Row):
-    """An assignment, ``published`` at one time and in its present form since ``stamp``.
+    """An assignment with its current content.
 
-    ``stable_id`` stays the same from its first draft on, even if it is unpublished and published again.
+    Attributes:
+        published: When it was published.
+        timestamp: When the current revision was saved.
+        stable_id: Constant from the first draft on, even if it is unpublished and published again.
     """
 
     course: int
@@ -272,24 +297,24 @@ class AssignmentRow(Row):
     archived: bool
     closed: bool
     published: int
-    stamp: int
+    timestamp: int
     stable_id: int
 
 
 _ASSIGNMENTS = """
-SELECT a.*, r.content, r.stamp, a.stamp AS published
+SELECT a.*, r.content, r.timestamp, a.timestamp AS published
 FROM school_assignments a JOIN school_revisions r ON r.revision = a.revision
 """
 
 
 @query
-def assignments(db: Database, course: int) -> list[AssignmentRow]:
-    """A course's assignments by due time."""
+def list_assignments(db: Database, course: int) -> list[AssignmentRow]:
+    """Return a course's assignments, sorted by due date."""
     where = "WHERE a.course = ? ORDER BY r.due, a.position"
-    return rows(AssignmentRow, db.execute(_ASSIGNMENTS + where, (course,)))
+    return fetch_rows(AssignmentRow, db.execute(_ASSIGNMENTS + where, (course,)))
 
 
 @query
-def assignment(db: Database, number: int) -> list[AssignmentRow]:
-    """One assignment, or nothing."""
-    return rows(AssignmentRow, db.execute(_ASSIGNMENTS + "WHERE a.assignment = ?", (number,)))
+def get_assignment(db: Database, number: int) -> list[AssignmentRow]:
+    """Return an assignment by ID, or no rows."""
+    return fetch_rows(AssignmentRow, db.execute(_ASSIGNMENTS + "WHERE a.assignment = ?", (number,)))

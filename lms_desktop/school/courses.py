@@ -1,85 +1,91 @@
-"""Courses: their keys and their people.
+"""Courses with their staff, enrolments, groups and encryption keys.
 
-A course may have groups: students with assistants, who see them alone. A group has keys of its own, kept like
-a course's, and what is of a student of it is sealed to those. ``school_staff`` says who is in charge now: of
-the whole course where ``group`` is 0, else of that group's students.
+A group is a set of students with teaching assistants who can see only those students. Each group has its own
+key generations, and its students' items are encrypted to them. ``school_staff`` lists the current staff:
+``group`` is 0 for instructors of the whole course, and otherwise the group that the person assists.
 """
 
 from collections.abc import Collection
 from typing import Annotated, Any
 
+from lms_desktop.i18n import N_
 from lms_desktop.school import limits
+from lms_desktop.school.encrypted_items import WrappedKey, WrappedKeyBytes
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people import Role, role_of
-from lms_desktop.school.queries import Row, query, rows
-from lms_desktop.school.rulebook import (
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.revisions import add_first_revision, add_revision, revision_eraser
+from lms_desktop.school.rules import (
     CommandContext,
-    Done,
-    empties,
-    find,
+    RuleResult,
+    column_eraser,
     insert,
-    refuse_unless,
-    require_new,
+    register_tables,
+    require,
+    require_row,
+    require_unused_id,
     rule,
-    tables,
 )
 from lms_desktop.school.schema import (
-    EMPTIED_LINE,
+    ERASED_TEXT,
     Command,
-    Content,
     Database,
+    Erasable,
     Number,
     PublicKey,
     Text,
     Title,
-    line,
-    size,
+    length_range,
+    single_line,
 )
-from lms_desktop.school.sealed import Slot, SlotBox
-from lms_desktop.school.versions import edit, empties_revisions, publish
-from lms_desktop.translation import N_
-from lms_desktop.trust.primitives import can_seal_to
+from lms_desktop.trust.primitives import is_valid_encryption_key
 from lms_desktop.trust.wire import Record
 
-Students = Annotated[tuple[Number, ...], size(1, limits.STUDENTS_AT_ONCE)]
+Students = Annotated[tuple[Number, ...], length_range(1, limits.MAX_STUDENTS_PER_COMMAND)]
 
 
-class StaffSlot(Record):
-    """The secret of a course key generation, sealed to one member of staff."""
+class StaffWrappedKey(Record):
+    """The private key of a key generation, wrapped for one staff member."""
 
     person: Number
-    slot: Slot
+    wrapped_key: WrappedKey
 
 
-class Generation(Record):
-    """A key generation of a course or a group: its public key, and its secret sealed to its staff and to the
-    key above it: a course's to the school's recovery key (number 1), a group's to the course's generation.
-    ``predecessor`` is the box of the generation before, and is absent from the first."""
+class KeyGeneration(Record):
+    """One generation of a course or group key.
+
+    Attributes:
+        number: Starts at 1 and increases by one with each rotation.
+        staff: The private key, wrapped for each staff member.
+        wrapped_for_parent: The private key, wrapped for the school's recovery key (always generation 1) or,
+            for a group, for the current course key.
+        predecessor: The previous private key, encrypted under this one. None exactly when `number` is 1.
+    """
 
     number: Number
     public: PublicKey
-    staff: Annotated[tuple[StaffSlot, ...], size(0, limits.STAFF)]
-    above: Slot
-    predecessor: SlotBox | None
+    staff: Annotated[tuple[StaffWrappedKey, ...], length_range(0, limits.MAX_STAFF)]
+    wrapped_for_parent: WrappedKey
+    predecessor: WrappedKeyBytes | None
 
 
 class Course(Record):
-    """What a course says of itself."""
+    """The title, code and description of a course."""
 
     title: Title
-    code: Annotated[str, line(limits.COURSE_CODE, empty=True), Content("")]
+    code: Annotated[str, single_line(limits.MAX_COURSE_CODE_LENGTH, allow_empty=True), Erasable("")]
     description: Text
 
 
 class CourseCreate(Command):
-    """An instructor or administrator creates a course; its staff is who holds the first generation."""
+    """Create a course (instructors, administrators). The holders of ``generation`` become its staff."""
 
     content: Course
-    generation: Generation
+    generation: KeyGeneration
 
 
 class CourseEdit(Command):
-    """Staff change a course's texts. ``replaces`` is the revision that they saw."""
+    """Edit a course's details (course staff). ``replaces`` is the revision that the edit is based on."""
 
     course: Number
     replaces: Number
@@ -87,122 +93,158 @@ class CourseEdit(Command):
 
 
 class CourseArchive(Command):
-    """Staff or an administrator put a course into the archive, or take it out."""
+    """Archive or restore a course (course staff, administrators)."""
 
     course: Number
     archived: bool
 
 
-class GroupGeneration(Record):
-    """The next key generation of a group, whose assistants hold it."""
+class GroupKeyGeneration(Record):
+    """The next key generation of a group, wrapped for its teaching assistants."""
 
     group: Number
-    generation: Generation
+    generation: KeyGeneration
 
 
-class CourseStaff(Command):
-    """The course's staff becomes who holds this new generation: adding, removing and the new key in one. Who
-    leaves knew the keys of all ``groups`` too, so that each has a new one."""
+class CourseSetStaff(Command):
+    """Rotate the course key and make the holders of the new generation the course's staff.
+
+    Departing staff also knew every group key, so ``groups`` must rotate all of them.
+    """
 
     course: Number
-    generation: Generation
-    groups: Annotated[tuple[GroupGeneration, ...], size(0, limits.GROUPS)] = ()
+    generation: KeyGeneration
+    groups: Annotated[tuple[GroupKeyGeneration, ...], length_range(0, limits.MAX_GROUPS)] = ()
 
 
-class CourseGroup(Command):
-    """Staff make a group of a course (none is named), or change one: its students, who leave the group that
-    they were in, and its assistants, who hold its next generation. One with neither is gone."""
+class CourseSetGroup(Command):
+    """Update a group, or create one if ``group`` is None (course staff).
+
+    ``students`` leave their previous groups, and the holders of ``generation`` become the teaching
+    assistants. A group with neither is deleted.
+    """
 
     course: Number
     group: Number | None
     title: Title
-    students: Annotated[tuple[Number, ...], size(0, limits.STUDENTS_AT_ONCE)]
-    generation: Generation
+    students: Annotated[tuple[Number, ...], length_range(0, limits.MAX_STUDENTS_PER_COMMAND)]
+    generation: KeyGeneration
 
 
 class CourseEnrol(Command):
-    """Staff or an administrator enrol students; those already enrolled stay so."""
+    """Enrol students (course staff, administrators). Existing enrolments are unchanged."""
 
     course: Number
     students: Students
 
 
 class CourseUnenrol(Command):
-    """Staff or an administrator take students out; their work and grades stay."""
+    """Unenrol students (course staff, administrators). Their submissions and grades are kept."""
 
     course: Number
     students: Students
 
 
-tables("""
+register_tables("""
 CREATE TABLE IF NOT EXISTS school_courses (
-    course INTEGER PRIMARY KEY, revision INTEGER NOT NULL, generation INTEGER NOT NULL,
-    archived INTEGER NOT NULL, stamp INTEGER NOT NULL, position INTEGER NOT NULL);
+    course INTEGER PRIMARY KEY,
+    revision INTEGER NOT NULL,
+    generation INTEGER NOT NULL,
+    archived INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    position INTEGER NOT NULL
+);
 CREATE TABLE IF NOT EXISTS school_groups (
-    "group" INTEGER PRIMARY KEY, course INTEGER NOT NULL, generation INTEGER NOT NULL, title TEXT NOT NULL,
-    position INTEGER NOT NULL);
+    "group" INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    generation INTEGER NOT NULL,
+    title TEXT NOT NULL,
+    position INTEGER NOT NULL
+);
 CREATE INDEX IF NOT EXISTS school_groups_course ON school_groups (course);
-CREATE TABLE IF NOT EXISTS school_generations (
-    owner INTEGER NOT NULL, generation INTEGER NOT NULL, public BLOB NOT NULL, above_key INTEGER NOT NULL,
-    above BLOB NOT NULL, predecessor BLOB, PRIMARY KEY (owner, generation)) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS school_staff_slots (
-    owner INTEGER NOT NULL, generation INTEGER NOT NULL, person INTEGER NOT NULL, key INTEGER NOT NULL,
-    box BLOB NOT NULL, PRIMARY KEY (owner, generation, person)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_key_generations (
+    owner INTEGER NOT NULL,
+    generation INTEGER NOT NULL,
+    public BLOB NOT NULL,
+    parent_generation INTEGER NOT NULL,
+    wrapped_for_parent BLOB NOT NULL,
+    predecessor BLOB,
+    PRIMARY KEY (owner, generation)
+) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_staff_wrapped_keys (
+    owner INTEGER NOT NULL,
+    generation INTEGER NOT NULL,
+    person INTEGER NOT NULL,
+    key INTEGER NOT NULL,
+    ciphertext BLOB NOT NULL,
+    PRIMARY KEY (owner, generation, person)
+) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS school_staff (
-    course INTEGER NOT NULL, person INTEGER NOT NULL, "group" INTEGER NOT NULL,
-    PRIMARY KEY (course, person, "group")) WITHOUT ROWID;
+    course INTEGER NOT NULL,
+    person INTEGER NOT NULL,
+    "group" INTEGER NOT NULL,
+    PRIMARY KEY (course, person, "group")
+) WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS school_staff_person ON school_staff (person);
 CREATE TABLE IF NOT EXISTS school_enrolments (
-    course INTEGER NOT NULL, student INTEGER NOT NULL, active INTEGER NOT NULL, stamp INTEGER NOT NULL,
-    "group" INTEGER NOT NULL DEFAULT 0, PRIMARY KEY (course, student)) WITHOUT ROWID;
+    course INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    active INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    "group" INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (course, student)
+) WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS school_enrolments_student ON school_enrolments (student, active);
 """)
 
 
 def is_staff(db: Database, course: int, person: int) -> bool:
-    """Whether a person holds the course's current key generation."""
+    """Return whether a person is on the staff of the whole course, and so holds its current key."""
     sql = 'SELECT 1 FROM school_staff WHERE course = ? AND person = ? AND "group" = 0'
     return db.execute(sql, (course, person)).fetchone() is not None
 
 
-def is_in_charge(db: Database, course: int, person: int) -> bool:
-    """Whether a person is staff of the course, or assists a group of it."""
+def is_staff_or_assistant(db: Database, course: int, person: int) -> bool:
+    """Return whether a person is on the course staff or is a teaching assistant of one of its groups."""
     sql = "SELECT 1 FROM school_staff WHERE course = ? AND person = ?"
     return db.execute(sql, (course, person)).fetchone() is not None
 
 
 def require_staff(db: Database, course: int, ctx: CommandContext) -> None:
-    """Refuses unless the author is staff of the course."""
-    refuse_unless(is_staff(db, course, ctx.author), Outcome.NOT_STAFF)
+    """Reject the command unless its author is on the course staff."""
+    require(is_staff(db, course, ctx.author), Outcome.NOT_STAFF)
 
 
-def in_charge(student: str) -> str:
-    """SQL for whether a row ``f`` of ``school_staff`` puts its person in charge of a student."""
+def teaches_student_sql(student: str) -> str:
+    """Return an SQL condition: the ``school_staff`` row aliased ``f`` covers `student`, an SQL expression."""
     return f"""(f."group" = 0 OR f."group" IS (SELECT m."group" FROM school_enrolments m
         WHERE m.course = f.course AND m.student = {student}))"""
 
 
-def shown(course: str, student: str, person: str = "?") -> str:
-    """SQL for whether a person is shown what is of a student: who assists groups of a course, their students
-    alone. Who is not on its staff at all sees no less: an administrator looks on."""
-    return f"""coalesce((SELECT max({in_charge(student)}) FROM school_staff f
+def can_view_student_sql(course: str, student: str, person: str = "?") -> str:
+    """Return an SQL condition: `person` may see `student`'s rows. All arguments are SQL expressions.
+
+    Only teaching assistants are restricted, to their own groups. The condition is true for people who are not
+    on the staff at all, such as administrators.
+    """
+    return f"""coalesce((SELECT max({teaches_student_sql(student)}) FROM school_staff f
         WHERE f.course = {course} AND f.person = {person}), 1)"""
 
 
-def require_staff_of(db: Database, course: int, student: int, ctx: CommandContext) -> None:
-    """Refuses unless the author is staff of the course, or assists the student's group."""
-    sql = f"SELECT 1 FROM school_staff f WHERE f.course = ? AND f.person = ? AND {in_charge('?')}"
-    find(db, Outcome.NOT_STAFF, sql, (course, ctx.author, student))
+def require_staff_for_student(db: Database, course: int, student: int, ctx: CommandContext) -> None:
+    """Reject the command unless its author is on the course staff or assists the student's group."""
+    sql = f"SELECT 1 FROM school_staff f WHERE f.course = ? AND f.person = ? AND {teaches_student_sql('?')}"
+    require_row(db, Outcome.NOT_STAFF, sql, (course, ctx.author, student))
 
 
 def require_staff_or_administrator(db: Database, course: int, ctx: CommandContext) -> None:
-    """Refuses unless the author is staff of the course or an administrator."""
+    """Reject the command unless its author is on the course staff or is an administrator."""
     allowed = is_staff(db, course, ctx.author) or role_of(db, ctx.author) is Role.ADMINISTRATOR
-    refuse_unless(allowed, Outcome.NOT_STAFF)
+    require(allowed, Outcome.NOT_STAFF)
 
 
 def is_enrolled(db: Database, course: int, student: int) -> bool:
-    """Whether a student attends the course now."""
+    """Return whether a student is currently enrolled in a course."""
     return (
         db.execute(
             "SELECT 1 FROM school_enrolments WHERE course = ? AND student = ? AND active", (course, student)
@@ -211,9 +253,9 @@ def is_enrolled(db: Database, course: int, student: int) -> bool:
     )
 
 
-def require_member(db: Database, course: int, student: int) -> None:
-    """Refuses unless the person is or was a student of the course."""
-    find(
+def require_ever_enrolled(db: Database, course: int, student: int) -> None:
+    """Reject the command unless `student` is or was enrolled in the course."""
+    require_row(
         db,
         Outcome.NOT_A_STUDENT,
         "SELECT 1 FROM school_enrolments WHERE course = ? AND student = ?",
@@ -221,72 +263,73 @@ def require_member(db: Database, course: int, student: int) -> None:
     )
 
 
-def open_course(db: Database, course: int) -> None:
-    """Refuses unless the course exists and is not archived."""
-    row = find(db, Outcome.UNKNOWN_COURSE, "SELECT archived FROM school_courses WHERE course = ?", (course,))
-    refuse_unless(not row[0], Outcome.COURSE_ARCHIVED)
+def require_active_course(db: Database, course: int) -> None:
+    """Reject the command unless the course exists and is not archived."""
+    row = require_row(
+        db, Outcome.UNKNOWN_COURSE, "SELECT archived FROM school_courses WHERE course = ?", (course,)
+    )
+    require(not row[0], Outcome.COURSE_ARCHIVED)
 
 
-def require_teacher(db: Database, course: int, ctx: CommandContext) -> None:
-    """Refuses unless the author is staff of the course, and that is not archived."""
-    open_course(db, course)
+def require_instructor(db: Database, course: int, ctx: CommandContext) -> None:
+    """Reject the command unless the course is active and the author is on its staff."""
+    require_active_course(db, course)
     require_staff(db, course, ctx)
 
 
-def _check_generation(db: Database, generation: Generation, previous: int, above: int) -> None:
-    """A generation follows the one before, carries it, and is sealed to the key above it that counts and to
-    people who may be staff."""
-    refuse_unless(can_seal_to(generation.public), Outcome.INVALID)
-    refuse_unless(generation.number == previous + 1, Outcome.WRONG_GENERATION)
-    refuse_unless(generation.above.key == above, Outcome.WRONG_GENERATION)
-    refuse_unless((generation.predecessor is None) == (previous == 0), Outcome.WRONG_GENERATION)
-    staff = [slot.person for slot in generation.staff]
-    refuse_unless(len(set(staff)) == len(staff), Outcome.DUPLICATE)
-    for slot in generation.staff:
-        role, key, active = find(
+def _check_generation(db: Database, generation: KeyGeneration, previous: int, parent_generation: int) -> None:
+    """Require a direct successor of `previous`, wrapped for the current parent key and eligible staff."""
+    require(is_valid_encryption_key(generation.public), Outcome.INVALID)
+    require(generation.number == previous + 1, Outcome.WRONG_GENERATION)
+    require(generation.wrapped_for_parent.key == parent_generation, Outcome.WRONG_GENERATION)
+    require((generation.predecessor is None) == (previous == 0), Outcome.WRONG_GENERATION)
+    staff = [holder.person for holder in generation.staff]
+    require(len(set(staff)) == len(staff), Outcome.DUPLICATE)
+    for holder in generation.staff:
+        role, key, active = require_row(
             db,
             Outcome.UNKNOWN_PERSON,
             "SELECT p.role, p.key, q.active FROM school_people p "
             "JOIN school_principals q ON q.number = p.person WHERE p.person = ?",
-            (slot.person,),
+            (holder.person,),
         )
-        refuse_unless(role != Role.STUDENT, Outcome.WRONG_ROLE)
-        refuse_unless(active, Outcome.PERSON_INACTIVE)
-        refuse_unless(slot.slot.key == key, Outcome.WRONG_KEY)
+        require(role != Role.STUDENT, Outcome.WRONG_ROLE)
+        require(active, Outcome.PERSON_INACTIVE)
+        require(holder.wrapped_key.key == key, Outcome.WRONG_KEY)
 
 
-def _check_course_key(db: Database, generation: Generation, previous: int) -> None:
-    """A course's own generation: somebody holds it."""
+def _check_course_key(db: Database, generation: KeyGeneration, previous: int) -> None:
+    """Validate a course key generation, which needs at least one holder."""
     _check_generation(db, generation, previous, 1)
-    refuse_unless(generation.staff, Outcome.STAFF_MISMATCH)
+    require(generation.staff, Outcome.STAFF_MISMATCH)
 
 
 def _check_group_key(
-    db: Database, generation: Generation, previous: int, above: int, staff: Collection[int]
+    db: Database, generation: KeyGeneration, previous: int, parent_generation: int, staff: Collection[int]
 ) -> None:
-    """A group's generation: few assist it, and none of them is staff of the whole course."""
-    _check_generation(db, generation, previous, above)
-    refuse_unless(len(generation.staff) <= limits.ASSISTANTS, Outcome.INVALID)
-    refuse_unless(not any(slot.person in staff for slot in generation.staff), Outcome.STAFF_MISMATCH)
+    """Validate a group key generation, whose holders must not be staff of the whole course."""
+    _check_generation(db, generation, previous, parent_generation)
+    require(len(generation.staff) <= limits.MAX_ASSISTANTS, Outcome.INVALID)
+    require(not any(holder.person in staff for holder in generation.staff), Outcome.STAFF_MISMATCH)
 
 
-def _add_generation(db: Database, course: int, generation: Generation, group: int = 0) -> None:
-    """Adds the newest generation of a course, or of a group of it: who holds it is in charge from now on."""
+def _add_generation(db: Database, course: int, generation: KeyGeneration, group: int = 0) -> None:
+    """Store a new course or group key generation and make its holders the staff."""
     owner = group or course
     insert(
         db,
-        "school_generations",
+        "school_key_generations",
         owner=owner,
         generation=generation.number,
         public=generation.public,
-        above_key=generation.above.key,
-        above=generation.above.box,
+        parent_generation=generation.wrapped_for_parent.key,
+        wrapped_for_parent=generation.wrapped_for_parent.ciphertext,
         predecessor=generation.predecessor,
     )
     db.executemany(
-        "INSERT INTO school_staff_slots VALUES (?, ?, ?, ?, ?)",
+        "INSERT INTO school_staff_wrapped_keys VALUES (?, ?, ?, ?, ?)",
         [
-            (owner, generation.number, member.person, member.slot.key, member.slot.box)
+            (owner, generation.number, member.person, member.wrapped_key.key, member.wrapped_key.ciphertext)
             for member in generation.staff
         ],
     )
@@ -304,7 +347,7 @@ SELECT * FROM school_groups g WHERE g.course = ? AND (
     OR EXISTS (SELECT 1 FROM school_enrolments e WHERE e.course = g.course AND e."group" = g."group"))
 ORDER BY g.title, g."group"
 """
-"""A course's groups that have students or assistants."""
+"""Selects a course's groups that have students or teaching assistants."""
 
 
 @rule(
@@ -312,15 +355,15 @@ ORDER BY g.title, g."group"
     40,
     N_("{who} tried to create a course."),
     N_("{who} created the course “{course}”."),
-    erase=empties_revisions(Course),
+    erase=revision_eraser(Course),
 )
-def _course_create(db: Database, command: CourseCreate, ctx: CommandContext) -> Done:
+def _apply_course_create(db: Database, command: CourseCreate, ctx: CommandContext) -> RuleResult:
     role = role_of(db, ctx.author)
-    refuse_unless(role is not Role.STUDENT, Outcome.NOT_STAFF)
-    staff = tuple(slot.person for slot in command.generation.staff)
-    refuse_unless(role is Role.ADMINISTRATOR or ctx.author in staff, Outcome.STAFF_MISMATCH)
+    require(role is not Role.STUDENT, Outcome.NOT_STAFF)
+    staff = tuple(holder.person for holder in command.generation.staff)
+    require(role is Role.ADMINISTRATOR or ctx.author in staff, Outcome.STAFF_MISMATCH)
     _check_course_key(db, command.generation, 0)
-    course = publish(db, command.content, ctx)
+    course = add_first_revision(db, command.content, ctx)
     insert(
         db,
         "school_courses",
@@ -328,11 +371,11 @@ def _course_create(db: Database, command: CourseCreate, ctx: CommandContext) -> 
         revision=course,
         generation=1,
         archived=False,
-        stamp=ctx.stamp,
+        timestamp=ctx.timestamp,
         position=ctx.index,
     )
     _add_generation(db, course, command.generation)
-    return Done((course, staff), Changes.COURSES, course=course)
+    return RuleResult((course, staff), Changes.COURSES, course=course)
 
 
 @rule(
@@ -340,17 +383,17 @@ def _course_create(db: Database, command: CourseCreate, ctx: CommandContext) -> 
     41,
     N_("{who} tried to edit a course."),
     N_("{who} edited the course “{course}”."),
-    erase=empties_revisions(Course),
+    erase=revision_eraser(Course),
 )
-def _course_edit(db: Database, command: CourseEdit, ctx: CommandContext) -> Done:
-    require_teacher(db, command.course, ctx)
-    conflicting = edit(db, "course", command.course, command.replaces, command.content, ctx)
-    return Done((command.course, ctx.reference, conflicting), Changes.COURSES, course=command.course)
+def _apply_course_edit(db: Database, command: CourseEdit, ctx: CommandContext) -> RuleResult:
+    require_instructor(db, command.course, ctx)
+    conflicting = add_revision(db, "course", command.course, command.replaces, command.content, ctx)
+    return RuleResult((command.course, ctx.record_id, conflicting), Changes.COURSES, course=command.course)
 
 
 def _require_course(db: Database, course: int) -> int:
-    """The course's current generation. Refuses if there is no such course; an archived one is fine."""
-    row = find(
+    """Return the current key generation of a course, archived or not. Reject an unknown ID."""
+    row = require_row(
         db, Outcome.UNKNOWN_COURSE, "SELECT generation FROM school_courses WHERE course = ?", (course,)
     )
     return int(row[0])
@@ -359,15 +402,15 @@ def _require_course(db: Database, course: int) -> int:
 @rule(
     CourseArchive,
     42,
-    N_("{who} tried to archive or restore a course."),
-    N_("{who} restored the course “{course}”."),
+    N_("{who} tried to archive or unarchive a course."),
+    N_("{who} unarchived the course “{course}”."),
     N_("{who} archived the course “{course}”."),
 )
-def _course_archive(db: Database, command: CourseArchive, ctx: CommandContext) -> Done:
+def _apply_course_archive(db: Database, command: CourseArchive, ctx: CommandContext) -> RuleResult:
     _require_course(db, command.course)
     require_staff_or_administrator(db, command.course, ctx)
     db.execute("UPDATE school_courses SET archived = ? WHERE course = ?", (command.archived, command.course))
-    return Done(
+    return RuleResult(
         (command.course, command.archived),
         Changes.COURSES,
         course=command.course,
@@ -376,28 +419,29 @@ def _course_archive(db: Database, command: CourseArchive, ctx: CommandContext) -
 
 
 @rule(
-    CourseStaff,
+    CourseSetStaff,
     43,
     N_("{who} tried to change a course's staff."),
-    N_("{who} renewed the keys and the staff of “{course}”: {people}."),
+    N_("{who} updated the staff of “{course}” ({people}) and rotated its keys."),
 )
-def _course_staff(db: Database, command: CourseStaff, ctx: CommandContext) -> Done:
+def _apply_course_set_staff(db: Database, command: CourseSetStaff, ctx: CommandContext) -> RuleResult:
     previous = _require_course(db, command.course)
     require_staff_or_administrator(db, command.course, ctx)
     _check_course_key(db, command.generation, previous)
-    number, staff = command.generation.number, tuple(slot.person for slot in command.generation.staff)
+    number, staff = command.generation.number, tuple(holder.person for holder in command.generation.staff)
     groups = {row[0]: row[2] for row in db.execute(_GROUPS, (command.course,))}
-    refuse_unless(sorted(each.group for each in command.groups) == sorted(groups), Outcome.WRONG_GENERATION)
-    for each in command.groups:
-        _check_group_key(db, each.generation, groups[each.group], number, staff)
+    require(sorted(rotation.group for rotation in command.groups) == sorted(groups), Outcome.WRONG_GENERATION)
+    for rotation in command.groups:
+        _check_group_key(db, rotation.generation, groups[rotation.group], number, staff)
     _add_generation(db, command.course, command.generation)
     db.execute("UPDATE school_courses SET generation = ? WHERE course = ?", (number, command.course))
-    for each in command.groups:
-        _add_generation(db, command.course, each.generation, each.group)
+    for rotation in command.groups:
+        _add_generation(db, command.course, rotation.generation, rotation.group)
         db.execute(
-            'UPDATE school_groups SET generation = ? WHERE "group" = ?', (each.generation.number, each.group)
+            'UPDATE school_groups SET generation = ? WHERE "group" = ?',
+            (rotation.generation.number, rotation.group),
         )
-    return Done(
+    return RuleResult(
         (command.course, number, staff),
         Changes.COURSES | Changes.PEOPLE,
         course=command.course,
@@ -406,24 +450,24 @@ def _course_staff(db: Database, command: CourseStaff, ctx: CommandContext) -> Do
 
 
 @rule(
-    CourseGroup,
+    CourseSetGroup,
     46,
-    N_("{who} tried to change a group of a course."),
-    N_("{who} put {students} into the group “{subject}” of “{course}”."),
-    erase=empties("school_groups", title=EMPTIED_LINE),
+    N_("{who} tried to edit a group."),
+    N_("{who} assigned {students} to the group “{subject}” in “{course}”."),
+    erase=column_eraser("school_groups", title=ERASED_TEXT),
 )
-def _course_group(db: Database, command: CourseGroup, ctx: CommandContext) -> Done:
-    require_teacher(db, command.course, ctx)
-    refuse_unless(len(set(command.students)) == len(command.students), Outcome.DUPLICATE)
+def _apply_course_set_group(db: Database, command: CourseSetGroup, ctx: CommandContext) -> RuleResult:
+    require_instructor(db, command.course, ctx)
+    require(len(set(command.students)) == len(command.students), Outcome.DUPLICATE)
     enrolled = all(is_enrolled(db, command.course, student) for student in command.students)
-    refuse_unless(enrolled, Outcome.NOT_A_STUDENT)
+    require(enrolled, Outcome.NOT_A_STUDENT)
     if command.group is None:
-        few = len(db.execute(_GROUPS, (command.course,)).fetchall()) < limits.GROUPS
-        refuse_unless(few, Outcome.TOO_MANY_GROUPS)
-        group, previous = require_new(db, "school_groups", '"group"', ctx), 0
+        is_below_limit = len(db.execute(_GROUPS, (command.course,)).fetchall()) < limits.MAX_GROUPS
+        require(is_below_limit, Outcome.TOO_MANY_GROUPS)
+        group, previous = require_unused_id(db, "school_groups", '"group"', ctx), 0
     else:
         sql = 'SELECT "group", generation FROM school_groups WHERE "group" = ? AND course = ?'
-        group, previous = find(db, Outcome.UNKNOWN_GROUP, sql, (command.group, command.course))
+        group, previous = require_row(db, Outcome.UNKNOWN_GROUP, sql, (command.group, command.course))
     staff = [row[0] for row in db.execute(_STAFF, (command.course,))]
     _check_group_key(db, command.generation, previous, _require_course(db, command.course), staff)
     _add_generation(db, command.course, command.generation, group)
@@ -438,61 +482,63 @@ def _course_group(db: Database, command: CourseGroup, ctx: CommandContext) -> Do
         'UPDATE school_enrolments SET "group" = ? WHERE course = ? AND student = ?',
         [(group, command.course, student) for student in command.students],
     )
-    return Done(
+    return RuleResult(
         (command.course, group, command.students),
         Changes.COURSES | Changes.PEOPLE,
         course=command.course,
         count=len(command.students),
         subject=command.title,
-        quoted=ctx.index,
+        subject_index=ctx.index,
     )
 
 
 @rule(CourseEnrol, 44, N_("{who} tried to enrol students."), N_("{who} enrolled {students} in “{course}”."))
-def _course_enrol(db: Database, command: CourseEnrol, ctx: CommandContext) -> Done:
-    open_course(db, command.course)
+def _apply_course_enrol(db: Database, command: CourseEnrol, ctx: CommandContext) -> RuleResult:
+    require_active_course(db, command.course)
     require_staff_or_administrator(db, command.course, ctx)
-    refuse_unless(len(set(command.students)) == len(command.students), Outcome.DUPLICATE)
+    require(len(set(command.students)) == len(command.students), Outcome.DUPLICATE)
     for student in command.students:
-        row = find(
+        row = require_row(
             db,
             Outcome.UNKNOWN_PERSON,
             "SELECT p.role, q.active FROM school_people p JOIN school_principals q ON q.number = p.person "
             "WHERE p.person = ?",
             (student,),
         )
-        refuse_unless(row[0] == Role.STUDENT, Outcome.WRONG_ROLE)
-        refuse_unless(row[1], Outcome.PERSON_INACTIVE)
+        require(row[0] == Role.STUDENT, Outcome.WRONG_ROLE)
+        require(row[1], Outcome.PERSON_INACTIVE)
     new = tuple(student for student in command.students if not is_enrolled(db, command.course, student))
     db.executemany(
         "INSERT INTO school_enrolments VALUES (?, ?, 1, ?, 0) "
-        "ON CONFLICT DO UPDATE SET active = 1, stamp = excluded.stamp",
-        [(command.course, student, ctx.stamp) for student in new],
+        "ON CONFLICT DO UPDATE SET active = 1, timestamp = excluded.timestamp",
+        [(command.course, student, ctx.timestamp) for student in new],
     )
-    return Done((command.course, new), Changes.COURSES, course=command.course, count=len(new))
+    return RuleResult((command.course, new), Changes.COURSES, course=command.course, count=len(new))
 
 
 @rule(
     CourseUnenrol,
     45,
-    N_("{who} tried to take students out of a course."),
-    N_("{who} took {students} out of “{course}”."),
+    N_("{who} tried to unenrol students."),
+    N_("{who} unenrolled {students} from “{course}”."),
 )
-def _course_unenrol(db: Database, command: CourseUnenrol, ctx: CommandContext) -> Done:
-    open_course(db, command.course)
+def _apply_course_unenrol(db: Database, command: CourseUnenrol, ctx: CommandContext) -> RuleResult:
+    require_active_course(db, command.course)
     require_staff_or_administrator(db, command.course, ctx)
-    refuse_unless(len(set(command.students)) == len(command.students), Outcome.DUPLICATE)
-    gone = tuple(student for student in command.students if is_enrolled(db, command.course, student))
+    require(len(set(command.students)) == len(command.students), Outcome.DUPLICATE)
+    unenrolled = tuple(student for student in command.students if is_enrolled(db, command.course, student))
     db.executemany(
-        'UPDATE school_enrolments SET active = 0, stamp = ?, "group" = 0 WHERE course = ? AND student = ?',
-        [(ctx.stamp, command.course, student) for student in gone],
+        'UPDATE school_enrolments SET active = 0, timestamp = ?, "group" = 0 '
+        "WHERE course = ? AND student = ?",
+        [(ctx.timestamp, command.course, student) for student in unenrolled],
     )
-    return Done((command.course, gone), Changes.COURSES, course=command.course, count=len(gone))
+    return RuleResult(
+        (command.course, unenrolled), Changes.COURSES, course=command.course, count=len(unenrolled)
+    )
 
 
 class CourseRow(Row):
-    """A course as one person stands to it: on its ``staff``, an ``assistant`` of a group, or a ``student``.
-    Counts leave out what is archived."""
+    """A course and one person's role in it. The counts exclude archived items."""
 
     course: int
     revision: int
@@ -508,58 +554,61 @@ class CourseRow(Row):
 
     @property
     def teaches(self) -> bool:
-        """Whether the person is in charge of students of the course: all, or those of a group."""
+        """Whether the person is an instructor or teaching assistant in the course."""
         return self.is_staff or self.is_assistant
 
 
 class MemberRow(Row):
-    """A member of a course. ``key`` counts the person's keys (0: has not signed in yet); ``group`` is a
-    student's, 0 for none."""
+    """A staff member or student of a course.
+
+    Attributes:
+        key: The generation of the person's keys, or 0 if they have never signed in.
+        encryption: Their X25519 public key.
+        group: A student's group, or 0.
+    """
 
     person: int
     name: str
-    login: str
+    username: str
     staff: bool
     key: int
-    sealing: bytes | None
+    encryption: bytes | None
     group: int
 
 
 class GroupRow(Row):
-    """A group of a course, with the people who assist it."""
+    """A course group and the IDs of its teaching assistants."""
 
     group: int
     title: str
     generation: int
-    assistants: Annotated[tuple[int, ...], size(0, limits.ASSISTANTS)]
+    assistants: Annotated[tuple[int, ...], length_range(0, limits.MAX_ASSISTANTS)]
 
 
 class StaffKeyRow(Row):
-    """The key to which something is sealed for a course's staff: the newest of the ``group``, or the
-    course's where that is nil."""
+    """The current public key of a ``group``'s staff, or of the course staff if that is None."""
 
     group: int | None
     generation: int
     public: bytes
 
 
-class GenerationRow(Row):
-    """A key generation of a course or a group; ``above`` was made for the key above it of number
-    ``above_key``."""
+class KeyGenerationRow(Row):
+    """A stored `KeyGeneration`. ``parent_generation`` identifies the parent key that it is wrapped for."""
 
     generation: int
     public: bytes
-    above_key: int
-    above: bytes
+    parent_generation: int
+    wrapped_for_parent: bytes
     predecessor: bytes | None
 
 
-class StaffSlotRow(Row):
-    """A key generation's secret, sealed to one member of staff (to their key number ``key``)."""
+class StaffWrappedKeyRow(Row):
+    """A course or group private key, wrapped for generation ``key`` of a staff member's keys."""
 
     generation: int
     key: int
-    box: bytes
+    ciphertext: bytes
 
 
 _COURSES = """
@@ -576,7 +625,7 @@ SELECT c.*, r.content,
 FROM school_courses c
 JOIN school_revisions r ON r.revision = c.revision
 """
-_MINE = """
+_VISIBLE_TO_PERSON = """
 WHERE EXISTS (SELECT 1 FROM school_staff s WHERE s.course = c.course AND s.person = :person)
     OR EXISTS (SELECT 1 FROM school_enrolments e
         WHERE e.course = c.course AND e.student = :person AND e.active)
@@ -586,28 +635,28 @@ ORDER BY r.title, c.course
 
 
 @query
-def courses(db: Database, person: int) -> list[CourseRow]:
-    """The courses that a person teaches, assists in or attends; an administrator's are all."""
-    return rows(CourseRow, db.execute(_COURSES + _MINE, {"person": person}))
+def list_courses(db: Database, person: int) -> list[CourseRow]:
+    """Return the courses that a person teaches, assists or takes. Administrators get all courses."""
+    return fetch_rows(CourseRow, db.execute(_COURSES + _VISIBLE_TO_PERSON, {"person": person}))
 
 
 @query
-def course(db: Database, number: int, person: int) -> list[CourseRow]:
-    """One course as a person stands to it, or nothing."""
-    return rows(
+def get_course(db: Database, number: int, person: int) -> list[CourseRow]:
+    """Return a course by ID with `person`'s role in it, or no rows."""
+    return fetch_rows(
         CourseRow,
         db.execute(_COURSES + "WHERE c.course = :course", {"course": number, "person": person}),
     )
 
 
 @query
-def members(db: Database, course: int) -> list[MemberRow]:
-    """Staff first, then the enrolled students, each by name."""
-    return rows(
+def list_members(db: Database, course: int) -> list[MemberRow]:
+    """Return a course's staff followed by its enrolled students, each sorted by name."""
+    return fetch_rows(
         MemberRow,
         db.execute(
             """
-            SELECT p.person, p.name, p.login, m.staff, p.key, p.sealing, m."group"
+            SELECT p.person, p.name, p.username, m.staff, p.key, p.encryption, m."group"
             FROM (
                 SELECT s.person AS person, 1 AS staff, 0 AS "group" FROM school_staff s
                 WHERE s.course = :course AND s."group" = 0
@@ -623,43 +672,46 @@ def members(db: Database, course: int) -> list[MemberRow]:
 
 
 @query
-def groups(db: Database, course: int) -> list[GroupRow]:
-    """A course's groups that have students or assistants, by title."""
+def list_groups(db: Database, course: int) -> list[GroupRow]:
+    """Return a course's non-empty groups, sorted by title."""
     sql = 'SELECT person FROM school_staff WHERE course = ? AND "group" = ? ORDER BY person'
 
     def assistants(row: dict[str, Any]) -> dict[str, Any]:
         return {"assistants": tuple(person for (person,) in db.execute(sql, (course, row["group"])))}
 
-    return rows(GroupRow, db.execute(_GROUPS, (course,)), assistants)
+    return fetch_rows(GroupRow, db.execute(_GROUPS, (course,)), assistants)
 
 
 @query
-def staff_key(db: Database, course: int, student: int) -> list[StaffKeyRow]:
-    """The key for what is of a student of a course, or (student 0) of the whole course: one row, or nothing
-    where there is no such course."""
-    found = db.execute(
+def get_staff_key(db: Database, course: int, student: int) -> list[StaffKeyRow]:
+    """Return the staff public key to which a student's items must be encrypted.
+
+    That is the group key if the student is in a group, and otherwise, or if `student` is 0, the course key.
+    An unknown course gives no rows.
+    """
+    cursor = db.execute(
         """
         SELECT p."group", g.generation, g.public FROM school_courses c
         LEFT JOIN school_enrolments e ON e.course = c.course AND e.student = :student
         LEFT JOIN school_groups p ON p."group" = e."group"
-        JOIN school_generations g ON g.owner = coalesce(p."group", c.course)
+        JOIN school_key_generations g ON g.owner = coalesce(p."group", c.course)
             AND g.generation = coalesce(p.generation, c.generation)
         WHERE c.course = :course
         """,
         {"course": course, "student": student},
     )
-    return rows(StaffKeyRow, found)
+    return fetch_rows(StaffKeyRow, cursor)
 
 
 @query
-def generations(db: Database, owner: int) -> list[GenerationRow]:
-    """The key generations of a course or a group, the newest first."""
-    sql = "SELECT * FROM school_generations WHERE owner = ? ORDER BY generation DESC"
-    return rows(GenerationRow, db.execute(sql, (owner,)))
+def list_key_generations(db: Database, owner: int) -> list[KeyGenerationRow]:
+    """Return the key generations of the course or group `owner`, newest first."""
+    sql = "SELECT * FROM school_key_generations WHERE owner = ? ORDER BY generation DESC"
+    return fetch_rows(KeyGenerationRow, db.execute(sql, (owner,)))
 
 
 @query
-def staff_slots(db: Database, owner: int, person: int) -> list[StaffSlotRow]:
-    """A person's slots of the key generations of a course or a group, the newest first."""
-    sql = "SELECT * FROM school_staff_slots WHERE owner = ? AND person = ? ORDER BY generation DESC"
-    return rows(StaffSlotRow, db.execute(sql, (owner, person)))
+def list_staff_wrapped_keys(db: Database, owner: int, person: int) -> list[StaffWrappedKeyRow]:
+    """Return the keys of the course or group `owner` that are wrapped for `person`, newest first."""
+    sql = "SELECT * FROM school_staff_wrapped_keys WHERE owner = ? AND person = ? ORDER BY generation DESC"
+    return fetch_rows(StaffWrappedKeyRow, db.execute(sql, (owner, person)))

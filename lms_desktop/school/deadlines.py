@@ -1,11 +1,10 @@
-"""When work is due, whether it is late, and how that is said.
+"""Due dates, lateness and their display. All times are Unix time in milliseconds.
 
-`effective` is the one place that decides a student's deadline, and `passed` whether a time that people named
-is over: every screen, rule and export asks them. Lateness is computed from stamps here and never stored.
-Times are milliseconds since 1970, UTC.
+Every screen, rule and export uses `effective_deadline` and `has_passed`. Lateness is computed from timestamps
+and never stored.
 
-Clock times follow the zone data that are installed with this program, never those of the system, which differ
-from one computer to the next: a due time is told alike on all machines of a school.
+Local times use the bundled tzdata rather than the operating system's, so that every computer shows the same
+due date.
 """
 
 from dataclasses import dataclass
@@ -13,7 +12,7 @@ from datetime import UTC, datetime, timedelta, tzinfo
 from enum import IntEnum
 from functools import cache
 
-from lms_desktop.translation import N_, _, ngettext
+from lms_desktop.i18n import _, format_short_date, ngettext
 
 MINUTE = 60_000
 HOUR = 60 * MINUTE
@@ -21,16 +20,16 @@ DAY = 24 * HOUR
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
-class UnknownZone(ValueError):
-    """No time zone has this name."""
+class UnknownTimeZoneError(ValueError):
+    """The name is not an IANA time zone."""
 
 
-class TimeSkipped(ValueError):
-    """The clock time does not exist on that day: the clocks go forward over it."""
+class NonexistentTimeError(ValueError):
+    """The local time is skipped by a daylight saving transition."""
 
 
-class Reason(IntEnum):
-    """Why a deadline is what it is."""
+class DeadlineSource(IntEnum):
+    """Whether a deadline comes from the assignment or from an extension."""
 
     ASSIGNMENT = 0
     EXTENSION = 1
@@ -38,54 +37,60 @@ class Reason(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class Deadline:
-    """A student's effective due time and its reason."""
+    """A student's effective due date and where it comes from."""
 
     due: int
-    reason: Reason
+    reason: DeadlineSource
 
 
-def effective(assignment_due: int, extension_due: int | None) -> Deadline:
-    """The due time that counts for a student: an extension never shortens the time of the others."""
+def effective_deadline(assignment_due: int, extension_due: int | None) -> Deadline:
+    """Return the later of an assignment's due date and a student's extension."""
     if extension_due is not None and extension_due > assignment_due:
-        return Deadline(extension_due, Reason.EXTENSION)
-    return Deadline(assignment_due, Reason.ASSIGNMENT)
+        return Deadline(extension_due, DeadlineSource.EXTENSION)
+    return Deadline(assignment_due, DeadlineSource.ASSIGNMENT)
 
 
-def passed(named: int, now: int) -> bool:
-    """Whether a time that people named is over: "by 23:59" holds to the end of that minute."""
-    return now >= over_at(named)
+def has_passed(due: int, now: int) -> bool:
+    """Return whether a due date is over. It includes its whole minute, so 23:59 lasts until midnight."""
+    return now >= end_of_minute(due)
 
 
-def over_at(named: int) -> int:
-    """When it is `passed`."""
-    return (named // MINUTE + 1) * MINUTE
+def end_of_minute(due: int) -> int:
+    """Return the first time in ms at which `has_passed` is true for `due`."""
+    return (due // MINUTE + 1) * MINUTE
 
 
-def takes_work(deadline: Deadline, *, closed: bool, now: int) -> bool:
-    """Whether work is taken from a student: of a closed assignment only in the time of an extension."""
-    return not closed or (deadline.reason is Reason.EXTENSION and not passed(deadline.due, now))
+def accepts_submissions(deadline: Deadline, *, closed: bool, now: int) -> bool:
+    """Return whether a student may submit. A closed assignment requires an unexpired extension."""
+    return not closed or (deadline.reason is DeadlineSource.EXTENSION and not has_passed(deadline.due, now))
 
 
 class Timing(IntEnum):
-    """How a submission stands to its deadline."""
+    """Whether a submission met its deadline."""
 
-    IN_TIME = 0
-    QUEUED_IN_TIME = 1
-    """Queued before the deadline by its machine's clock, accepted after: both times are shown."""
+    ON_TIME = 0
+    QUEUED_ON_TIME = 1
+    """Queued before the deadline by the local clock but accepted after it. Both times are shown."""
     LATE = 2
 
 
-def timing(deadline: Deadline, accepted: int, queued_at: int) -> Timing:
-    """Judges by the class's stamp; the student's own clock can only raise the question."""
-    if not passed(deadline.due, accepted):
-        return Timing.IN_TIME
-    return Timing.LATE if passed(deadline.due, queued_at) else Timing.QUEUED_IN_TIME
+def classify_timing(deadline: Deadline, accepted: int, queued_at: int) -> Timing:
+    """Classify a submission as on time or late.
+
+    Args:
+        deadline: The student's effective deadline.
+        accepted: Cluster time of acceptance, which is authoritative.
+        queued_at: Time on the student's computer. It is untrusted, so at best it gives `QUEUED_ON_TIME`.
+    """
+    if not has_passed(deadline.due, accepted):
+        return Timing.ON_TIME
+    return Timing.LATE if has_passed(deadline.due, queued_at) else Timing.QUEUED_ON_TIME
 
 
 @cache
-def zones() -> frozenset[str]:
-    """The name of every time zone."""
-    from importlib import resources  # here and below: the sign-in shows no time, and comes sooner without
+def zone_names() -> frozenset[str]:
+    """Return the names of all IANA time zones."""
+    from importlib import resources  # imported lazily, so that the sign-in screen appears sooner
 
     import tzdata
 
@@ -93,175 +98,126 @@ def zones() -> frozenset[str]:
 
 
 @cache
-def zone(name: str) -> tzinfo:
-    """The zone by its name. Raises `UnknownZone`."""
+def load_zone(name: str) -> tzinfo:
+    """Load a time zone from the bundled tzdata.
+
+    Raises:
+        UnknownTimeZoneError: There is no zone with this name.
+    """
     from importlib import resources
     from zoneinfo import ZoneInfo
 
     import tzdata
 
-    if name not in zones():
-        raise UnknownZone(
-            _("There is no time zone “{name}”. Use a name such as Europe/Oslo.").format(name=name)
+    if name not in zone_names():
+        raise UnknownTimeZoneError(
+            _("Unknown time zone “{name}”. Enter a name such as Europe/Oslo.").format(name=name)
         )
     with resources.files(tzdata).joinpath("zoneinfo", *name.split("/")).open("rb") as data:
         return ZoneInfo.from_file(data, key=name)
 
 
-def local(time: int, zone_name: str) -> datetime:
-    """The clock time in a zone, or in UTC where there is none of that name: a list must not stop over one."""
-    there = zone(zone_name) if zone_name in zones() else UTC
-    return (_EPOCH + timedelta(seconds=time // 1000)).astimezone(there)  # Windows' own count ends in 3000
+def to_local(time: int, zone_name: str) -> datetime:
+    """Convert Unix time in ms to an aware datetime. An unknown zone falls back to UTC."""
+    time_zone = load_zone(zone_name) if zone_name in zone_names() else UTC
+    # fromtimestamp fails after 3000 on Windows
+    return (_EPOCH + timedelta(seconds=time // 1000)).astimezone(time_zone)
 
 
 def from_local(clock: datetime, zone_name: str) -> int:
-    """The UTC time of a naive clock time in a zone.
+    """Convert a naive local datetime to Unix time in ms. An ambiguous time means its first occurrence.
 
-    Of an hour that comes twice the first is meant. Raises `TimeSkipped` for one that never comes,
-    and `UnknownZone`.
+    Raises:
+        NonexistentTimeError: Daylight saving skips this time.
+        UnknownTimeZoneError: There is no zone with this name.
     """
-    meant = clock.replace(tzinfo=zone(zone_name), fold=0)
-    back = meant.astimezone(UTC).astimezone(meant.tzinfo)
-    if back.replace(tzinfo=None) != clock:
-        raise TimeSkipped(
-            _("{time} does not exist on {date} in {zone}: the clocks go forward. Choose {later}.").format(
-                time=f"{clock:%H:%M}", date=short_date(clock), zone=zone_name, later=f"{back:%H:%M}"
+    aware = clock.replace(tzinfo=load_zone(zone_name), fold=0)
+    round_trip = aware.astimezone(UTC).astimezone(aware.tzinfo)
+    if round_trip.replace(tzinfo=None) != clock:
+        raise NonexistentTimeError(
+            _(
+                "{time} does not exist on {date} in {zone} because the clocks go forward. Use {later} "
+                "instead."
+            ).format(
+                time=f"{clock:%H:%M}",
+                date=format_short_date(clock),
+                zone=zone_name,
+                later=f"{round_trip:%H:%M}",
             )
         )
-    return int(meant.timestamp()) * 1000
+    return int(aware.timestamp()) * 1000
 
 
-class Group(IntEnum):
-    """The parts of the home list, in its order."""
+class DueBucket(IntEnum):
+    """The sections of the dashboard's to-do list, in display order."""
 
     OVERDUE = 0
     TODAY = 1
     THIS_WEEK = 2
-    LATER = 3
+    UPCOMING = 3
 
 
-def group(due: int, now: int, zone_name: str) -> Group:
-    """Where an open deadline stands: this week is the seven days that begin today."""
-    if passed(due, now):
-        return Group.OVERDUE
+def due_bucket(due: int, now: int, zone_name: str) -> DueBucket:
+    """Return the dashboard section for a due date. "This week" is the seven days starting today."""
+    if has_passed(due, now):
+        return DueBucket.OVERDUE
     days = _days_between(now, due, zone_name)
     if days == 0:
-        return Group.TODAY
-    return Group.THIS_WEEK if days < 7 else Group.LATER
+        return DueBucket.TODAY
+    return DueBucket.THIS_WEEK if days < 7 else DueBucket.UPCOMING
 
 
-def sentence(due: int, now: int, zone_name: str) -> str:
-    """The action sentence of an open deadline: "3 days to submit", "2 hours to submit", "1 day overdue"."""
-    if passed(due, now):
-        return _("{span} overdue").format(span=span(due, now, zone_name))
-    return _("{span} to submit").format(span=span(now, due, zone_name))
+def format_time_left(due: int, now: int, zone_name: str) -> str:
+    """Describe a due date for a student, such as "3 days left" or "1 day overdue"."""
+    if has_passed(due, now):
+        return _("{span} overdue").format(span=format_interval(due, now, zone_name))
+    return _("{span} left").format(span=format_interval(now, due, zone_name))
 
 
-def until(due: int, now: int, zone_name: str) -> str:
-    """The same for those who do not hand in: "due in 3 days", "was due 2 hours ago"."""
-    if passed(due, now):
-        return _("was due {span} ago").format(span=span(due, now, zone_name))
-    return _("due in {span}").format(span=span(now, due, zone_name))
+def format_relative_due(due: int, now: int, zone_name: str) -> str:
+    """Describe a due date for staff, such as "due in 3 days" or "was due 2 hours ago"."""
+    if has_passed(due, now):
+        return _("was due {span} ago").format(span=format_interval(due, now, zone_name))
+    return _("due in {span}").format(span=format_interval(now, due, zone_name))
 
 
-def span(first: int, second: int, zone_name: str) -> str:
-    """How long from one time to another, roughly: "3 days", "2 hours", "less than a minute"."""
-    days = _days_between(first, second, zone_name)
-    elapsed = second - first
+def format_interval(start: int, end: int, zone_name: str) -> str:
+    """Format the approximate time between two timestamps, such as "3 days" or "less than a minute"."""
+    days = _days_between(start, end, zone_name)
+    elapsed = end - start
     if days >= 2 or (days == 1 and elapsed >= 23 * HOUR):
-        return _days(days)
-    return _short_span(elapsed)
+        return _format_days(days)
+    return _format_short_interval(elapsed)
 
 
-def late_by(due: int, accepted: int) -> str:
-    """How late: "2 hours late"; empty in time."""
-    if not passed(due, accepted):
+def format_lateness(due: int, accepted: int) -> str:
+    """Return text such as "2 hours late", or "" for a submission that was on time."""
+    if not has_passed(due, accepted):
         return ""
     elapsed = accepted - due
     if elapsed >= 2 * DAY:
-        return _("{span} late").format(span=_days(elapsed // DAY))
-    return _("{span} late").format(span=_short_span(elapsed))
+        return _("{span} late").format(span=_format_days(elapsed // DAY))
+    return _("{span} late").format(span=_format_short_interval(elapsed))
 
 
-def clock_text(time: int, zone_name: str) -> str:
-    """A time for people, with its zone: "Fri 3 Oct 2025, 23:59 (Europe/Oslo, UTC+02:00)"."""
-    at = local(time, zone_name)
-    offset = at.strftime("%z")
+def format_time_with_zone(time: int, zone_name: str) -> str:
+    """Format Unix time in ms as, for example, "Fri 3 Oct 2025, 23:59 (Europe/Oslo, UTC+02:00)"."""
+    moment = to_local(time, zone_name)
+    offset = moment.strftime("%z")
     return _("{date}, {time} ({zone}, UTC{offset})").format(
-        date=short_date(at), time=f"{at:%H:%M}", zone=zone_name, offset=f"{offset[:3]}:{offset[3:5]}"
+        date=format_short_date(moment),
+        time=f"{moment:%H:%M}",
+        zone=zone_name,
+        offset=f"{offset[:3]}:{offset[3:5]}",
     )
 
 
-def short_date(at: datetime, *, year: bool = True) -> str:
-    """The date for people: "Fri 3 Oct 2025", or "Fri 3 Oct"."""
-    pattern = _("{weekday} {day} {month} {year}") if year else _("{weekday} {day} {month}")
-    return pattern.format(
-        weekday=_(_WEEKDAYS[at.weekday()]), day=_day(at), month=_(_MONTHS[at.month - 1]), year=at.year
-    )
+def _days_between(start: int, end: int, zone_name: str) -> int:
+    """Count calendar days, so that a 23- or 25-hour day counts as one."""
+    return (to_local(end, zone_name).date() - to_local(start, zone_name).date()) // timedelta(days=1)
 
 
-def long_date(at: datetime, *, year: bool = True) -> str:
-    """The date in full: "Friday, 3 October 2025", or "Friday 3 October"."""
-    pattern = _("{weekday}, {day} {month} {year}") if year else _("{weekday} {day} {month}")
-    return pattern.format(
-        weekday=_(_LONG_WEEKDAYS[at.weekday()]),
-        day=_day(at),
-        month=_(_LONG_MONTHS[at.month - 1]),
-        year=at.year,
-    )
-
-
-_WEEKDAYS = (N_("Mon"), N_("Tue"), N_("Wed"), N_("Thu"), N_("Fri"), N_("Sat"), N_("Sun"))
-_LONG_WEEKDAYS = (
-    N_("Monday"),
-    N_("Tuesday"),
-    N_("Wednesday"),
-    N_("Thursday"),
-    N_("Friday"),
-    N_("Saturday"),
-    N_("Sunday"),
-)
-_MONTHS = (
-    N_("Jan"),
-    N_("Feb"),
-    N_("Mar"),
-    N_("Apr"),
-    N_("May"),
-    N_("Jun"),
-    N_("Jul"),
-    N_("Aug"),
-    N_("Sep"),
-    N_("Oct"),
-    N_("Nov"),
-    N_("Dec"),
-)
-_LONG_MONTHS = (
-    N_("January"),
-    N_("February"),
-    N_("March"),
-    N_("April"),
-    N_("May"),
-    N_("June"),
-    N_("July"),
-    N_("August"),
-    N_("September"),
-    N_("October"),
-    N_("November"),
-    N_("December"),
-)
-
-
-def _day(at: datetime) -> str:
-    # Translators: the first day of a month in a date; some languages write it as "1st".
-    return _("1") if at.day == 1 else str(at.day)
-
-
-def _days_between(first: int, second: int, zone_name: str) -> int:
-    """Calendar days, so that a day with 23 or 25 hours counts as one."""
-    return (local(second, zone_name).date() - local(first, zone_name).date()) // timedelta(days=1)
-
-
-def _short_span(elapsed: int) -> str:
+def _format_short_interval(elapsed: int) -> str:
     if elapsed >= HOUR:
         hours = elapsed // HOUR
         return ngettext("{n} hour", "{n} hours", hours).format(n=hours)
@@ -271,5 +227,5 @@ def _short_span(elapsed: int) -> str:
     return _("less than a minute")
 
 
-def _days(number: int) -> str:
+def _format_days(number: int) -> str:
     return ngettext("{n} day", "{n} days", number).format(n=number)

@@ -1,74 +1,83 @@
-"""Drafts: what a course's staff have not shown to its students yet, or took back, sealed for staff alone.
+"""Drafts and scheduled publishing. Drafts are encrypted for the course staff.
 
-Every machine can tell that there is a draft, whose, how large and for when, but not what it says. What is
-planned for a time bears a proof of its content, and its key is sealed to the keepers too. Once the class's
-time has come, one of them opens it and publishes it in its author's name. The rules hold that against the
-proof and the time: a keeper can read early what is planned, and can neither publish it early nor change it.
+Every machine can see a draft's author, size and scheduled time, but not its content. A scheduled draft
+carries a commitment to its content, and its key is also wrapped for the storage nodes. When cluster time
+reaches the scheduled time, one of them decrypts it and publishes it on the author's behalf. The rules check
+the commitment and the time, so a storage node can read a scheduled draft early but cannot alter it or publish
+it early.
 """
 
 from typing import Annotated, ClassVar, NamedTuple, Protocol
 
 from msgspec.structs import replace
 
+from lms_desktop.i18n import N_
 from lms_desktop.school import limits
-from lms_desktop.school.courses import open_course, require_teacher
+from lms_desktop.school.courses import require_active_course, require_instructor
+from lms_desktop.school.encrypted_items import (
+    ENCRYPTED_COLUMNS,
+    ERASED_ITEM_VALUES,
+    EncryptedItem,
+    EncryptedRow,
+    ItemPlaintext,
+    WrappedKey,
+    encrypted_column_values,
+    validate_encrypted_item,
+)
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.queries import query, rows
-from lms_desktop.school.rulebook import (
-    ORIGIN,
+from lms_desktop.school.queries import fetch_rows, query
+from lms_desktop.school.revisions import add_first_revision
+from lms_desktop.school.rules import (
+    ORIGIN_COLUMNS,
     CommandContext,
-    Done,
     PrincipalKind,
-    RuleRefusal,
-    empties,
-    find,
+    RuleResult,
+    RuleViolationError,
+    column_eraser,
+    get_principal,
     insert,
-    number,
-    principal,
-    refuse_any,
-    refuse_unless,
-    require_new,
+    register_tables,
+    require,
+    require_no_row,
+    require_row,
+    require_unused_id,
     rule,
-    tables,
+    select_int,
 )
 from lms_desktop.school.schema import (
-    EMPTIED_BOX,
-    EMPTIED_HASH,
+    ERASED_CIPHERTEXT,
+    ERASED_HASH,
     Command,
-    Content,
     ContentHash,
     Database,
+    Erasable,
     FileSize,
     Hash,
     Number,
-    Stamp,
-    packed,
-    size,
+    Timestamp,
+    encode_compact,
+    length_range,
 )
-from lms_desktop.school.sealed import (
-    COLUMNS,
-    EMPTIED,
-    Sealed,
-    SealedContent,
-    SealedRow,
-    Slot,
-    check_sealed,
-    sealed_columns,
-)
-from lms_desktop.school.versions import publish
-from lms_desktop.translation import N_
-from lms_desktop.trust.primitives import hash_, tag
-from lms_desktop.trust.sealing import FileKey, SealingContext
+from lms_desktop.trust.item_encryption import EncryptionContext, FileKey
+from lms_desktop.trust.primitives import domain_tag, tagged_hash
 from lms_desktop.trust.wire import Record, encode
 
-_PROOF = tag("planned")
+_COMMITMENT_TAG = domain_tag("planned")
 
-Slots = Annotated[tuple[Slot, ...], size(0, limits.KEEPERS_TOLD), Content(())]
+StorageNodeKeys = Annotated[
+    tuple[WrappedKey, ...], length_range(0, limits.MAX_SCHEDULE_RECIPIENTS), Erasable(())
+]
 
 
-class Unpublished(SealedContent):
-    """What is sealed in a draft: the ``content`` of the command of that ``kind`` which would publish it. The
-    ``nonce`` keeps who has only the proof from confirming a guess; ``key`` is that of its files."""
+class DraftContent(ItemPlaintext):
+    """The plaintext of a draft.
+
+    Attributes:
+        kind: The kind of command that would publish it.
+        content: The encoded content for that command.
+        nonce: Blinds the commitment, so that a guess at the content cannot be confirmed.
+        key: The item key of its attachments.
+    """
 
     TYPE = "draft"
 
@@ -78,275 +87,309 @@ class Unpublished(SealedContent):
     key: Hash
 
     def file_key(self, course: int) -> FileKey:
-        """What opens the files. They stay as they are while the draft is changed."""
-        return FileKey(self.key, SealingContext("draftfile", course, 0, 0, b"", 0))
+        """Return the key for the attachments. It survives edits, so they need not be encrypted again."""
+        return FileKey(self.key, EncryptionContext("draftfile", course, 0, 0, b"", 0))
 
 
-def proof(kind: int, content: Record, nonce: bytes) -> bytes:
-    """What proves later that this was planned: 32 bytes."""
-    return hash_(_PROOF, nonce, kind.to_bytes(8, "big"), packed(content))
+def schedule_commitment(kind: int, content: Record, nonce: bytes) -> bytes:
+    """Return the 32-byte commitment to the content that is scheduled for publication."""
+    return tagged_hash(_COMMITMENT_TAG, nonce, kind.to_bytes(8, "big"), encode_compact(content))
 
 
-class Plan(Record):
-    """When the students are to see it (UTC), the proof of its content, and its key in slots for keepers: the
-    ``key`` of each numbers the machine."""
+class PublishSchedule(Record):
+    """Authorisation for storage nodes to publish a draft.
 
-    at: Stamp
-    proof: Hash
-    keepers: Slots
+    Attributes:
+        at: When to publish, as Unix time in ms.
+        commitment: The `schedule_commitment` of the content.
+        wrapped_keys: The item key for each storage node. Here `WrappedKey.key` is the machine's ID.
+    """
+
+    at: Timestamp
+    commitment: Hash
+    wrapped_keys: StorageNodeKeys
 
 
-class SealedBlob(Record):
-    """The sealed files of a draft; ``size`` is theirs before that."""
+class EncryptedBlob(Record):
+    """The encrypted attachments of a draft. ``size`` is in bytes before encryption."""
 
     manifest: ContentHash
     size: FileSize
 
 
-class DraftKeep(Command):
-    """Staff keep a draft. It takes the place of the draft that it ``replaces``, or of what is published under
-    that number, which is taken back so: nobody may have worked on it. Where neither is there any more, it
-    is kept as conflicting with what came instead, and nothing is planned.
+class DraftSave(Command):
+    """Save a draft (course staff).
 
-    With ``reserves_place``, a material is later published at the present end of the course's list, ahead of
-    anything added in between.
+    ``replaces`` is either an earlier draft or a published item. A published item is unpublished, provided
+    that it has no student activity. If it no longer exists, the draft is saved as conflicting and is not
+    scheduled.
+
+    With ``reserves_sort_order``, a material is later published at the current end of the course's list, ahead
+    of anything added in between.
     """
 
     course: Number
     replaces: Number | None
-    content: Sealed
-    plan: Plan | None = None
-    files: SealedBlob | None = None
-    reserves_place: bool = False
+    content: EncryptedItem
+    schedule: PublishSchedule | None = None
+    files: EncryptedBlob | None = None
+    reserves_sort_order: bool = False
 
 
-class DraftDrop(Command):
-    """Staff delete a draft."""
+class DraftDelete(Command):
+    """Delete a draft (course staff)."""
 
     draft: Number
 
 
-class FromDraft(Record):
-    """Which draft a command publishes, and the nonce in it, which shows that this was planned."""
+class DraftReference(Record):
+    """The draft that a command publishes, and the nonce that opens its schedule commitment."""
 
     draft: Number
     nonce: ContentHash
 
 
-tables(f"""
+register_tables(f"""
 CREATE TABLE IF NOT EXISTS school_drafts (
-    draft INTEGER PRIMARY KEY, course INTEGER NOT NULL, conflicting INTEGER NOT NULL, planned INTEGER,
-    proof BLOB, keepers BLOB, manifest BLOB, size INTEGER, stable_id INTEGER NOT NULL, place INTEGER,
-    {COLUMNS}, {ORIGIN});
+    draft INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    conflicting INTEGER NOT NULL,
+    scheduled_at INTEGER,
+    schedule_commitment BLOB,
+    wrapped_keys BLOB,
+    manifest BLOB,
+    size INTEGER,
+    stable_id INTEGER NOT NULL,
+    sort_order INTEGER,
+    {ENCRYPTED_COLUMNS},
+    {ORIGIN_COLUMNS}
+);
 CREATE INDEX IF NOT EXISTS school_drafts_course ON school_drafts (course, position);
 CREATE INDEX IF NOT EXISTS school_drafts_position ON school_drafts (position);
-CREATE INDEX IF NOT EXISTS school_drafts_planned ON school_drafts (planned) WHERE planned IS NOT NULL;
+CREATE INDEX IF NOT EXISTS school_drafts_scheduled ON school_drafts (scheduled_at)
+    WHERE scheduled_at IS NOT NULL;
 """)
 
-_WORK = {
+_ACTIVITY_QUERIES = {
     "assignment": """
-        SELECT 1 FROM school_submissions WHERE assignment = :it
-        UNION ALL SELECT 1 FROM school_grades WHERE assignment = :it
-        UNION ALL SELECT 1 FROM school_overrides WHERE assignment = :it
-        UNION ALL SELECT 1 FROM school_claims WHERE assignment = :it
-        UNION ALL SELECT 1 FROM school_exchanges WHERE course = :course AND assignment = :it
-        UNION ALL SELECT 1 FROM school_questions WHERE course = :course AND assignment = :it""",
-    "material": "SELECT 1 FROM school_reads WHERE material = :it",
+        SELECT 1 FROM school_submissions WHERE assignment = :id
+        UNION ALL SELECT 1 FROM school_grades WHERE assignment = :id
+        UNION ALL SELECT 1 FROM school_overrides WHERE assignment = :id
+        UNION ALL SELECT 1 FROM school_claims WHERE assignment = :id
+        UNION ALL SELECT 1 FROM school_exchanges WHERE course = :course AND assignment = :id
+        UNION ALL SELECT 1 FROM school_threads WHERE course = :course AND assignment = :id""",
+    "material": "SELECT 1 FROM school_reads WHERE material = :id",
     "announcement": "SELECT 1 WHERE 0",
 }
-"""What can be taken back, each with what counts as work on it. An announcement may have been read."""
+"""For each item type, a query for activity that prevents unpublishing. Announcements have none."""
 
 
 @rule(
-    DraftKeep,
+    DraftSave,
     240,
-    N_("{who} tried to keep a draft."),
-    N_("{who} kept a draft in “{course}”."),
-    N_("{who} planned something in “{course}”."),
-    N_("{who} took back “{subject}” in “{course}”: it is a draft again."),
-    erase=empties("school_drafts", **EMPTIED, manifest=EMPTIED_HASH, keepers=encode(())),
+    N_("{who} tried to save a draft."),
+    N_("{who} saved a draft in “{course}”."),
+    N_("{who} scheduled an item in “{course}”."),
+    N_("{who} unpublished “{subject}” in “{course}”."),
+    erase=column_eraser("school_drafts", **ERASED_ITEM_VALUES, manifest=ERASED_HASH, wrapped_keys=encode(())),
 )
-def _draft_keep(db: Database, command: DraftKeep, ctx: CommandContext) -> Done:
-    require_teacher(db, command.course, ctx)
-    refuse_unless(command.content.student is None, Outcome.FOR_STAFF_ONLY)
-    check_sealed(db, command.course, ctx.author, command.content)
-    place = (command.replaces, command.course)
-    replaced = db.execute("SELECT 1 FROM school_drafts WHERE draft = ? AND course = ?", place).fetchone()
-    what, title, quoted = _published(db, *place)
+def _apply_draft_save(db: Database, command: DraftSave, ctx: CommandContext) -> RuleResult:
+    require_instructor(db, command.course, ctx)
+    require(command.content.student is None, Outcome.FOR_STAFF_ONLY)
+    validate_encrypted_item(db, command.course, ctx.author, command.content)
+    params = (command.replaces, command.course)
+    replaced = db.execute("SELECT 1 FROM school_drafts WHERE draft = ? AND course = ?", params).fetchone()
+    item_type, title, subject_index = _find_unpublishable(db, *params)
     if replaced is None:
-        drafts = number(db, "SELECT count(*) FROM school_drafts WHERE course = ?", (command.course,))
-        refuse_unless(drafts < limits.DRAFTS, Outcome.TOO_MANY_DRAFTS)
-    draft = require_new(db, "school_drafts", "draft", ctx)
-    stable_id, list_place = _inherit(db, command.course, command.replaces, draft)
-    if what:
-        _take_back(db, what, command.replaces)
-    db.execute("DELETE FROM school_drafts WHERE draft = ? AND course = ?", place)
-    conflicting = command.replaces is not None and replaced is None and not what
-    plan, files = None if conflicting else command.plan, command.files
+        draft_count = select_int(db, "SELECT count(*) FROM school_drafts WHERE course = ?", (command.course,))
+        require(draft_count < limits.MAX_DRAFTS, Outcome.TOO_MANY_DRAFTS)
+    draft = require_unused_id(db, "school_drafts", "draft", ctx)
+    stable_id, sort_order = _carry_over(db, command.course, command.replaces, draft)
+    if item_type:
+        _unpublish(db, item_type, command.replaces)
+    db.execute("DELETE FROM school_drafts WHERE draft = ? AND course = ?", params)
+    conflicting = command.replaces is not None and replaced is None and not item_type
+    schedule, files = None if conflicting else command.schedule, command.files
     insert(
         db,
         "school_drafts",
         draft=draft,
         course=command.course,
         stable_id=stable_id,
-        place=ctx.index if command.reserves_place else list_place,
+        sort_order=ctx.index if command.reserves_sort_order else sort_order,
         conflicting=conflicting,
-        planned=None if plan is None else plan.at,
-        proof=None if plan is None else plan.proof,
-        keepers=encode(() if plan is None else plan.keepers),
+        scheduled_at=None if schedule is None else schedule.at,
+        schedule_commitment=None if schedule is None else schedule.commitment,
+        wrapped_keys=encode(() if schedule is None else schedule.wrapped_keys),
         manifest=None if files is None else files.manifest,
         size=None if files is None else files.size,
-        **sealed_columns(command.content),
+        **encrypted_column_values(command.content),
         **ctx.origin,
     )
-    return Done(
-        (draft, command.course, command.replaces, None if plan is None else plan.at),
-        Changes.DRAFTS | (_SHOWN if what else Changes.NOTHING),
+    return RuleResult(
+        (draft, command.course, command.replaces, None if schedule is None else schedule.at),
+        Changes.DRAFTS | (_PUBLISHED_CONTENT_CHANGES if item_type else Changes.NOTHING),
         course=command.course,
-        count=2 if what else int(plan is not None),
+        count=2 if item_type else int(schedule is not None),
         subject=title,
-        quoted=quoted,
+        subject_index=subject_index,
     )
 
 
-_SHOWN = Changes.ASSIGNMENTS | Changes.MATERIALS | Changes.ANNOUNCEMENTS
+_PUBLISHED_CONTENT_CHANGES = Changes.ASSIGNMENTS | Changes.MATERIALS | Changes.ANNOUNCEMENTS
 
 
-def _published(db: Database, thing: int | None, course: int) -> tuple[str, str, int | None]:
-    """What is published in the course under a number ("assignment", ...), its title, and the entry that this
-    came with; nothing where there is none. Refuses what somebody has worked on."""
-    for what, work in _WORK.items():
+def _find_unpublishable(db: Database, item: int | None, course: int) -> tuple[str, str, int | None]:
+    """Return (type, title, log index) of a published item, or blanks. Reject one with student activity."""
+    for item_type, activity_sql in _ACTIVITY_QUERIES.items():
         sql = f"""
-            SELECT r.title, r.position FROM school_{what}s t
+            SELECT r.title, r.position FROM school_{item_type}s t
             JOIN school_revisions r ON r.revision = t.revision
-            WHERE t.{what} = :it AND t.course = :course"""
-        row = db.execute(sql, {"it": thing, "course": course}).fetchone()
+            WHERE t.{item_type} = :id AND t.course = :course"""
+        row = db.execute(sql, {"id": item, "course": course}).fetchone()
         if row is not None:
-            refuse_any(db, Outcome.WORKED_ON, work, {"it": thing, "course": course})
-            return what, *row
+            require_no_row(db, Outcome.HAS_STUDENT_ACTIVITY, activity_sql, {"id": item, "course": course})
+            return item_type, *row
     return "", "", None
 
 
-def _inherit(db: Database, course: int, old: int | None, new: int) -> tuple[int, int | None]:
-    """Move the tutor settings of an item to its new number, and return its stable id and list position.
+def _carry_over(db: Database, course: int, old: int | None, new: int) -> tuple[int, int | None]:
+    """Move the tutor settings of an item to its new ID, and return its stable ID and sort order.
 
-    An item is renumbered each time it is saved as a draft, published or unpublished.
+    An item gets a new ID each time it is saved as a draft, published or unpublished.
     """
-    names = {"course": course, "old": old, "new": new}
-    for table in ("school_tutor", "school_tutor_settings"):
+    params = {"course": course, "old": old, "new": new}
+    for table in ("school_current_tutor_settings", "school_tutor_settings"):
         db.execute(
-            f"UPDATE {table} SET assignment = :new WHERE course = :course AND assignment = :old", names
+            f"UPDATE {table} SET assignment = :new WHERE course = :course AND assignment = :old", params
         )
     sql = """
-        SELECT stable_id, place FROM school_drafts WHERE draft = :old AND course = :course
+        SELECT stable_id, sort_order FROM school_drafts WHERE draft = :old AND course = :course
         UNION ALL SELECT stable_id, NULL FROM school_assignments WHERE assignment = :old AND course = :course
-        UNION ALL SELECT material, place FROM school_materials WHERE material = :old AND course = :course"""
-    stable_id, place = db.execute(sql, names).fetchone() or (new, None)
-    return stable_id, place
+        UNION ALL SELECT material, sort_order FROM school_materials
+            WHERE material = :old AND course = :course"""
+    stable_id, sort_order = db.execute(sql, params).fetchone() or (new, None)
+    return stable_id, sort_order
 
 
-def _take_back(db: Database, what: str, thing: int | None) -> None:
-    """Take something published out of the tables, with its versions and what was seen of it."""
-    db.execute(f"DELETE FROM school_{what}s WHERE {what} = ?", (thing,))
-    db.execute("DELETE FROM school_revisions WHERE thing = ?", (thing,))
-    db.execute("DELETE FROM school_announcements_seen WHERE announcement = ?", (thing,))
+def _unpublish(db: Database, item_type: str, item: int | None) -> None:
+    """Delete a published item with its revisions and read marks."""
+    db.execute(f"DELETE FROM school_{item_type}s WHERE {item_type} = ?", (item,))
+    db.execute("DELETE FROM school_revisions WHERE item = ?", (item,))
+    db.execute("DELETE FROM school_announcements_seen WHERE announcement = ?", (item,))
 
 
 @rule(
-    DraftDrop,
+    DraftDelete,
     241,
     N_("{who} tried to delete a draft."),
     N_("{who} deleted a draft in “{course}”."),
 )
-def _draft_drop(db: Database, command: DraftDrop, ctx: CommandContext) -> Done:
+def _apply_draft_delete(db: Database, command: DraftDelete, ctx: CommandContext) -> RuleResult:
     sql = "SELECT course FROM school_drafts WHERE draft = ?"
-    (course,) = find(db, Outcome.UNKNOWN_DRAFT, sql, (command.draft,))
-    require_teacher(db, course, ctx)
+    (course,) = require_row(db, Outcome.UNKNOWN_DRAFT, sql, (command.draft,))
+    require_instructor(db, course, ctx)
     db.execute("DELETE FROM school_drafts WHERE draft = ?", (command.draft,))
-    db.execute("DELETE FROM school_tutor WHERE course = ? AND assignment = ?", (course, command.draft))
-    return Done((command.draft,), Changes.DRAFTS, course=course)
+    db.execute(
+        "DELETE FROM school_current_tutor_settings WHERE course = ? AND assignment = ?",
+        (course, command.draft),
+    )
+    return RuleResult((command.draft,), Changes.DRAFTS, course=course)
 
 
 PUBLISHERS = (PrincipalKind.PERSON, PrincipalKind.MACHINE)
-"""Who may sign what publishes something to a course: its staff, and a machine what they have planned."""
+"""Principals that may sign a publish command: staff, or a machine for a scheduled draft."""
 
 
-class Publishing(Protocol):
-    """A command that publishes something."""
+class PublishCommand(Protocol):
+    """A command that publishes an assignment, material or announcement."""
 
     KIND: ClassVar[int]
 
     @property
     def content(self) -> Record: ...
     @property
-    def draft(self) -> FromDraft | None: ...
+    def draft(self) -> DraftReference | None: ...
 
 
 class Publication(NamedTuple):
-    """A newly published item. ``planner`` is the person who scheduled it, if a node published it."""
+    """A newly published item. ``scheduled_by`` is set only if a node published it on someone's behalf."""
 
     number: int
-    planner: int | None
+    scheduled_by: int | None
     stable_id: int
-    place: int
+    sort_order: int
 
 
-def publish_to(db: Database, command: Publishing, course: int, ctx: CommandContext) -> Publication:
-    """Adds the first revision of what a command publishes to a course; the draft that it was is gone then.
+def publish_to_course(db: Database, command: PublishCommand, course: int, ctx: CommandContext) -> Publication:
+    """Authorise a publish command, store the item's first revision and delete its draft.
 
-    Planned things appear though their author has left the course, or has new keys: its staff could drop them.
+    A scheduled item is published even if its author has since left the course or changed keys, because the
+    remaining staff could have deleted it.
     """
-    signer = ctx.signer or principal(db, ctx.author)
-    planner, draft = None, command.draft
+    signer = ctx.signer or get_principal(db, ctx.author)
+    scheduled_by, draft = None, command.draft
     if signer is not None and signer.kind is PrincipalKind.MACHINE:
         if draft is None:
-            raise RuleRefusal(Outcome.WRONG_AUTHOR)
-        open_course(db, course)
-        planner, lane, seq = _require_due(db, command, draft, course, ctx)
-        ctx = replace(ctx, author=planner, lane=lane, seq=seq, signer=None)
+            raise RuleViolationError(Outcome.WRONG_AUTHOR)
+        require_active_course(db, course)
+        scheduled_by, client_session, seq = _require_due(db, command, draft, course, ctx)
+        ctx = replace(ctx, author=scheduled_by, client_session=client_session, seq=seq, signer=None)
     else:
-        require_teacher(db, course, ctx)
+        require_instructor(db, course, ctx)
         if draft is not None:
-            known = "SELECT 1 FROM school_drafts WHERE draft = ? AND course = ?"
-            find(db, Outcome.UNKNOWN_DRAFT, known, (draft.draft, course))
-    made = publish(db, command.content, ctx)
+            sql = "SELECT 1 FROM school_drafts WHERE draft = ? AND course = ?"
+            require_row(db, Outcome.UNKNOWN_DRAFT, sql, (draft.draft, course))
+    item = add_first_revision(db, command.content, ctx)
     if draft is None:
-        return Publication(made, planner, made, ctx.index)
-    stable_id, place = _inherit(db, course, draft.draft, made)
+        return Publication(item, scheduled_by, item, ctx.index)
+    stable_id, sort_order = _carry_over(db, course, draft.draft, item)
     db.execute("DELETE FROM school_drafts WHERE draft = ?", (draft.draft,))
-    return Publication(made, planner, stable_id, place or ctx.index)
+    return Publication(item, scheduled_by, stable_id, sort_order or ctx.index)
 
 
 def _require_due(
-    db: Database, command: Publishing, draft: FromDraft, course: int, ctx: CommandContext
+    db: Database, command: PublishCommand, draft: DraftReference, course: int, ctx: CommandContext
 ) -> tuple[int, bytes, int]:
-    """The place of the command that planned this (author, lane, seq). Refuses what was not, or is for later.
-    What is erased by now was judged once."""
-    sql = "SELECT planned, proof, author, lane, seq FROM school_drafts WHERE draft = ? AND course = ?"
-    planned, proven, *origin = find(db, Outcome.UNKNOWN_DRAFT, sql, (draft.draft, course))
-    refuse_unless(planned is not None, Outcome.NOT_PLANNED)
-    refuse_unless(planned <= ctx.stamp, Outcome.TOO_EARLY)
-    refuse_unless(
-        ctx.erased or proven == proof(command.KIND, command.content, draft.nonce), Outcome.NOT_PLANNED
+    """Return (author, client session, seq) of the command that scheduled this content.
+
+    Reject content that is not scheduled or not yet due. An erased command's commitment was checked before
+    erasure.
+    """
+    sql = """
+        SELECT scheduled_at, schedule_commitment, author, client_session, seq
+        FROM school_drafts WHERE draft = ? AND course = ?"""
+    scheduled_at, commitment, *origin = require_row(db, Outcome.UNKNOWN_DRAFT, sql, (draft.draft, course))
+    require(scheduled_at is not None, Outcome.NOT_SCHEDULED)
+    require(scheduled_at <= ctx.timestamp, Outcome.TOO_EARLY)
+    require(
+        ctx.erased or commitment == schedule_commitment(command.KIND, command.content, draft.nonce),
+        Outcome.NOT_SCHEDULED,
     )
-    author, lane, seq = origin
-    return author, lane, seq
+    author, client_session, seq = origin
+    return author, client_session, seq
 
 
-class DraftRow(SealedRow):
-    """A draft by ``author_name``; ``assignment`` is 0. ``planned`` is the time from which on students see it
-    (ms UTC), ``conflicting``: it was written in the place of one that was gone by then. The rest as in
-    `Plan`, `SealedBlob`, `AssignmentRow` and `MaterialRow`."""
+class DraftRow(EncryptedRow):
+    """An encrypted draft. ``assignment`` is always 0.
+
+    Attributes:
+        conflicting: The item that it was meant to replace no longer existed.
+        scheduled_at: When it will be published, as Unix time in ms, or None.
+        wrapped_keys: See `PublishSchedule`.
+        stable_id: See `AssignmentRow`.
+        sort_order: Its reserved position among the course's materials, if any.
+    """
 
     draft: int
     author_name: str
     conflicting: bool
-    planned: int | None
-    keepers: tuple[Slot, ...]
+    scheduled_at: int | None
+    wrapped_keys: tuple[WrappedKey, ...]
     manifest: bytes | None
     size: int | None
     stable_id: int
-    place: int | None
+    sort_order: int | None
 
 
 _DRAFTS = """
@@ -356,15 +399,15 @@ FROM school_drafts d JOIN school_people p ON p.person = d.author
 
 
 @query
-def drafts(db: Database, course: int) -> list[DraftRow]:
-    """A course's drafts, in the order of their keeping."""
-    return rows(DraftRow, db.execute(_DRAFTS + "WHERE d.course = ? ORDER BY d.position", (course,)))
+def list_drafts(db: Database, course: int) -> list[DraftRow]:
+    """Return a course's drafts in the order in which they were saved."""
+    return fetch_rows(DraftRow, db.execute(_DRAFTS + "WHERE d.course = ? ORDER BY d.position", (course,)))
 
 
-def due_drafts(db: Database, now: int) -> list[DraftRow]:
-    """What students should see by now (ms UTC), of open courses, the first planned first."""
+def list_due_drafts(db: Database, now: int) -> list[DraftRow]:
+    """Return the drafts of active courses that are scheduled at or before `now` (Unix ms), earliest first."""
     where = """
         JOIN school_courses c ON c.course = d.course AND NOT c.archived
-        WHERE d.planned <= ? AND d.box <> ? ORDER BY d.planned, d.position
+        WHERE d.scheduled_at <= ? AND d.ciphertext <> ? ORDER BY d.scheduled_at, d.position
         """
-    return rows(DraftRow, db.execute(_DRAFTS + where, (now, EMPTIED_BOX)))
+    return fetch_rows(DraftRow, db.execute(_DRAFTS + where, (now, ERASED_CIPHERTEXT)))

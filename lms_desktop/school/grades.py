@@ -1,85 +1,96 @@
-"""Grades, the files that they return, and the comments that staff keep for them."""
+"""Grades, feedback files and the comment bank."""
 
 from typing import Annotated
 
 from msgspec.structs import replace
 
+from lms_desktop.i18n import N_
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import KnownAssignment, require_assignment, taught_assignment
-from lms_desktop.school.courses import require_staff_of, require_teacher
+from lms_desktop.school.assignments import AssignmentInfo, require_active_assignment, require_assignment_staff
+from lms_desktop.school.courses import require_instructor, require_staff_for_student
+from lms_desktop.school.encrypted_items import (
+    ENCRYPTED_COLUMNS,
+    ERASED_ITEM_VALUES,
+    EncryptedItem,
+    EncryptedRow,
+    WrappedKey,
+    encrypted_column_values,
+    validate_encrypted_item,
+    validate_student_wrapped_key,
+)
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.queries import Row, query, rows
-from lms_desktop.school.rulebook import (
-    ORIGIN,
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.revisions import is_conflicting_edit
+from lms_desktop.school.rules import (
+    ORIGIN_COLUMNS,
     CommandContext,
-    Done,
-    empties,
-    find,
+    RuleResult,
+    column_eraser,
     insert,
-    number,
-    refuse_unless,
-    require_new,
+    register_tables,
+    require,
+    require_row,
+    require_unused_id,
     rule,
-    tables,
+    select_int,
 )
-from lms_desktop.school.schema import EMPTIED_HASH, Command, ContentHash, Database, FileSize, Number, size
-from lms_desktop.school.sealed import (
-    COLUMNS,
-    EMPTIED,
-    Sealed,
-    SealedRow,
-    Slot,
-    check_sealed,
-    check_student_slot,
-    sealed_columns,
+from lms_desktop.school.schema import (
+    ERASED_HASH,
+    Command,
+    ContentHash,
+    Database,
+    FileSize,
+    Number,
+    length_range,
 )
-from lms_desktop.school.standings import set_standing, standing
-from lms_desktop.school.versions import conflicts
-from lms_desktop.translation import N_
+from lms_desktop.school.submission_status import get_current_records, set_current_record
 from lms_desktop.trust.wire import Record
 
 
 class GradeDraft(Command):
-    """Staff store a grade that the student cannot open: points and feedback, sealed, staff slot only.
+    """Save an unreleased grade (course staff). Points and feedback are encrypted for staff only.
 
-    ``replaces`` is the grade (draft or released) that they saw; ``submission`` is the version graded,
-    none for a student who handed in nothing.
+    Attributes:
+        replaces: The draft or released grade that this one is based on.
+        submission: The version being graded, or None if the student submitted nothing.
     """
 
     assignment: Number
     student: Number
     replaces: Number | None
     submission: Number | None
-    content: Sealed
+    content: EncryptedItem
 
 
-class GradeSlot(Record):
-    """The student's slot of one grade."""
+class GradeWrappedKey(Record):
+    """A grade's item key, wrapped for its student."""
 
     grade: Number
-    slot: Slot
+    wrapped_key: WrappedKey
 
 
 class GradeRelease(Command):
-    """Staff release grades of one assignment: all or none of them."""
+    """Atomically release grades for one assignment by giving students the keys (course staff)."""
 
     assignment: Number
-    grades: Annotated[tuple[GradeSlot, ...], size(1, limits.GRADES_AT_ONCE)]
+    grades: Annotated[tuple[GradeWrappedKey, ...], length_range(1, limits.MAX_GRADES_PER_COMMAND)]
 
 
 class GradeCorrect(Command):
-    """Staff put a new grade in place of a released one, released at once; both stay in the history."""
+    """Replace a released grade and release the new one at once (course staff). Both stay in the history."""
 
     assignment: Number
     student: Number
     replaces: Number
     submission: Number | None
-    content: Sealed
+    content: EncryptedItem
 
 
 class GradeFile(Command):
-    """Staff bring a sealed file that a grade of the student will name. ``size`` is the file's before sealing;
-    its key travels inside the grade."""
+    """Upload an encrypted feedback file for a grade to refer to (course staff).
+
+    ``size`` is in bytes before encryption. The file's key is stored inside the grade.
+    """
 
     assignment: Number
     student: Number
@@ -88,60 +99,78 @@ class GradeFile(Command):
 
 
 class GradeSeen(Command):
-    """A student has seen a released grade."""
+    """Mark a released grade as seen by its student."""
 
     grade: Number
 
 
-class CommentKeep(Command):
-    """Staff keep a comment in the bank that a course's staff share: text and points, staff slot only.
+class CommentSave(Command):
+    """Save text and points to the course's comment bank, encrypted for staff only (course staff).
 
-    ``replaces`` is the comment that it takes the place of, if that is still there.
+    The comment ``replaces`` is deleted if it still exists.
     """
 
     course: Number
     replaces: Number | None
-    content: Sealed
+    content: EncryptedItem
 
 
-class CommentDrop(Command):
-    """Staff drop a comment from the bank."""
+class CommentDelete(Command):
+    """Delete a comment from the comment bank (course staff)."""
 
     comment: Number
 
 
-tables(f"""
+register_tables(f"""
 CREATE TABLE IF NOT EXISTS school_grades (
-    grade INTEGER PRIMARY KEY, assignment INTEGER NOT NULL, student INTEGER NOT NULL, replaces INTEGER,
-    submission INTEGER, correction INTEGER NOT NULL, {COLUMNS}, {ORIGIN},
-    released INTEGER, seen INTEGER, conflicting INTEGER NOT NULL);
+    grade INTEGER PRIMARY KEY,
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    replaces INTEGER,
+    submission INTEGER,
+    correction INTEGER NOT NULL,
+    {ENCRYPTED_COLUMNS},
+    {ORIGIN_COLUMNS},
+    released INTEGER,
+    seen INTEGER,
+    conflicting INTEGER NOT NULL
+);
 CREATE INDEX IF NOT EXISTS school_grades_student ON school_grades (assignment, student, staff_group);
 CREATE TABLE IF NOT EXISTS school_grade_files (
-    file INTEGER PRIMARY KEY, assignment INTEGER NOT NULL, student INTEGER NOT NULL, manifest BLOB NOT NULL,
-    size INTEGER NOT NULL, {ORIGIN});
+    file INTEGER PRIMARY KEY,
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    manifest BLOB NOT NULL,
+    size INTEGER NOT NULL,
+    {ORIGIN_COLUMNS}
+);
 CREATE INDEX IF NOT EXISTS school_grade_files_student ON school_grade_files (student, size);
 CREATE INDEX IF NOT EXISTS school_grade_files_position ON school_grade_files (position);
 CREATE TABLE IF NOT EXISTS school_comments (
-    comment INTEGER PRIMARY KEY, course INTEGER NOT NULL, {COLUMNS}, {ORIGIN});
+    comment INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    {ENCRYPTED_COLUMNS},
+    {ORIGIN_COLUMNS}
+);
 CREATE INDEX IF NOT EXISTS school_comments_course ON school_comments (course, position);
 """)
 
 
-def _check(db: Database, command: GradeDraft | GradeCorrect, ctx: CommandContext) -> KnownAssignment:
-    """What drafts and corrections share: staff grade a student of the course, for a version of theirs."""
-    assignment = taught_assignment(db, command.assignment, ctx, command.student)
+def _validate_grade(db: Database, command: GradeDraft | GradeCorrect, ctx: CommandContext) -> AssignmentInfo:
+    """Require that the author may grade this student and that the submission is the student's."""
+    assignment = require_assignment_staff(db, command.assignment, ctx, command.student)
     if command.submission is not None:
-        find(
+        require_row(
             db,
             Outcome.UNKNOWN_SUBMISSION,
             "SELECT 1 FROM school_submissions WHERE submission = ? AND assignment = ? AND student = ?",
             (command.submission, assignment.number, command.student),
         )
-    check_sealed(db, assignment.course, command.student, command.content)
+    validate_encrypted_item(db, assignment.course, command.student, command.content)
     return assignment
 
 
-def _add(
+def _insert_grade(
     db: Database,
     grade: int,
     command: GradeDraft | GradeCorrect,
@@ -159,9 +188,9 @@ def _add(
         replaces=command.replaces,
         submission=command.submission,
         correction=isinstance(command, GradeCorrect),
-        **sealed_columns(command.content if released else replace(command.content, student=None)),
+        **encrypted_column_values(command.content if released else replace(command.content, student=None)),
         **ctx.origin,
-        released=ctx.stamp if released else None,
+        released=ctx.timestamp if released else None,
         conflicting=conflicting,
     )
 
@@ -169,85 +198,89 @@ def _add(
 @rule(
     GradeDraft,
     120,
-    N_("{who} tried to draft a grade."),
-    N_("{who} drafted a grade of {person} for “{subject}” in “{course}”."),
-    erase=empties("school_grades", **EMPTIED),
+    N_("{who} tried to save a draft grade."),
+    N_("{who} saved a draft grade for {person} on “{subject}” in “{course}”."),
+    erase=column_eraser("school_grades", **ERASED_ITEM_VALUES),
 )
-def _grade_draft(db: Database, command: GradeDraft, ctx: CommandContext) -> Done:
-    assignment = _check(db, command, ctx)
-    refuse_unless(command.content.student is None, Outcome.DRAFT_FOR_STUDENT)
-    conflicting = conflicts(
+def _apply_grade_draft(db: Database, command: GradeDraft, ctx: CommandContext) -> RuleResult:
+    assignment = _validate_grade(db, command, ctx)
+    require(command.content.student is None, Outcome.DRAFT_FOR_STUDENT)
+    conflicting = is_conflicting_edit(
         db,
         "school_grades",
         command.replaces,
-        standing(db, assignment.number, command.student).grade,
+        get_current_records(db, assignment.number, command.student).grade,
         {"grade": command.replaces, "assignment": assignment.number, "student": command.student},
         Outcome.UNKNOWN_GRADE,
     )
-    grade = require_new(db, "school_grades", "grade", ctx)
-    _add(db, grade, command, ctx, released=False, conflicting=conflicting)
+    grade = require_unused_id(db, "school_grades", "grade", ctx)
+    _insert_grade(db, grade, command, ctx, released=False, conflicting=conflicting)
     if not conflicting:
-        set_standing(db, assignment.number, command.student, "grade", grade)
-    return assignment.done((grade, command.student, conflicting), Changes.GRADES, person=command.student)
+        set_current_record(db, assignment.number, command.student, "grade", grade)
+    return assignment.rule_result(
+        (grade, command.student, conflicting), Changes.GRADES, person=command.student
+    )
 
 
 @rule(
     GradeRelease,
     121,
     N_("{who} tried to release grades."),
-    N_("{who} released {grades} of “{subject}” in “{course}”."),
+    N_("{who} released {grades} for “{subject}” in “{course}”."),
 )
-def _grade_release(db: Database, command: GradeRelease, ctx: CommandContext) -> Done:
-    assignment = require_assignment(db, command.assignment)
+def _apply_grade_release(db: Database, command: GradeRelease, ctx: CommandContext) -> RuleResult:
+    assignment = require_active_assignment(db, command.assignment)
     grades = tuple(item.grade for item in command.grades)
-    refuse_unless(len(set(grades)) == len(grades), Outcome.DUPLICATE)
+    require(len(set(grades)) == len(grades), Outcome.DUPLICATE)
     students = []
     for item in command.grades:
-        student, released = find(
+        student, released = require_row(
             db,
             Outcome.UNKNOWN_GRADE,
             "SELECT student, released FROM school_grades WHERE grade = ? AND assignment = ?",
             (item.grade, assignment.number),
         )
-        require_staff_of(db, assignment.course, student, ctx)
-        refuse_unless(released is None, Outcome.ALREADY_RELEASED)
-        current = standing(db, assignment.number, student).grade
-        refuse_unless(item.grade == current, Outcome.NOT_CURRENT)
-        check_student_slot(db, student, item.slot)
+        require_staff_for_student(db, assignment.course, student, ctx)
+        require(released is None, Outcome.ALREADY_RELEASED)
+        current = get_current_records(db, assignment.number, student).grade
+        require(item.grade == current, Outcome.NOT_CURRENT)
+        validate_student_wrapped_key(db, student, item.wrapped_key)
         students.append(student)
     for item, student in zip(command.grades, students, strict=True):
         db.execute(
-            "UPDATE school_grades SET student_key = ?, student_box = ?, released = ? WHERE grade = ?",
-            (item.slot.key, item.slot.box, ctx.stamp, item.grade),
+            "UPDATE school_grades SET student_key = ?, student_wrapped_key = ?, released = ? WHERE grade = ?",
+            (item.wrapped_key.key, item.wrapped_key.ciphertext, ctx.timestamp, item.grade),
         )
-        set_standing(db, assignment.number, student, "released", item.grade)
-    return assignment.done((assignment.number, grades), Changes.GRADES | Changes.PROGRESS, count=len(grades))
+        set_current_record(db, assignment.number, student, "released", item.grade)
+    return assignment.rule_result(
+        (assignment.number, grades), Changes.GRADES | Changes.PROGRESS, count=len(grades)
+    )
 
 
 @rule(
     GradeCorrect,
     122,
-    N_("{who} tried to correct a grade."),
-    N_("{who} corrected the grade of {person} for “{subject}” in “{course}”."),
-    erase=empties("school_grades", **EMPTIED),
+    N_("{who} tried to update a grade."),
+    N_("{who} updated the grade for {person} on “{subject}” in “{course}”."),
+    erase=column_eraser("school_grades", **ERASED_ITEM_VALUES),
 )
-def _grade_correct(db: Database, command: GradeCorrect, ctx: CommandContext) -> Done:
-    assignment = _check(db, command, ctx)
-    refuse_unless(command.content.student is not None, Outcome.WRONG_KEY)
-    replaced = find(
+def _apply_grade_correct(db: Database, command: GradeCorrect, ctx: CommandContext) -> RuleResult:
+    assignment = _validate_grade(db, command, ctx)
+    require(command.content.student is not None, Outcome.WRONG_KEY)
+    replaced = require_row(
         db,
         Outcome.UNKNOWN_GRADE,
         "SELECT released FROM school_grades WHERE grade = ? AND assignment = ? AND student = ?",
         (command.replaces, assignment.number, command.student),
     )
-    refuse_unless(replaced[0] is not None, Outcome.NOT_RELEASED)
-    conflicting = command.replaces != standing(db, assignment.number, command.student).grade
-    grade = require_new(db, "school_grades", "grade", ctx)
-    _add(db, grade, command, ctx, released=not conflicting, conflicting=conflicting)
+    require(replaced[0] is not None, Outcome.NOT_RELEASED)
+    conflicting = command.replaces != get_current_records(db, assignment.number, command.student).grade
+    grade = require_unused_id(db, "school_grades", "grade", ctx)
+    _insert_grade(db, grade, command, ctx, released=not conflicting, conflicting=conflicting)
     if not conflicting:
-        set_standing(db, assignment.number, command.student, "grade", grade)
-        set_standing(db, assignment.number, command.student, "released", grade)
-    return assignment.done(
+        set_current_record(db, assignment.number, command.student, "grade", grade)
+        set_current_record(db, assignment.number, command.student, "released", grade)
+    return assignment.rule_result(
         (grade, command.student, conflicting), Changes.GRADES | Changes.PROGRESS, person=command.student
     )
 
@@ -256,42 +289,42 @@ def _grade_correct(db: Database, command: GradeCorrect, ctx: CommandContext) -> 
     GradeSeen,
     141,
     N_("{who} tried to mark a grade as seen."),
-    N_("{who} saw their grade for “{subject}” in “{course}”."),
+    N_("{who} viewed their grade for “{subject}” in “{course}”."),
 )
-def _grade_seen(db: Database, command: GradeSeen, ctx: CommandContext) -> Done:
-    """The first time stays."""
-    row = find(
+def _apply_grade_seen(db: Database, command: GradeSeen, ctx: CommandContext) -> RuleResult:
+    """Record only the first time it was seen."""
+    row = require_row(
         db,
         Outcome.UNKNOWN_GRADE,
         "SELECT student, released FROM school_grades WHERE grade = ?",
         (command.grade,),
     )
-    refuse_unless(row[0] == ctx.author, Outcome.NOT_YOURS)
-    refuse_unless(row[1] is not None, Outcome.NOT_RELEASED)
+    require(row[0] == ctx.author, Outcome.NOT_OWNER)
+    require(row[1] is not None, Outcome.NOT_RELEASED)
     db.execute(
-        "UPDATE school_grades SET seen = ? WHERE grade = ? AND seen IS NULL", (ctx.stamp, command.grade)
+        "UPDATE school_grades SET seen = ? WHERE grade = ? AND seen IS NULL", (ctx.timestamp, command.grade)
     )
-    return Done((command.grade,), Changes.GRADES | Changes.PROGRESS, audited=False)
+    return RuleResult((command.grade,), Changes.GRADES | Changes.PROGRESS, audited=False)
 
 
 @rule(
     GradeFile,
     125,
-    N_("{who} tried to return a file."),
-    N_("{who} stored a file to return to {person} for “{subject}” in “{course}”."),
-    erase=empties("school_grade_files", manifest=EMPTIED_HASH),
+    N_("{who} tried to upload a feedback file."),
+    N_("{who} uploaded a feedback file for {person} on “{subject}” in “{course}”."),
+    erase=column_eraser("school_grade_files", manifest=ERASED_HASH),
 )
-def _grade_file(db: Database, command: GradeFile, ctx: CommandContext) -> Done:
-    assignment = taught_assignment(db, command.assignment, ctx, command.student)
-    refuse_unless(
-        number(
+def _apply_grade_file(db: Database, command: GradeFile, ctx: CommandContext) -> RuleResult:
+    assignment = require_assignment_staff(db, command.assignment, ctx, command.student)
+    require(
+        select_int(
             db, "SELECT coalesce(sum(size), 0) FROM school_grade_files WHERE student = ?", (command.student,)
         )
         + command.size
-        <= limits.SUBMISSIONS_BYTES,
-        Outcome.TOO_MUCH_WORK,
+        <= limits.STUDENT_QUOTA_BYTES,
+        Outcome.QUOTA_EXCEEDED,
     )
-    file = require_new(db, "school_grade_files", "file", ctx)
+    file = require_unused_id(db, "school_grade_files", "file", ctx)
     insert(
         db,
         "school_grade_files",
@@ -302,34 +335,34 @@ def _grade_file(db: Database, command: GradeFile, ctx: CommandContext) -> Done:
         size=command.size,
         **ctx.origin,
     )
-    return assignment.done(
+    return assignment.rule_result(
         (file, command.student), Changes.GRADES | Changes.SUBMISSIONS, person=command.student
     )
 
 
 @rule(
-    CommentKeep,
+    CommentSave,
     123,
-    N_("{who} tried to keep a comment for a course."),
-    N_("{who} kept a comment in the bank of “{course}”."),
-    erase=empties("school_comments", **EMPTIED),
+    N_("{who} tried to save a comment to a comment bank."),
+    N_("{who} saved a comment to the comment bank in “{course}”."),
+    erase=column_eraser("school_comments", **ERASED_ITEM_VALUES),
 )
-def _comment_keep(db: Database, command: CommentKeep, ctx: CommandContext) -> Done:
-    require_teacher(db, command.course, ctx)
-    refuse_unless(command.content.student is None, Outcome.FOR_STAFF_ONLY)
-    refuse_unless(len(command.content.box) <= limits.COMMENT_BOX_BYTES, Outcome.INVALID)
-    check_sealed(db, command.course, ctx.author, command.content)
+def _apply_comment_save(db: Database, command: CommentSave, ctx: CommandContext) -> RuleResult:
+    require_instructor(db, command.course, ctx)
+    require(command.content.student is None, Outcome.FOR_STAFF_ONLY)
+    require(len(command.content.ciphertext) <= limits.MAX_COMMENT_BYTES, Outcome.INVALID)
+    validate_encrypted_item(db, command.course, ctx.author, command.content)
     replaced = db.execute(
         "SELECT comment FROM school_comments WHERE comment = ? AND course = ?",
         (command.replaces, command.course),
     ).fetchone()
-    refuse_unless(
+    require(
         replaced is not None
-        or number(db, "SELECT count(*) FROM school_comments WHERE course = ?", (command.course,))
-        < limits.COMMENTS,
+        or select_int(db, "SELECT count(*) FROM school_comments WHERE course = ?", (command.course,))
+        < limits.MAX_COMMENTS,
         Outcome.TOO_MANY_COMMENTS,
     )
-    comment = require_new(db, "school_comments", "comment", ctx)
+    comment = require_unused_id(db, "school_comments", "comment", ctx)
     if replaced is not None:
         db.execute("DELETE FROM school_comments WHERE comment = ?", replaced)
     insert(
@@ -337,33 +370,33 @@ def _comment_keep(db: Database, command: CommentKeep, ctx: CommandContext) -> Do
         "school_comments",
         comment=comment,
         course=command.course,
-        **sealed_columns(command.content),
+        **encrypted_column_values(command.content),
         **ctx.origin,
     )
     effects = (comment, command.course, None if replaced is None else int(replaced[0]))
-    return Done(effects, Changes.GRADES, course=command.course)
+    return RuleResult(effects, Changes.GRADES, course=command.course)
 
 
 @rule(
-    CommentDrop,
+    CommentDelete,
     124,
-    N_("{who} tried to drop a kept comment."),
-    N_("{who} dropped a comment from the bank of “{course}”."),
+    N_("{who} tried to delete a comment from a comment bank."),
+    N_("{who} deleted a comment from the comment bank in “{course}”."),
 )
-def _comment_drop(db: Database, command: CommentDrop, ctx: CommandContext) -> Done:
-    row = find(
+def _apply_comment_delete(db: Database, command: CommentDelete, ctx: CommandContext) -> RuleResult:
+    row = require_row(
         db,
         Outcome.UNKNOWN_COMMENT,
         "SELECT course FROM school_comments WHERE comment = ?",
         (command.comment,),
     )
-    require_teacher(db, row[0], ctx)
+    require_instructor(db, row[0], ctx)
     db.execute("DELETE FROM school_comments WHERE comment = ?", (command.comment,))
-    return Done((command.comment,), Changes.GRADES, course=row[0])
+    return RuleResult((command.comment,), Changes.GRADES, course=row[0])
 
 
-class GradeRow(SealedRow):
-    """One grade: drafts have no student slot until they are released."""
+class GradeRow(EncryptedRow):
+    """An encrypted grade. It has no wrapped key for the student until the time in ``released``."""
 
     grade: int
     student: int
@@ -377,7 +410,7 @@ class GradeRow(SealedRow):
 
 
 class GradeFileRow(Row):
-    """A sealed file that staff return with a grade; the grade's content has its key, name and SHA-256."""
+    """An encrypted feedback file. Its key, name and SHA-256 are in the grade's content."""
 
     course: int
     assignment: int
@@ -385,12 +418,12 @@ class GradeFileRow(Row):
     manifest: bytes
     size: int
     author: int
-    lane: bytes
+    client_session: bytes
     seq: int
 
 
-class CommentRow(SealedRow):
-    """A comment that a course's staff keep, by ``author_name``; ``assignment`` is 0."""
+class CommentRow(EncryptedRow):
+    """An encrypted entry in a course's comment bank. ``assignment`` is always 0."""
 
     comment: int
     author_name: str
@@ -405,50 +438,50 @@ JOIN school_people p ON p.person = g.author
 
 
 @query
-def grade_history(db: Database, assignment: int, student: int) -> list[GradeRow]:
-    """Every grade of one student in one assignment, the newest first: for staff."""
+def list_grade_history(db: Database, assignment: int, student: int) -> list[GradeRow]:
+    """Return all of a student's grades for an assignment, including drafts, newest first."""
     where = "WHERE g.assignment = ? AND g.student = ? ORDER BY g.position DESC"
-    return rows(GradeRow, db.execute(_GRADES + where, (assignment, student)))
+    return fetch_rows(GradeRow, db.execute(_GRADES + where, (assignment, student)))
 
 
 @query
-def released_history(db: Database, assignment: int, student: int) -> list[GradeRow]:
-    """What the student was shown, the newest first."""
+def list_released_grade_history(db: Database, assignment: int, student: int) -> list[GradeRow]:
+    """Return a student's released grades for an assignment, newest first."""
     where = (
         "WHERE g.assignment = ? AND g.student = ? AND g.released IS NOT NULL "
         "ORDER BY g.released DESC, g.position DESC"
     )
-    return rows(GradeRow, db.execute(_GRADES + where, (assignment, student)))
+    return fetch_rows(GradeRow, db.execute(_GRADES + where, (assignment, student)))
 
 
-_THAT_STAND = (
-    "JOIN school_standings t ON t.student = g.student AND t.assignment = g.assignment "
+_CURRENT_GRADES_JOIN = (
+    "JOIN school_submission_status t ON t.student = g.student AND t.assignment = g.assignment "
     "AND g.grade IN (t.grade, t.released) "
 )
-"""Of each student's grades those that count: the last written, and the one that the student sees."""
+"""Restricts grades to each student's latest saved and latest released grade."""
 
 
 @query
-def assignment_grades(db: Database, assignment: int) -> list[GradeRow]:
-    """What staff last wrote for each student of an assignment."""
+def list_assignment_grades(db: Database, assignment: int) -> list[GradeRow]:
+    """Return each student's latest saved and latest released grade for an assignment."""
     where = "WHERE g.assignment = ? ORDER BY g.student, g.position"
-    return rows(GradeRow, db.execute(_GRADES + _THAT_STAND + where, (assignment,)))
+    return fetch_rows(GradeRow, db.execute(_GRADES + _CURRENT_GRADES_JOIN + where, (assignment,)))
 
 
 @query
-def student_grades(db: Database, student: int) -> list[GradeRow]:
-    """The released grades that count for a student, in all courses, the newest first."""
+def list_student_grades(db: Database, student: int) -> list[GradeRow]:
+    """Return a student's current released grades in all courses, newest first."""
     where = (
-        "JOIN school_standings t ON t.released = g.grade AND t.student = g.student "
+        "JOIN school_submission_status t ON t.released = g.grade AND t.student = g.student "
         "AND t.assignment = g.assignment WHERE g.student = ? ORDER BY g.released DESC, g.position DESC"
     )
-    return rows(GradeRow, db.execute(_GRADES + where, (student,)))
+    return fetch_rows(GradeRow, db.execute(_GRADES + where, (student,)))
 
 
 @query
-def grade_file(db: Database, number: int) -> list[GradeFileRow]:
-    """One file that is returned with a grade, or nothing."""
-    return rows(
+def get_grade_file(db: Database, number: int) -> list[GradeFileRow]:
+    """Return a feedback file by ID, or no rows."""
+    return fetch_rows(
         GradeFileRow,
         db.execute(
             "SELECT f.*, a.course FROM school_grade_files f "
@@ -459,9 +492,9 @@ def grade_file(db: Database, number: int) -> list[GradeFileRow]:
 
 
 @query
-def bank(db: Database, course: int) -> list[CommentRow]:
-    """The comments that a course's staff keep, in the order of their keeping."""
-    return rows(
+def list_comment_bank(db: Database, course: int) -> list[CommentRow]:
+    """Return a course's comment bank, oldest first."""
+    return fetch_rows(
         CommentRow,
         db.execute(
             "SELECT b.*, 0 AS assignment, p.name AS author_name FROM school_comments b "

@@ -1,7 +1,7 @@
-"""Machines: the tokens that let them join, and what each is to the school.
+"""Cluster membership records: join tokens, machines and their roles.
 
-A machine with a ``room`` is a guest until ``expires``, which is nil once it is retired; a token without
-``uses`` is a room's.
+A token with no ``uses`` limit belongs to a guest room. A machine with a ``room`` is a guest until
+``expires``, which becomes NULL when it is retired.
 """
 
 from typing import Annotated
@@ -9,24 +9,25 @@ from typing import Annotated
 from msgspec import Meta
 from msgspec.structs import astuple, replace
 
+from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people import require_administrator
-from lms_desktop.school.queries import Row, query, rows
-from lms_desktop.school.rulebook import (
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.rules import (
     CommandContext,
-    Done,
     PrincipalKind,
-    find,
+    RuleResult,
+    add_principal,
     insert,
-    new_principal,
-    newest_rules,
-    number,
-    refuse_any,
-    refuse_taken_key,
-    refuse_unless,
+    register_tables,
+    require,
+    require_no_row,
+    require_row,
+    require_unused_signing_key,
     rule,
-    tables,
+    select_int,
+    supported_rules_version,
 )
 from lms_desktop.school.schema import (
     Command,
@@ -37,117 +38,142 @@ from lms_desktop.school.schema import (
     Port,
     PublicKey,
     Signature,
-    Stamp,
-    line,
-    size,
+    Timestamp,
+    length_range,
+    single_line,
 )
-from lms_desktop.translation import N_
 from lms_desktop.trust.genesis import FirstMachine
-from lms_desktop.trust.primitives import hash_, verify
+from lms_desktop.trust.primitives import tagged_hash, verify_signature
 
-Incarnation = Annotated[bytes, size(16)]
-Rules = Annotated[int, Meta(ge=1, le=1_000_000)]
-"""A version of the school's rules."""
+Incarnation = Annotated[bytes, length_range(16)]
+RulesVersion = Annotated[int, Meta(ge=1, le=1_000_000)]
 
 
-class MachineFacts(FirstMachine):
-    """What a machine says of itself when it joins, as the genesis has it of the first: its keys, where it is
-    reached, the hash of its hardware. Its program knows ``rules`` up to that version."""
+class MachineRegistration(FirstMachine):
+    """The keys, address and hardware hash that a machine reports when it joins.
+
+    ``rules`` is the newest rules version that its software supports.
+    """
 
     name: Name
     host: Host
-    rules: Rules = 1
+    rules: RulesVersion = 1
 
     @classmethod
-    def of(cls, machine: FirstMachine) -> "MachineFacts":
-        """The same, of this program; held to the school's limits once it is signed."""
-        return replace(cls(*astuple(machine)), rules=newest_rules())
+    def from_machine(cls, machine: FirstMachine) -> "MachineRegistration":
+        """Copy a machine record and add this build's rules version. Limits are checked at signing."""
+        return replace(cls(*astuple(machine)), rules=supported_rules_version())
 
 
 class TokenAdd(Command):
-    """An administrator lists a token's two public keys: ``uses`` machines may join until ``expires``."""
+    """Register a join token that admits ``uses`` machines until ``expires`` (administrators)."""
 
     label: Name
     signing: PublicKey
     curve: PublicKey
-    uses: Annotated[int, Meta(ge=1, le=limits.TOKEN_USES)]
-    expires: Stamp
+    uses: Annotated[int, Meta(ge=1, le=limits.MAX_TOKEN_USES)]
+    expires: Timestamp
 
 
 class TokenRevoke(Command):
-    """An administrator ends a token, a room's too; machines that joined with it stay."""
+    """Revoke a join token or guest room token (administrators). Machines that used it remain members."""
 
     token: Number
 
 
 class MachineJoin(Command):
-    """A token admits a machine. ``proof`` is the machine key's signature over `join_message`."""
+    """Admit a machine, signed by a join token. ``proof`` is the machine's signature of `join_message`."""
 
-    facts: MachineFacts
+    info: MachineRegistration
     proof: Signature
 
 
-class MachineSet(Command):
-    """An administrator changes what a machine is; nothing stays as it is. Retiring is for good."""
+class MachineUpdate(Command):
+    """Rename a machine, change its roles or retire it permanently (administrators).
+
+    Fields that are None are left unchanged.
+    """
 
     machine: Number
-    name: Annotated[str, line(limits.NAME)] | None
-    keeper: bool | None
+    name: Annotated[str, single_line(limits.MAX_NAME_LENGTH)] | None
+    storage_node: bool | None
     gpu_host: bool | None
     retire: bool
 
 
 class MachineAddress(Command):
-    """A machine says where it is reached, under which incarnation it now runs, and up to which version its
-    program knows the school's ``rules``."""
+    """A machine's report of its address, incarnation and newest supported ``rules`` version."""
 
     host: Host
     port: Port
     files_port: Port
     incarnation: Incarnation
-    rules: Rules = 1
+    rules: RulesVersion = 1
 
 
-class RoomTokenAdd(Command):
-    """An administrator lists a token of a room whose seats are reset at boot: any number of machines may
-    join by it until ``expires``, each as a guest, for a day."""
+class GuestTokenAdd(Command):
+    """Register a token for a room whose disks are reset at boot (administrators).
+
+    Until ``expires`` it admits any number of machines, each as a guest for one day.
+    """
 
     label: Name
     signing: PublicKey
     curve: PublicKey
-    expires: Stamp
+    expires: Timestamp
 
 
-_JOIN = b"LMS/v1/join\0"
+_JOIN_TAG = b"LMS/v1/join\0"
 
 
-def join_message(cluster_id: bytes, token: int, facts: FirstMachine) -> bytes:
-    """The message that a machine's key signs in `MachineJoin`."""
-    return hash_(_JOIN, cluster_id, token.to_bytes(8, "big"), identity(facts))
+def join_message(cluster_id: bytes, token: int, info: FirstMachine) -> bytes:
+    """Return the message that a machine signs in `MachineJoin` as proof of possession of its key."""
+    return tagged_hash(_JOIN_TAG, cluster_id, token.to_bytes(8, "big"), identity_bytes(info))
 
 
-def identity(facts: FirstMachine) -> bytes:
-    """What of a machine its own key vouches for; every part has a fixed length."""
-    return facts.signing_public + facts.curve_public + facts.hardware + facts.incarnation
+def identity_bytes(info: FirstMachine) -> bytes:
+    """Concatenate the fixed-length fields that identify a machine: keys, hardware hash and incarnation."""
+    return info.signing_public + info.curve_public + info.hardware + info.incarnation
 
 
-tables("""
+register_tables("""
 CREATE TABLE IF NOT EXISTS school_tokens (
-    token INTEGER PRIMARY KEY, label TEXT NOT NULL, curve BLOB NOT NULL UNIQUE, uses INTEGER,
-    used INTEGER NOT NULL, expires INTEGER NOT NULL, author INTEGER NOT NULL, stamp INTEGER NOT NULL);
+    token INTEGER PRIMARY KEY,
+    label TEXT NOT NULL,
+    curve BLOB NOT NULL UNIQUE,
+    uses INTEGER,
+    used INTEGER NOT NULL,
+    expires INTEGER NOT NULL,
+    author INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL
+);
 CREATE TABLE IF NOT EXISTS school_machines (
-    machine INTEGER PRIMARY KEY, name TEXT NOT NULL, curve BLOB NOT NULL UNIQUE, host TEXT NOT NULL,
-    port INTEGER NOT NULL, files_port INTEGER NOT NULL, hardware BLOB NOT NULL, incarnation BLOB NOT NULL,
-    rules INTEGER NOT NULL, said INTEGER NOT NULL, keeper INTEGER NOT NULL, gpu_host INTEGER NOT NULL,
-    token INTEGER, stamp INTEGER NOT NULL, room INTEGER, expires INTEGER);
+    machine INTEGER PRIMARY KEY,
+    name TEXT NOT NULL,
+    curve BLOB NOT NULL UNIQUE,
+    host TEXT NOT NULL,
+    port INTEGER NOT NULL,
+    files_port INTEGER NOT NULL,
+    hardware BLOB NOT NULL,
+    incarnation BLOB NOT NULL,
+    rules INTEGER NOT NULL,
+    reported_at INTEGER NOT NULL,
+    storage_node INTEGER NOT NULL,
+    gpu_host INTEGER NOT NULL,
+    token INTEGER,
+    timestamp INTEGER NOT NULL,
+    room INTEGER,
+    expires INTEGER
+);
 CREATE INDEX IF NOT EXISTS school_machines_guests ON school_machines (expires) WHERE expires IS NOT NULL;
 """)
-FIRST_KEEPERS = 3
-"""While there are fewer machines than these, guests aside, one that joins is a keeper."""
+INITIAL_STORAGE_NODES = 3
+"""A joining machine becomes a storage node while there are fewer non-guest machines than this."""
 
 
-def refuse_taken_curve(db: Database, curve: bytes) -> None:
-    refuse_any(
+def require_unused_curve_key(db: Database, curve: bytes) -> None:
+    """Reject the command if a machine or token already has this CURVE public key."""
+    require_no_row(
         db,
         Outcome.KEY_TAKEN,
         "SELECT 1 FROM school_machines WHERE curve = :key UNION ALL "
@@ -159,31 +185,31 @@ def refuse_taken_curve(db: Database, curve: bytes) -> None:
 @rule(
     TokenAdd,
     20,
-    N_("{who} tried to make a provisioning token."),
-    N_("{who} made the provisioning token “{subject}” for {machines}."),
+    N_("{who} tried to create a provisioning file."),
+    N_("{who} created the provisioning file “{subject}” for {machines}."),
 )
-def _token_add(db: Database, command: TokenAdd, ctx: CommandContext) -> Done:
+def _apply_token_add(db: Database, command: TokenAdd, ctx: CommandContext) -> RuleResult:
     token = _add_token(db, command, command.uses, ctx)
-    return Done((token,), Changes.MACHINES, count=command.uses, subject=command.label)
+    return RuleResult((token,), Changes.MACHINES, count=command.uses, subject=command.label)
 
 
 @rule(
-    RoomTokenAdd,
+    GuestTokenAdd,
     25,
-    N_("{who} tried to open a room to guest seats."),
-    N_("{who} opened the room “{subject}” to guest seats."),
+    N_("{who} tried to allow guest computers in a room."),
+    N_("{who} allowed guest computers in the room “{subject}”."),
 )
-def _room_token_add(db: Database, command: RoomTokenAdd, ctx: CommandContext) -> Done:
+def _apply_guest_token_add(db: Database, command: GuestTokenAdd, ctx: CommandContext) -> RuleResult:
     token = _add_token(db, command, None, ctx)
-    return Done((token,), Changes.MACHINES, subject=command.label)
+    return RuleResult((token,), Changes.MACHINES, subject=command.label)
 
 
-def _add_token(db: Database, command: TokenAdd | RoomTokenAdd, uses: int | None, ctx: CommandContext) -> int:
+def _add_token(db: Database, command: TokenAdd | GuestTokenAdd, uses: int | None, ctx: CommandContext) -> int:
     require_administrator(db, ctx)
-    refuse_unless(command.expires > ctx.stamp, Outcome.TOKEN_EXPIRED)
-    refuse_taken_key(db, command.signing)
-    refuse_taken_curve(db, command.curve)
-    token = new_principal(db, PrincipalKind.TOKEN, command.signing)
+    require(command.expires > ctx.timestamp, Outcome.TOKEN_EXPIRED)
+    require_unused_signing_key(db, command.signing)
+    require_unused_curve_key(db, command.curve)
+    token = add_principal(db, PrincipalKind.TOKEN, command.signing)
     insert(
         db,
         "school_tokens",
@@ -194,7 +220,7 @@ def _add_token(db: Database, command: TokenAdd | RoomTokenAdd, uses: int | None,
         used=0,
         expires=command.expires,
         author=ctx.author,
-        stamp=ctx.stamp,
+        timestamp=ctx.timestamp,
     )
     return token
 
@@ -202,93 +228,96 @@ def _add_token(db: Database, command: TokenAdd | RoomTokenAdd, uses: int | None,
 @rule(
     TokenRevoke,
     21,
-    N_("{who} tried to revoke a provisioning token."),
-    N_("{who} revoked the provisioning token “{subject}”."),
+    N_("{who} tried to revoke a provisioning file."),
+    N_("{who} revoked the provisioning file “{subject}”."),
 )
-def _token_revoke(db: Database, command: TokenRevoke, ctx: CommandContext) -> Done:
+def _apply_token_revoke(db: Database, command: TokenRevoke, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
-    row = find(db, Outcome.UNKNOWN_TOKEN, "SELECT label FROM school_tokens WHERE token = ?", (command.token,))
+    row = require_row(
+        db, Outcome.UNKNOWN_TOKEN, "SELECT label FROM school_tokens WHERE token = ?", (command.token,)
+    )
     db.execute("UPDATE school_principals SET active = 0 WHERE number = ?", (command.token,))
-    return Done((command.token,), Changes.MACHINES, subject=row[0])
+    return RuleResult((command.token,), Changes.MACHINES, subject=row[0])
 
 
 @rule(
     MachineJoin,
     22,
-    N_("{who} tried to admit a machine."),
-    N_("{who} admitted the machine {subject}."),
+    N_("{who} tried to add a computer."),
+    N_("{who} added computer {subject}."),
     signers=(
         PrincipalKind.TOKEN,
         PrincipalKind.MACHINE,
     ),
 )
-def _machine_join(db: Database, command: MachineJoin, ctx: CommandContext) -> Done:
-    """By a machine's key come the computers that have a copy
-    of its disk; none of them is a keeper by itself."""
+def _apply_machine_join(db: Database, command: MachineJoin, ctx: CommandContext) -> RuleResult:
+    """Admit a machine. Clones join with the original's key and never start as storage nodes."""
     token = db.execute(
         "SELECT uses, used, expires FROM school_tokens WHERE token = ?", (ctx.author,)
     ).fetchone()
-    copies = number(db, "SELECT count(*) FROM school_machines WHERE token = ?", (ctx.author,))
-    uses, used, expires = token or (limits.COPIES, copies, limits.STAMP)
-    refuse_unless(ctx.stamp <= expires, Outcome.TOKEN_EXPIRED)
+    clones = select_int(db, "SELECT count(*) FROM school_machines WHERE token = ?", (ctx.author,))
+    uses, used, expires = token or (limits.MAX_CLONES, clones, limits.MAX_TIMESTAMP)
+    require(ctx.timestamp <= expires, Outcome.TOKEN_EXPIRED)
     is_guest = uses is None
-    refuse_unless(is_guest or used < uses, Outcome.TOKEN_SPENT)
-    facts = command.facts
-    refuse_taken_key(db, facts.signing_public)
-    refuse_taken_curve(db, facts.curve_public)
-    message = join_message(ctx.cluster_id, ctx.author, facts)
-    refuse_unless(verify(facts.signing_public, message, command.proof), Outcome.BAD_KEY_PROOF)
-    refuse_unless(not is_guest or _other_guests(db, facts, ctx) < limits.GUESTS, Outcome.TOKEN_SPENT)
+    require(is_guest or used < uses, Outcome.TOKEN_EXHAUSTED)
+    info = command.info
+    require_unused_signing_key(db, info.signing_public)
+    require_unused_curve_key(db, info.curve_public)
+    message = join_message(ctx.cluster_id, ctx.author, info)
+    require(verify_signature(info.signing_public, message, command.proof), Outcome.BAD_KEY_PROOF)
+    require(not is_guest or _count_other_guests(db, info, ctx) < limits.MAX_GUESTS, Outcome.TOKEN_EXHAUSTED)
     db.execute("UPDATE school_tokens SET used = used + 1 WHERE token = ?", (ctx.author,))
-    retired = _retire_guests(db, facts, ctx) if is_guest else ()
-    keeper = token is not None and not is_guest and _machines_that_stay(db) < FIRST_KEEPERS
+    retired = _retire_guests(db, info, ctx) if is_guest else ()
+    is_storage_node = (
+        token is not None and not is_guest and _count_permanent_machines(db) < INITIAL_STORAGE_NODES
+    )
     machine = add_machine(
         db,
-        facts,
-        keeper=keeper,
+        info,
+        storage_node=is_storage_node,
         token=ctx.author,
-        stamp=ctx.stamp,
-        guest_until=ctx.stamp + limits.GUEST_MS if is_guest else None,
+        timestamp=ctx.timestamp,
+        guest_until=ctx.timestamp + limits.GUEST_TTL_MS if is_guest else None,
     )
-    return Done((machine, keeper, retired), Changes.MACHINES, subject=facts.name)
+    return RuleResult((machine, is_storage_node, retired), Changes.MACHINES, subject=info.name)
 
 
 def add_machine(
     db: Database,
-    facts: FirstMachine,
+    info: FirstMachine,
     *,
-    keeper: bool,
+    storage_node: bool,
     token: int | None,
-    stamp: int,
+    timestamp: int,
     guest_until: int | None = None,
 ) -> int:
-    """Adds a machine, a guest of the token's room where ``guest_until`` is given; returns its number."""
-    machine = new_principal(db, PrincipalKind.MACHINE, facts.signing_public)
+    """Insert a machine and return its ID. With `guest_until` it is a guest in the token's room."""
+    machine = add_principal(db, PrincipalKind.MACHINE, info.signing_public)
     insert(
         db,
         "school_machines",
         machine=machine,
-        name=facts.name,
-        curve=facts.curve_public,
-        host=facts.host,
-        port=facts.port,
-        files_port=facts.files_port,
-        hardware=facts.hardware,
-        incarnation=facts.incarnation,
-        rules=facts.rules if isinstance(facts, MachineFacts) else 1,
-        said=stamp,
-        keeper=keeper,
+        name=info.name,
+        curve=info.curve_public,
+        host=info.host,
+        port=info.port,
+        files_port=info.files_port,
+        hardware=info.hardware,
+        incarnation=info.incarnation,
+        rules=info.rules if isinstance(info, MachineRegistration) else 1,
+        reported_at=timestamp,
+        storage_node=storage_node,
         gpu_host=0,
         token=token,
-        stamp=stamp,
+        timestamp=timestamp,
         room=None if guest_until is None else token,
         expires=guest_until,
     )
     return machine
 
 
-def keys_of(db: Database, machine: int) -> tuple[bytes, bytes] | None:
-    """Signing and CURVE key of a machine of the school, None for any other number."""
+def machine_public_keys(db: Database, machine: int) -> tuple[bytes, bytes] | None:
+    """Return the (signing, CURVE) public keys of an active machine, or None."""
     row = db.execute(
         "SELECT public, curve FROM school_machines JOIN school_principals ON machine = number"
         " WHERE machine = ? AND active",
@@ -297,37 +326,38 @@ def keys_of(db: Database, machine: int) -> tuple[bytes, bytes] | None:
     return (bytes(row[0]), bytes(row[1])) if row else None
 
 
-def retire(db: Database, machine: int) -> None:
-    """Takes a machine out of the school for good."""
+def retire_machine(db: Database, machine: int) -> None:
+    """Permanently deactivate a machine and clear its roles."""
     db.execute("UPDATE school_principals SET active = 0 WHERE number = ?", (machine,))
     db.execute(
-        "UPDATE school_machines SET keeper = 0, gpu_host = 0, expires = NULL WHERE machine = ?", (machine,)
+        "UPDATE school_machines SET storage_node = 0, gpu_host = 0, expires = NULL WHERE machine = ?",
+        (machine,),
     )
 
 
-def _other_guests(db: Database, facts: FirstMachine, ctx: CommandContext) -> int:
-    """How many guests the room has at this time besides this seat."""
-    return number(
+def _count_other_guests(db: Database, info: FirstMachine, ctx: CommandContext) -> int:
+    """Count the room's unexpired guests on other hardware."""
+    return select_int(
         db,
         "SELECT count(*) FROM school_machines WHERE room = ? AND expires > ? AND hardware <> ?",
-        (ctx.author, ctx.stamp, facts.hardware),
+        (ctx.author, ctx.timestamp, info.hardware),
     )
 
 
-def _retire_guests(db: Database, facts: FirstMachine, ctx: CommandContext) -> tuple[int, ...]:
-    """Retires the guests of all rooms whose time is over, and what this seat was before it was reset."""
-    gone = db.execute(
+def _retire_guests(db: Database, info: FirstMachine, ctx: CommandContext) -> tuple[int, ...]:
+    """Retire all expired guests, and this computer's identity from before it was reset."""
+    retired = db.execute(
         "SELECT machine FROM school_machines "
         "WHERE expires IS NOT NULL AND (expires <= ? OR (room = ? AND hardware = ?)) ORDER BY machine",
-        (ctx.stamp, ctx.author, facts.hardware),
+        (ctx.timestamp, ctx.author, info.hardware),
     ).fetchall()
-    for (machine,) in gone:
-        retire(db, machine)
-    return tuple(machine for (machine,) in gone)
+    for (machine,) in retired:
+        retire_machine(db, machine)
+    return tuple(machine for (machine,) in retired)
 
 
-def _machines_that_stay(db: Database) -> int:
-    return number(
+def _count_permanent_machines(db: Database) -> int:
+    return select_int(
         db,
         "SELECT count(*) FROM school_machines m JOIN school_principals q ON q.number = m.machine "
         "WHERE q.active AND m.room IS NULL",
@@ -335,81 +365,93 @@ def _machines_that_stay(db: Database) -> int:
 
 
 @rule(
-    MachineSet,
+    MachineUpdate,
     23,
-    N_("{who} tried to change a machine."),
-    N_("{who} changed the machine {subject}."),
-    N_("{who} gave a machine the name {subject}."),
-    N_("{who} made the machine {subject} a keeper."),
-    N_("{who} ended the duty of the machine {subject} as a keeper."),
-    N_("{who} made the machine {subject} a GPU host."),
-    N_("{who} ended the duty of the machine {subject} as a GPU host."),
-    N_("{who} removed the machine {subject} from the school for good."),
+    N_("{who} tried to change a computer's settings."),
+    N_("{who} changed the settings of computer {subject}."),
+    N_("{who} renamed a computer to {subject}."),
+    N_("{who} made {subject} a storage computer."),
+    N_("{who} removed the storage role from {subject}."),
+    N_("{who} made {subject} a GPU host."),
+    N_("{who} removed the GPU host role from {subject}."),
+    N_("{who} permanently removed computer {subject}."),
 )
-def _machine_set(db: Database, command: MachineSet, ctx: CommandContext) -> Done:
+def _apply_machine_update(db: Database, command: MachineUpdate, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
-    row = find(
+    row = require_row(
         db,
         Outcome.UNKNOWN_MACHINE,
-        "SELECT m.name, m.keeper, m.gpu_host, q.active, m.room FROM school_machines m "
+        "SELECT m.name, m.storage_node, m.gpu_host, q.active, m.room FROM school_machines m "
         "JOIN school_principals q ON q.number = m.machine WHERE m.machine = ?",
         (command.machine,),
     )
-    name, was_keeper, gpu_host, active = row[0], bool(row[1]), bool(row[2]), bool(row[3])
-    refuse_unless(active, Outcome.MACHINE_RETIRED)
-    is_tagged = command.keeper or command.gpu_host
-    refuse_unless(row[4] is None or not is_tagged, Outcome.GUEST_MACHINE)
-    keeper = not command.retire and (was_keeper if command.keeper is None else command.keeper)
-    if was_keeper and not keeper:
-        refuse_unless(
-            number(db, "SELECT count(*) FROM school_machines WHERE keeper") > 1, Outcome.LAST_KEEPER
+    name, was_storage_node, gpu_host, active = row[0], bool(row[1]), bool(row[2]), bool(row[3])
+    require(active, Outcome.MACHINE_RETIRED)
+    assigns_role = command.storage_node or command.gpu_host
+    require(row[4] is None or not assigns_role, Outcome.GUEST_MACHINE)
+    storage_node = not command.retire and (
+        was_storage_node if command.storage_node is None else command.storage_node
+    )
+    if was_storage_node and not storage_node:
+        require(
+            select_int(db, "SELECT count(*) FROM school_machines WHERE storage_node") > 1,
+            Outcome.LAST_STORAGE_NODE,
         )
     gpu_host = not command.retire and (gpu_host if command.gpu_host is None else command.gpu_host)
     name = name if command.name is None else command.name
     db.execute(
-        "UPDATE school_machines SET name = ?, keeper = ?, gpu_host = ? WHERE machine = ?",
-        (name, keeper, gpu_host, command.machine),
+        "UPDATE school_machines SET name = ?, storage_node = ?, gpu_host = ? WHERE machine = ?",
+        (name, storage_node, gpu_host, command.machine),
     )
     if command.retire:
-        retire(db, command.machine)
-    return Done((command.machine, keeper, gpu_host, not command.retire), Changes.MACHINES, subject=name)
+        retire_machine(db, command.machine)
+    return RuleResult(
+        (command.machine, storage_node, gpu_host, not command.retire), Changes.MACHINES, subject=name
+    )
 
 
 @rule(
     MachineAddress,
     24,
     N_("{who} tried to change its address."),
-    N_("{who} is reached at {subject}."),
+    N_("{who} reported its address as {subject}."),
     signers=(PrincipalKind.MACHINE,),
 )
-def _machine_address(db: Database, command: MachineAddress, ctx: CommandContext) -> Done:
+def _apply_machine_address(db: Database, command: MachineAddress, ctx: CommandContext) -> RuleResult:
     (expires,) = db.execute("SELECT expires FROM school_machines WHERE machine = ?", (ctx.author,)).fetchone()
-    refuse_unless(expires is None or ctx.stamp < expires, Outcome.MACHINE_RETIRED)
+    require(expires is None or ctx.timestamp < expires, Outcome.MACHINE_RETIRED)
     db.execute(
-        "UPDATE school_machines SET host = ?, port = ?, files_port = ?, incarnation = ?, rules = ?, said = ? "
-        "WHERE machine = ?",
-        (*astuple(command), ctx.stamp, ctx.author),
+        "UPDATE school_machines SET host = ?, port = ?, files_port = ?, incarnation = ?, rules = ?, "
+        "reported_at = ? WHERE machine = ?",
+        (*astuple(command), ctx.timestamp, ctx.author),
     )
     subject = f"{command.host} ({command.port}, {command.files_port})"
-    return Done((ctx.author,), Changes.MACHINES, subject=subject)
+    return RuleResult((ctx.author,), Changes.MACHINES, subject=subject)
 
 
-def known_rules(db: Database, stamp: int) -> int:
-    """The version of the rules that every machine knows; those that have long said nothing do not count."""
-    return number(
+def common_rules_version(db: Database, timestamp: int) -> int:
+    """Return the newest rules version that all machines support, ignoring those stale at `timestamp`."""
+    return select_int(
         db,
         "SELECT coalesce(min(m.rules), 1) FROM school_machines m JOIN school_principals q "
-        "ON q.number = m.machine WHERE q.active AND m.said > ? AND coalesce(m.expires > ?, 1)",
-        (stamp - limits.MACHINE_COUNTS_MS, stamp),
+        "ON q.number = m.machine WHERE q.active AND m.reported_at > ? AND coalesce(m.expires > ?, 1)",
+        (timestamp - limits.MACHINE_STALE_AFTER_MS, timestamp),
     )
 
 
 class MachineRow(FirstMachine, Row):
-    """A machine; ``active`` is false once it is retired, ``rules`` the newest version that it knows. A guest
-    has its ``room``'s token, and stays until ``expires``, which is nil once it is retired."""
+    """A current or former cluster member.
+
+    Attributes:
+        active: False once it is retired.
+        rules: The newest rules version that it supports.
+        token: The principal that admitted it.
+        room: The guest room token, set only for guests.
+        expires: When a guest's membership ends. None for other machines and retired guests.
+    """
 
     machine: int
-    keeper: bool
+    storage_node: bool
     gpu_host: bool
     active: bool
     rules: int
@@ -418,13 +460,13 @@ class MachineRow(FirstMachine, Row):
     expires: int | None
 
     @property
-    def guest(self) -> bool:
-        """A seat that is reset at boot."""
+    def is_guest(self) -> bool:
+        """Whether this is a guest, whose disk is reset at boot."""
         return self.room is not None
 
 
 class TokenRow(Row):
-    """A provisioning token; ``active`` is false once it is revoked. A room's has no number of ``uses``."""
+    """A join token. ``active`` is False once it is revoked, and ``uses`` is None for a guest room."""
 
     token: int
     label: str
@@ -434,15 +476,15 @@ class TokenRow(Row):
     active: bool
 
     @property
-    def room(self) -> bool:
-        """Machines join by it as guests."""
+    def is_guest_token(self) -> bool:
+        """Whether machines that use this token join as guests."""
         return self.uses is None
 
 
 @query
-def machines(db: Database) -> list[MachineRow]:
-    """Every machine, retired ones included: a receipt of one of them stays true."""
-    return rows(
+def list_machines(db: Database) -> list[MachineRow]:
+    """Return all machines, including retired ones, whose receipts must remain verifiable."""
+    return fetch_rows(
         MachineRow,
         db.execute(
             "SELECT m.*, q.public AS signing_public, m.curve AS curve_public, q.active "
@@ -452,9 +494,9 @@ def machines(db: Database) -> list[MachineRow]:
 
 
 @query
-def tokens(db: Database) -> list[TokenRow]:
-    """Every provisioning token, the newest first."""
-    return rows(
+def list_tokens(db: Database) -> list[TokenRow]:
+    """Return all join tokens, newest first."""
+    return fetch_rows(
         TokenRow,
         db.execute(
             "SELECT t.*, q.active FROM school_tokens t JOIN school_principals q ON q.number = t.token "
@@ -463,11 +505,11 @@ def tokens(db: Database) -> list[TokenRow]:
     )
 
 
-def keepers(db: Database) -> list[int]:
-    """The machines that hold every submission; a retired one has no such tag."""
-    return [machine for (machine,) in db.execute("SELECT machine FROM school_machines WHERE keeper")]
+def storage_node_ids(db: Database) -> list[int]:
+    """Return the IDs of the active machines that store every submission."""
+    return [machine for (machine,) in db.execute("SELECT machine FROM school_machines WHERE storage_node")]
 
 
-def gpu_hosts(db: Database) -> list[int]:
-    """The machines that run the tutor for the class, by number."""
+def gpu_host_ids(db: Database) -> list[int]:
+    """Return the IDs of the machines that run the tutor for the cluster."""
     return [machine for (machine,) in db.execute("SELECT machine FROM school_machines WHERE gpu_host")]

@@ -1,56 +1,64 @@
-"""Materials: what every machine holds for a course to read."""
+"""Course materials and read tracking. Materials are unencrypted and replicated to every machine."""
 
 from typing import Annotated, NamedTuple
 
 from msgspec import Meta
 
+from lms_desktop.i18n import N_
 from lms_desktop.school import limits
-from lms_desktop.school.courses import is_enrolled, require_teacher
-from lms_desktop.school.drafts import PUBLISHERS, FromDraft, publish_to
+from lms_desktop.school.courses import is_enrolled, require_instructor
+from lms_desktop.school.drafts import PUBLISHERS, DraftReference, publish_to_course
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.queries import Row, query, rows
-from lms_desktop.school.rulebook import CommandContext, Done, find, insert, refuse_unless, rule, tables
-from lms_desktop.school.schema import HIDDEN, Command, Content, Database, Number, Text, Title
-from lms_desktop.school.versions import ReaderRow, edit, empties_revisions
-from lms_desktop.translation import N_
-from lms_desktop.trust.receipts import MAX_FILES, WorkFiles
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.revisions import ReaderRow, add_revision, revision_eraser
+from lms_desktop.school.rules import (
+    CommandContext,
+    RuleResult,
+    insert,
+    register_tables,
+    require,
+    require_row,
+    rule,
+)
+from lms_desktop.school.schema import FORBIDDEN_CHARACTERS, Command, Database, Erasable, Number, Text, Title
+from lms_desktop.trust.receipts import MAX_FILES, FileEntries
 from lms_desktop.trust.wire import Hash, Record
 
 
 class FileSet(Record):
-    """Clear files, which lie one after the other in the blob of this ``manifest``."""
+    """Unencrypted files, concatenated in the blob with this ``manifest`` hash."""
 
     manifest: Hash
-    files: WorkFiles
+    files: FileEntries
     empty_folders: Annotated[
         tuple[Annotated[str, Meta(max_length=250)], ...], Meta(max_length=MAX_FILES)
     ] = ()
 
     @property
     def size(self) -> int:
-        """Bytes of all together."""
+        """The total size in bytes."""
         return sum(file.size for file in self.files)
 
 
 Link = Annotated[
     str,
     Meta(
-        max_length=limits.LINK,
-        pattern=rf"\A(https?://[^/\u0000-\u0020{HIDDEN}][^\u0000-\u0020{HIDDEN}]*)?\Z",
-        description=N_("must begin with https:// or http:// and have no spaces"),
+        max_length=limits.MAX_LINK_LENGTH,
+        pattern=rf"\A(https?://[^/\u0000-\u0020{FORBIDDEN_CHARACTERS}][^\u0000-\u0020{FORBIDDEN_CHARACTERS}]*)?\Z",
+        description=N_("must start with https:// or http:// and contain no spaces"),
     ),
-    Content(""),
+    Erasable(""),
 ]
-"""The address of a page in the web; empty for none."""
-Files = Annotated[FileSet, Content(None)] | None
-"""Of a thing that may have none; a purge takes them away whole."""
+"""An HTTP or HTTPS URL, or ""."""
+Files = Annotated[FileSet, Erasable(None)] | None
+"""Optional attachments. A purge replaces them with None."""
 
 
 class Solutions(Record):
-    """Marks the solutions of the assignment whose stable id is ``assignment``.
+    """Marks a material as the solutions to the assignment whose stable ID is ``assignment``.
 
-    They are a draft until staff release them. After that, the tutor quotes them once the assignment is closed
-    or staff have ``opened`` them to it.
+    Solutions are a draft until staff release them. After that, the tutor may quote them once the assignment
+    is closed or staff have set ``opened``.
     """
 
     assignment: Number
@@ -58,7 +66,7 @@ class Solutions(Record):
 
 
 class Material(Record):
-    """What a material is: files, a page written in Markdown, or a link to a page elsewhere."""
+    """The content of a material: files, a Markdown page or an external link."""
 
     title: Title
     files: Files = None
@@ -68,15 +76,15 @@ class Material(Record):
 
 
 class MaterialPublish(Command):
-    """Staff publish a material to the course."""
+    """Publish a material (course staff)."""
 
     course: Number
     content: Material
-    draft: FromDraft | None = None
+    draft: DraftReference | None = None
 
 
 class MaterialEdit(Command):
-    """Staff change what a material is. ``replaces`` is the revision that they saw."""
+    """Edit a material (course staff). ``replaces`` is the revision that the edit is based on."""
 
     material: Number
     replaces: Number
@@ -84,32 +92,42 @@ class MaterialEdit(Command):
 
 
 class MaterialArchive(Command):
-    """Staff put a material into the archive, or take it out."""
+    """Archive or restore a material (course staff)."""
 
     material: Number
     archived: bool
 
 
 class MaterialRead(Command):
-    """A student has read a revision of a material."""
+    """Record that a student has read a revision of a material."""
 
     material: Number
     revision: Number
 
 
-tables("""
+register_tables("""
 CREATE TABLE IF NOT EXISTS school_materials (
-    material INTEGER PRIMARY KEY, course INTEGER NOT NULL, revision INTEGER NOT NULL,
-    archived INTEGER NOT NULL, stamp INTEGER NOT NULL, position INTEGER NOT NULL, place INTEGER NOT NULL);
+    material INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    revision INTEGER NOT NULL,
+    archived INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    position INTEGER NOT NULL,
+    sort_order INTEGER NOT NULL
+);
 CREATE INDEX IF NOT EXISTS school_materials_course ON school_materials (course);
 CREATE TABLE IF NOT EXISTS school_reads (
-    material INTEGER NOT NULL, student INTEGER NOT NULL, revision INTEGER NOT NULL, stamp INTEGER NOT NULL,
-    PRIMARY KEY (material, student)) WITHOUT ROWID;
+    material INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    revision INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    PRIMARY KEY (material, student)
+) WITHOUT ROWID;
 """)
 
 
-class _Current(NamedTuple):
-    """What rules ask of a material: its course, and its current revision, that came at ``position``."""
+class _MaterialInfo(NamedTuple):
+    """The material fields that rules need. ``position`` is the log index of the current revision."""
 
     course: int
     revision: int
@@ -117,16 +135,16 @@ class _Current(NamedTuple):
     position: int
 
 
-def require_material(db: Database, material: int) -> _Current:
-    """Refuses if there is no such material."""
-    row = find(
+def require_material(db: Database, material: int) -> _MaterialInfo:
+    """Return a material's course and current revision. Reject the command if it does not exist."""
+    row = require_row(
         db,
         Outcome.UNKNOWN_MATERIAL,
         "SELECT m.course, m.revision, r.title, r.position FROM school_materials m "
         "JOIN school_revisions r ON r.revision = m.revision WHERE m.material = ?",
         (material,),
     )
-    return _Current(*row)
+    return _MaterialInfo(*row)
 
 
 @rule(
@@ -134,12 +152,12 @@ def require_material(db: Database, material: int) -> _Current:
     60,
     N_("{who} tried to publish a material."),
     N_("{who} published the material “{subject}” in “{course}”."),
-    N_("{who} published the material “{subject}” in “{course}”, as {person} had planned."),
+    N_("{who} published the material “{subject}” in “{course}”, as scheduled by {person}."),
     signers=PUBLISHERS,
-    erase=empties_revisions(Material),
+    erase=revision_eraser(Material),
 )
-def _material_publish(db: Database, command: MaterialPublish, ctx: CommandContext) -> Done:
-    material, planner, _, place = publish_to(db, command, command.course, ctx)
+def _apply_material_publish(db: Database, command: MaterialPublish, ctx: CommandContext) -> RuleResult:
+    material, scheduled_by, _, sort_order = publish_to_course(db, command, command.course, ctx)
     insert(
         db,
         "school_materials",
@@ -147,18 +165,18 @@ def _material_publish(db: Database, command: MaterialPublish, ctx: CommandContex
         course=command.course,
         revision=material,
         archived=False,
-        stamp=ctx.stamp,
+        timestamp=ctx.timestamp,
         position=ctx.index,
-        place=place,
+        sort_order=sort_order,
     )
-    return Done(
+    return RuleResult(
         (command.course, material),
         Changes.MATERIALS,
         course=command.course,
-        person=planner,
-        count=int(planner is not None),
+        person=scheduled_by,
+        count=int(scheduled_by is not None),
         subject=command.content.title,
-        quoted=ctx.index,
+        subject_index=ctx.index,
     )
 
 
@@ -167,41 +185,41 @@ def _material_publish(db: Database, command: MaterialPublish, ctx: CommandContex
     61,
     N_("{who} tried to edit a material."),
     N_("{who} edited the material “{subject}” in “{course}”."),
-    erase=empties_revisions(Material),
+    erase=revision_eraser(Material),
 )
-def _material_edit(db: Database, command: MaterialEdit, ctx: CommandContext) -> Done:
+def _apply_material_edit(db: Database, command: MaterialEdit, ctx: CommandContext) -> RuleResult:
     course = require_material(db, command.material).course
-    require_teacher(db, course, ctx)
-    conflicting = edit(db, "material", command.material, command.replaces, command.content, ctx)
-    return Done(
-        (command.material, ctx.reference, conflicting),
+    require_instructor(db, course, ctx)
+    conflicting = add_revision(db, "material", command.material, command.replaces, command.content, ctx)
+    return RuleResult(
+        (command.material, ctx.record_id, conflicting),
         Changes.MATERIALS,
         course=course,
         subject=command.content.title,
-        quoted=ctx.index,
+        subject_index=ctx.index,
     )
 
 
 @rule(
     MaterialArchive,
     62,
-    N_("{who} tried to archive or restore a material."),
-    N_("{who} restored the material “{subject}” in “{course}”."),
+    N_("{who} tried to archive or unarchive a material."),
+    N_("{who} unarchived the material “{subject}” in “{course}”."),
     N_("{who} archived the material “{subject}” in “{course}”."),
 )
-def _material_archive(db: Database, command: MaterialArchive, ctx: CommandContext) -> Done:
-    known = require_material(db, command.material)
-    require_teacher(db, known.course, ctx)
+def _apply_material_archive(db: Database, command: MaterialArchive, ctx: CommandContext) -> RuleResult:
+    info = require_material(db, command.material)
+    require_instructor(db, info.course, ctx)
     db.execute(
         "UPDATE school_materials SET archived = ? WHERE material = ?", (command.archived, command.material)
     )
-    return Done(
+    return RuleResult(
         (command.material, command.archived),
         Changes.MATERIALS,
-        course=known.course,
+        course=info.course,
         count=int(command.archived),
-        subject=known.title,
-        quoted=known.position,
+        subject=info.title,
+        subject_index=info.position,
     )
 
 
@@ -211,26 +229,31 @@ def _material_archive(db: Database, command: MaterialArchive, ctx: CommandContex
     N_("{who} tried to mark a material as read."),
     N_("{who} read “{subject}” in “{course}”."),
 )
-def _material_read(db: Database, command: MaterialRead, ctx: CommandContext) -> Done:
+def _apply_material_read(db: Database, command: MaterialRead, ctx: CommandContext) -> RuleResult:
     course = require_material(db, command.material).course
-    refuse_unless(is_enrolled(db, course, ctx.author), Outcome.NOT_ENROLLED)
-    find(
+    require(is_enrolled(db, course, ctx.author), Outcome.NOT_ENROLLED)
+    require_row(
         db,
         Outcome.UNKNOWN_REVISION,
-        "SELECT 1 FROM school_revisions WHERE revision = ? AND thing = ?",
+        "SELECT 1 FROM school_revisions WHERE revision = ? AND item = ?",
         (command.revision, command.material),
     )
     db.execute(
         "INSERT INTO school_reads VALUES (?, ?, ?, ?) "
-        "ON CONFLICT DO UPDATE SET revision = excluded.revision, stamp = excluded.stamp",
-        (command.material, ctx.author, command.revision, ctx.stamp),
+        "ON CONFLICT DO UPDATE SET revision = excluded.revision, timestamp = excluded.timestamp",
+        (command.material, ctx.author, command.revision, ctx.timestamp),
     )
-    return Done((command.material, command.revision), Changes.PROGRESS, course=course, audited=False)
+    return RuleResult((command.material, command.revision), Changes.PROGRESS, course=course, audited=False)
 
 
 class MaterialRow(Row):
-    """A material, which stands at its ``place`` among others and the sections. ``read`` is the revision that
-    the person read, none if unread; ``readers`` are students who read any revision."""
+    """A material as one person sees it.
+
+    Attributes:
+        read: The revision that this person read, or None.
+        readers: The number of enrolled students who have read any revision.
+        sort_order: Its position among the course's materials and section headings.
+    """
 
     course: int
     course_title: str
@@ -241,12 +264,12 @@ class MaterialRow(Row):
     read: int | None
     readers: int
     published: int
-    stamp: int
-    place: int
+    timestamp: int
+    sort_order: int
 
 
 _MATERIALS = """
-SELECT m.*, t.title AS course_title, r.content, r.stamp, m.stamp AS published,
+SELECT m.*, t.title AS course_title, r.content, r.timestamp, m.timestamp AS published,
     (SELECT d.revision FROM school_reads d WHERE d.material = m.material AND d.student = :person) AS read,
     (SELECT count(*) FROM school_reads d JOIN school_enrolments e
         ON e.course = m.course AND e.student = d.student AND e.active
@@ -257,45 +280,45 @@ JOIN school_courses c ON c.course = m.course JOIN school_revisions t ON t.revisi
 
 
 @query
-def materials(db: Database, course: int, person: int) -> list[MaterialRow]:
-    """A course's materials in their order, with a person's read marks."""
-    return rows(
+def list_materials(db: Database, course: int, person: int) -> list[MaterialRow]:
+    """Return a course's materials in display order, with `person`'s read status."""
+    return fetch_rows(
         MaterialRow,
         db.execute(
-            _MATERIALS + "WHERE m.course = :course ORDER BY m.place",
+            _MATERIALS + "WHERE m.course = :course ORDER BY m.sort_order",
             {"course": course, "person": person},
         ),
     )
 
 
 @query
-def material(db: Database, number: int, person: int) -> list[MaterialRow]:
-    """One material, or nothing."""
-    return rows(
+def get_material(db: Database, number: int, person: int) -> list[MaterialRow]:
+    """Return a material by ID with `person`'s read status, or no rows."""
+    return fetch_rows(
         MaterialRow,
         db.execute(_MATERIALS + "WHERE m.material = :material", {"material": number, "person": person}),
     )
 
 
 @query
-def new_materials(db: Database, student: int) -> list[MaterialRow]:
-    """Materials that a student has not read as they now are, the newest first."""
+def list_unread_materials(db: Database, student: int) -> list[MaterialRow]:
+    """Return the materials whose current revision a student has not read, newest first."""
     where = """
         WHERE NOT c.archived AND NOT m.archived AND read IS NOT m.revision
         AND m.course IN (SELECT e.course FROM school_enrolments e WHERE e.student = :person AND e.active)
         ORDER BY r.position DESC
         """
-    return rows(MaterialRow, db.execute(_MATERIALS + where, {"person": student}))
+    return fetch_rows(MaterialRow, db.execute(_MATERIALS + where, {"person": student}))
 
 
 @query
-def material_readers(db: Database, material: int) -> list[ReaderRow]:
-    """Every enrolled student of a material's course, by name, with what they read of it."""
-    return rows(
+def list_material_readers(db: Database, material: int) -> list[ReaderRow]:
+    """Return the enrolled students of a material's course with their read status, sorted by name."""
+    return fetch_rows(
         ReaderRow,
         db.execute(
             """
-            SELECT p.person, p.name, p.login, d.stamp AS read, d.revision IS m.revision AS current
+            SELECT p.person, p.name, p.username, d.timestamp AS read, d.revision IS m.revision AS current
             FROM school_materials m
             JOIN school_enrolments e ON e.course = m.course AND e.active
             JOIN school_people p ON p.person = e.student
@@ -307,7 +330,7 @@ def material_readers(db: Database, material: int) -> list[ReaderRow]:
     )
 
 
-def new_manifest(db: Database, index: int) -> bytes | None:
+def manifest_published_at(db: Database, index: int) -> bytes | None:
     """Return the manifest hash of the course files that were first published at this log index, if any."""
     sql = """
         SELECT manifest FROM school_revisions r WHERE position = ? AND manifest NOT NULL AND NOT EXISTS (
@@ -317,10 +340,13 @@ def new_manifest(db: Database, index: int) -> bytes | None:
 
 
 def material_manifests(db: Database) -> list[bytes]:
-    """Materials and assignments' files, which every machine holds, in the order of publishing: earlier
-    revisions and archived ones too, because their history can still be opened."""
-    found = db.execute(
+    """Return the manifest hashes of all material and assignment files, in publication order.
+
+    Every machine stores these blobs. Old revisions and archived items are included, because they can still be
+    opened.
+    """
+    cursor = db.execute(
         "SELECT manifest FROM school_revisions WHERE manifest NOT NULL "
         "GROUP BY manifest ORDER BY min(position)"
     )
-    return [manifest for (manifest,) in found]
+    return [manifest for (manifest,) in cursor]

@@ -1,8 +1,8 @@
 """Which orphaned commands may be signed again, and under which command IDs.
 
-A command is orphaned when its school is restarted from a history that lacks it. Its replacement, or the
-`Void` that discards it, has an ID derived from the original. Every computer can therefore tell from the
-ledger whether an orphan was dealt with, and none is restored twice.
+A command is orphaned when disaster recovery resumes from a log that lacks it. Its replacement, or the `Void`
+that discards it, has an ID derived from the original. Every machine can therefore tell from the ledger
+whether an orphan has been handled, and none is restored twice.
 """
 
 from typing import Final
@@ -11,32 +11,32 @@ from lms_desktop.school import (
     announcements,
     assignments,
     courses,
+    discussions,
     drafts,
     grades,
     materials,
-    questions,
     rewrap,
     sections,
     tutor,
 )
-from lms_desktop.school.ledger import Checkpoint
+from lms_desktop.school.audit import Checkpoint
+from lms_desktop.school.lifecycle import RulesUpgrade, SchoolEdit, SchoolRecovery, Void
 from lms_desktop.school.overrides import Override
 from lms_desktop.school.receipts import ReceiptClaim
-from lms_desktop.school.school import RulesRaise, SchoolEdit, SchoolRestart, Void
-from lms_desktop.trust.envelope import LANE_BYTES
-from lms_desktop.trust.primitives import hash_, tag
+from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
+from lms_desktop.trust.primitives import domain_tag, tagged_hash
 
 KEEPS_ID: Final = (
     courses.CourseCreate,
     assignments.AssignmentPublish,
-    drafts.DraftKeep,
+    drafts.DraftSave,
     grades.GradeFile,
     Override,
 )
-"""Restored under their original ID where it is free: keys, files or students' signed work are bound to it."""
+"""Restored under their original ID if it is free, because keys, files or submissions are bound to it."""
 
-OF_STUDENTS: Final = (questions.QuestionAsk, questions.QuestionPost)
-"""All that students are offered. Their submissions are sent again by the outbox."""
+STUDENT_RESTORABLE: Final = (discussions.ThreadCreate, discussions.ThreadPost)
+"""The only kinds that students can restore. The outbox resends their submissions automatically."""
 
 RESTORABLE: Final = (
     *KEEPS_ID,
@@ -48,24 +48,24 @@ RESTORABLE: Final = (
     assignments.AssignmentClose,
     courses.CourseEdit,
     courses.CourseArchive,
-    drafts.DraftDrop,
+    drafts.DraftDelete,
     grades.GradeDraft,
     grades.GradeRelease,
     grades.GradeCorrect,
-    grades.CommentKeep,
-    grades.CommentDrop,
+    grades.CommentSave,
+    grades.CommentDelete,
     materials.MaterialPublish,
     materials.MaterialEdit,
     materials.MaterialArchive,
-    *OF_STUDENTS,
-    questions.QuestionSettle,
-    questions.ClassAnswer,
-    questions.ClassAnswerWithdraw,
+    *STUDENT_RESTORABLE,
+    discussions.ThreadResolve,
+    discussions.ClassAnswer,
+    discussions.ClassAnswerWithdraw,
     sections.SectionPublish,
     sections.SectionEdit,
     sections.SectionRemove,
     sections.MaterialMove,
-    tutor.TutorSet,
+    tutor.TutorConfigure,
     SchoolEdit,
 )
 """An allowlist. Changes of keys, roles or membership, erasures and any unlisted kind are only shown."""
@@ -73,21 +73,21 @@ RESTORABLE: Final = (
 IGNORED: Final = (
     announcements.AnnouncementSeen,
     materials.MaterialRead,
-    questions.QuestionSeen,
-    rewrap.SlotsRewrap,
+    discussions.ReplySeen,
+    rewrap.StudentRewrap,
     rewrap.GroupRewrap,
     tutor.TutorExchange,
     Checkpoint,
     ReceiptClaim,
-    RulesRaise,
-    SchoolRestart,
+    RulesUpgrade,
+    SchoolRecovery,
     Void,
 )
 """Bookkeeping that is not shown to its author."""
 
-_LANE_TAG: Final = tag("orphan-lane")
+_CLIENT_SESSION_TAG: Final = domain_tag("orphan-lane")
 
 
-def replacement_lane(reference: int) -> bytes:
-    """Return the lane in which the author restores or discards the orphan with this reference."""
-    return hash_(_LANE_TAG, reference.to_bytes(8, "big"))[:LANE_BYTES]
+def replacement_client_session(record_id: int) -> bytes:
+    """Return the client session ID under which the author restores or discards the orphan with this ID."""
+    return tagged_hash(_CLIENT_SESSION_TAG, record_id.to_bytes(8, "big"))[:CLIENT_SESSION_BYTES]

@@ -1,85 +1,91 @@
-"""Overrides: what staff decide about single students of an assignment, more time or an excuse.
+"""Per-student assignment overrides: extensions and exemptions.
 
-Whom one is about and what it says is sealed: every machine knows that there is one, and no more. The apps of
-the staff and of the student open it and work out what is in force; queries that have to know it are told with
-each question, as `Allowances`, and no table keeps that.
+Both the student and the terms are encrypted, so nodes know only that an override exists. The staff's and the
+student's apps decrypt overrides and work out which is in force. Queries that depend on them take an
+`Accommodations` argument, which is never stored.
 """
 
 from typing import Annotated
 
 import msgspec
 
+from lms_desktop.i18n import N_
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import find_assignment
+from lms_desktop.school.assignments import require_assignment
 from lms_desktop.school.courses import require_staff
+from lms_desktop.school.encrypted_items import (
+    ENCRYPTED_COLUMNS,
+    ERASED_ITEM_VALUES,
+    EncryptedItem,
+    EncryptedRow,
+    WrappedKeyBytes,
+    encrypted_column_values,
+    validate_encrypted_item,
+)
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.queries import Row, query, rows
-from lms_desktop.school.rulebook import (
-    ORIGIN,
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.rules import (
+    ORIGIN_COLUMNS,
     CommandContext,
-    Done,
-    empties,
-    find,
+    RuleResult,
+    column_eraser,
     insert,
-    number,
-    refuse_unless,
-    require_new,
+    register_tables,
+    require,
+    require_row,
+    require_unused_id,
     rule,
-    tables,
+    select_int,
 )
 from lms_desktop.school.schema import (
-    EMPTIED_BOX,
+    ERASED_CIPHERTEXT,
     Command,
-    Content,
     Database,
+    Erasable,
     Hash,
     Number,
     Numbers,
-    Stamp,
-    size,
+    Timestamp,
+    length_range,
 )
-from lms_desktop.school.sealed import (
-    COLUMNS,
-    EMPTIED,
-    Sealed,
-    SealedRow,
-    SlotBox,
-    check_sealed,
-    sealed_columns,
-)
-from lms_desktop.translation import N_
-from lms_desktop.trust.sealing import commit_permit
-from lms_desktop.trust.wire import MAX_ITEMS, Record
+from lms_desktop.trust.item_encryption import permit_commitment
+from lms_desktop.trust.wire import MAX_ARRAY_ITEMS, Record
 
 
 class Override(Command):
-    """Staff decide about one student of an assignment: until when they may hand in, whether they are excused.
+    """Grant or change one student's extension or exemption (course staff).
 
-    ``content`` names the student, and has the slot of the course's staff alone. ``student`` and
-    ``assistants`` are its key, sealed to the student and to the key of their group: nothing beside them says
-    whose these are. ``permit`` commits to what the student can show as a `Permit`.
+    Attributes:
+        content: The student and the terms, encrypted for the course staff.
+        student: The item key, wrapped for the student, with nothing that identifies the recipient.
+        assistants: The item key, wrapped in the same way for the student's group.
+        permit: The commitment that an `ExtensionPermit` opens.
     """
 
     assignment: Number
-    content: Sealed
-    student: Annotated[SlotBox, Content(EMPTIED_BOX)]
-    assistants: Annotated[SlotBox, Content(EMPTIED_BOX)]
+    content: EncryptedItem
+    student: Annotated[WrappedKeyBytes, Erasable(ERASED_CIPHERTEXT)]
+    assistants: Annotated[WrappedKeyBytes, Erasable(ERASED_CIPHERTEXT)]
     permit: Hash
 
 
-class Permit(Record):
-    """What a student shows to hand in where others may no more: an override, until when it lets them, and the
-    secret in it that proves both."""
+class ExtensionPermit(Record):
+    """A student's proof of an extension ``until`` a time. ``secret`` opens the override's commitment."""
 
     override: Number
-    until: Stamp
+    until: Timestamp
     secret: Hash
 
 
-tables(f"""
+register_tables(f"""
 CREATE TABLE IF NOT EXISTS school_overrides (
-    override INTEGER PRIMARY KEY, assignment INTEGER NOT NULL, permit BLOB NOT NULL, assistants BLOB NOT NULL,
-    {COLUMNS}, {ORIGIN});
+    override INTEGER PRIMARY KEY,
+    assignment INTEGER NOT NULL,
+    permit BLOB NOT NULL,
+    assistants BLOB NOT NULL,
+    {ENCRYPTED_COLUMNS},
+    {ORIGIN_COLUMNS}
+);
 CREATE INDEX IF NOT EXISTS school_overrides_assignment ON school_overrides (assignment);
 """)
 
@@ -87,21 +93,23 @@ CREATE INDEX IF NOT EXISTS school_overrides_assignment ON school_overrides (assi
 @rule(
     Override,
     83,
-    N_("{who} tried to decide about one student."),
-    N_("{who} decided about one student for “{subject}” in “{course}”."),
-    erase=empties("school_overrides", assistants=EMPTIED_BOX, **EMPTIED),
+    N_("{who} tried to change a student's extension or exemption."),
+    N_("{who} changed a student's extension or exemption for “{subject}” in “{course}”."),
+    erase=column_eraser("school_overrides", assistants=ERASED_CIPHERTEXT, **ERASED_ITEM_VALUES),
 )
-def _override(db: Database, command: Override, ctx: CommandContext) -> Done:
-    """In archived courses too: a student with new keys may read there what was decided."""
-    assignment = find_assignment(db, command.assignment)
+def _apply_override(db: Database, command: Override, ctx: CommandContext) -> RuleResult:
+    """Store an override, even in an archived course, so that it can be reissued for a student's new keys."""
+    assignment = require_assignment(db, command.assignment)
     require_staff(db, assignment.course, ctx)
     content = command.content
-    refuse_unless(content.student is None and content.group is None, Outcome.FOR_STAFF_ONLY)
-    refuse_unless(len(content.box) <= limits.OVERRIDE_BOX_BYTES, Outcome.INVALID)
-    check_sealed(db, assignment.course, ctx.author, content)
-    known = number(db, "SELECT count(*) FROM school_overrides WHERE assignment = ?", (assignment.number,))
-    refuse_unless(known < limits.OVERRIDES, Outcome.TOO_MANY_OVERRIDES)
-    override = require_new(db, "school_overrides", "override", ctx)
+    require(content.student is None and content.group is None, Outcome.FOR_STAFF_ONLY)
+    require(len(content.ciphertext) <= limits.MAX_OVERRIDE_BYTES, Outcome.INVALID)
+    validate_encrypted_item(db, assignment.course, ctx.author, content)
+    override_count = select_int(
+        db, "SELECT count(*) FROM school_overrides WHERE assignment = ?", (assignment.number,)
+    )
+    require(override_count < limits.MAX_OVERRIDES, Outcome.TOO_MANY_OVERRIDES)
+    override = require_unused_id(db, "school_overrides", "override", ctx)
     insert(
         db,
         "school_overrides",
@@ -109,35 +117,40 @@ def _override(db: Database, command: Override, ctx: CommandContext) -> Done:
         assignment=assignment.number,
         permit=command.permit,
         assistants=command.assistants,
-        **(sealed_columns(content) | {"student_box": command.student}),
+        **(encrypted_column_values(content) | {"student_wrapped_key": command.student}),
         **ctx.origin,
     )
-    return assignment.done((override,), Changes.ASSIGNMENTS | Changes.GRADES | Changes.PROGRESS)
+    return assignment.rule_result((override,), Changes.ASSIGNMENTS | Changes.GRADES | Changes.PROGRESS)
 
 
-def permitted_until(db: Database, assignment: int, student: int, permit: Permit | None) -> int | None:
-    """Until when an override lets a student hand in, by what they show of it; none where they show nothing.
-    Refuses what proves nothing."""
+def verify_extension_permit(
+    db: Database, assignment: int, student: int, permit: ExtensionPermit | None
+) -> int | None:
+    """Return the extended due date (Unix ms) that a permit proves, or None if there is no permit.
+
+    Raises:
+        RuleViolationError: The permit does not match an override for this assignment and student.
+    """
     if permit is None:
         return None
-    (known,) = find(
+    (commitment,) = require_row(
         db,
-        Outcome.FALSE_PERMIT,
+        Outcome.INVALID_PERMIT,
         "SELECT permit FROM school_overrides WHERE override = ? AND assignment = ?",
         (permit.override, assignment),
     )
-    refuse_unless(known == commit_permit(permit.secret, student, permit.until), Outcome.FALSE_PERMIT)
+    require(commitment == permit_commitment(permit.secret, student, permit.until), Outcome.INVALID_PERMIT)
     return permit.until
 
 
-class ListedRow(Row):
-    """An override by its number alone."""
+class OverrideIdRow(Row):
+    """The ID of an override."""
 
     override: int
 
 
-class OverrideRow(SealedRow):
-    """One override; ``student_box`` and ``assistants`` are for whoever can open them: no number says who."""
+class OverrideRow(EncryptedRow):
+    """An encrypted override. Its student and group are not identified, so readers use trial decryption."""
 
     override: int
     assistants: bytes
@@ -145,10 +158,12 @@ class OverrideRow(SealedRow):
 
 
 @query
-def listed_overrides(db: Database, person: int) -> list[ListedRow]:
-    """The overrides, but for erased ones, of the courses that a person teaches, or attends or did: the newest
-    `MAX_ITEMS`, in the ledger's order."""
-    found = db.execute(
+def list_override_ids(db: Database, person: int) -> list[OverrideIdRow]:
+    """Return the IDs of unerased overrides in the courses that a person teaches, takes or took.
+
+    Only the newest `MAX_ARRAY_ITEMS` are returned, in log order.
+    """
+    cursor = db.execute(
         """
         SELECT o.override
         FROM (
@@ -157,45 +172,46 @@ def listed_overrides(db: Database, person: int) -> list[ListedRow]:
         ) f
         CROSS JOIN school_assignments a ON a.course = f.course
         CROSS JOIN school_overrides o ON o.assignment = a.assignment
-        WHERE o.box <> x'00' ORDER BY o.position DESC LIMIT :at_most
+        WHERE o.ciphertext <> x'00' ORDER BY o.position DESC LIMIT :limit
         """,
-        {"person": person, "at_most": MAX_ITEMS},
+        {"person": person, "limit": MAX_ARRAY_ITEMS},
     )
-    return rows(ListedRow, found)[::-1]
+    return fetch_rows(OverrideIdRow, cursor)[::-1]
 
 
 @query
-def overrides(db: Database, numbers: Numbers) -> list[OverrideRow]:
-    """The overrides with these numbers, in the ledger's order."""
+def list_overrides(db: Database, numbers: Numbers) -> list[OverrideRow]:
+    """Return the overrides with the given IDs, in log order."""
     sql = """
         SELECT o.*, a.course FROM json_each(?) f
         CROSS JOIN school_overrides o ON o.override = f.value
         JOIN school_assignments a ON a.assignment = o.assignment ORDER BY o.position
         """
-    return rows(OverrideRow, db.execute(sql, (msgspec.json.encode(numbers).decode(),)))
+    return fetch_rows(OverrideRow, db.execute(sql, (msgspec.json.encode(numbers).decode(),)))
 
 
-class Allowance(Record):
-    """What the override in force lets one student: to hand in ``until`` then, or to leave it where they are
-    ``excused``."""
+class Accommodation(Record):
+    """The decrypted override in force for one student: an extension ``until`` a time, or an exemption."""
 
     assignment: Number
     student: Number
-    until: Stamp | None
-    excused: bool
+    until: Timestamp | None
+    exempt: bool
 
 
-Allowances = Annotated[tuple[Allowance, ...], size(0, MAX_ITEMS)]
+Accommodations = Annotated[tuple[Accommodation, ...], length_range(0, MAX_ARRAY_ITEMS)]
 
-ALLOWED = """
-WITH allowances (assignment, student, until, excused) AS MATERIALIZED (
+ACCOMMODATIONS_CTE = """
+WITH accommodations (assignment, student, until, exempt) AS MATERIALIZED (
     SELECT CAST(json_extract(value, '$[0]') AS INTEGER), CAST(json_extract(value, '$[1]') AS INTEGER),
         json_extract(value, '$[2]'), json_extract(value, '$[3]') FROM json_each(?))
 """
-"""Begins a statement that asks for allowances: `in_sql` gives its first argument. SQLite makes an index of
-what it knows to be integers."""
+"""A WITH clause whose single parameter comes from `encode_accommodations`.
+
+The casts let SQLite build an automatic index.
+"""
 
 
-def in_sql(allowances: Allowances) -> str:
-    """Allowances as `ALLOWED` reads them."""
-    return msgspec.json.encode(allowances).decode()
+def encode_accommodations(accommodations: Accommodations) -> str:
+    """Encode accommodations as the JSON parameter of `ACCOMMODATIONS_CTE`."""
+    return msgspec.json.encode(accommodations).decode()

@@ -1,76 +1,75 @@
-"""People: their keys, invitations and roles."""
+"""User accounts with their roles, keys and invitations."""
 
 from enum import IntEnum
 from typing import Annotated
 
+from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.queries import Row, query, rows
-from lms_desktop.school.rulebook import (
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.rules import (
     CommandContext,
-    Done,
     PrincipalKind,
-    empties,
-    find,
+    RuleResult,
+    add_principal,
+    column_eraser,
     insert,
-    new_principal,
-    number,
-    refuse_any,
-    refuse_taken_key,
-    refuse_unless,
+    register_tables,
+    require,
+    require_no_row,
+    require_row,
+    require_unused_signing_key,
     rule,
-    tables,
+    select_int,
 )
 from lms_desktop.school.schema import (
-    EMPTIED_LINE,
-    EMPTIED_LOGIN,
+    ERASED_TEXT,
+    ERASED_USERNAME,
     Command,
-    Content,
     Database,
-    Login,
+    Erasable,
     Name,
     Number,
     PublicKey,
     Signature,
-    size,
+    Username,
+    length_range,
 )
-from lms_desktop.translation import N_
-from lms_desktop.trust.primitives import can_seal_to, hash_, verify
-from lms_desktop.trust.wire import MAX_ITEMS
+from lms_desktop.trust.primitives import is_valid_encryption_key, tagged_hash, verify_signature
+from lms_desktop.trust.wire import MAX_ARRAY_ITEMS
 
 
 class Role(IntEnum):
-    """What a person is to the school; numbers frozen."""
+    """A person's school-wide role. The values are part of the wire format."""
 
     ADMINISTRATOR = 1
     INSTRUCTOR = 2
     STUDENT = 3
 
 
-PersonName = Annotated[Name, Content(EMPTIED_LINE)]
-Wrapped = Annotated[bytes, size(1, limits.WRAPPED_BYTES)]
+PersonName = Annotated[Name, Erasable(ERASED_TEXT)]
+WrappedKeysBytes = Annotated[bytes, length_range(1, limits.MAX_WRAPPED_PERSON_KEYS_BYTES)]
 
 
 class WrappedKeysSet(Command):
-    """A person stores their own keys, wrapped by a (new) passphrase: who founds the school, and whoever
-    changes their passphrase."""
+    """Store the author's passphrase-wrapped keys, on creating a school or changing a passphrase."""
 
-    wrapped: Wrapped
+    wrapped: WrappedKeysBytes
 
 
 class PersonAdd(Command):
-    """An administrator adds a person with an invitation: two principals, the person first."""
+    """Add a person and their invitation, as two principals in that order (administrators)."""
 
     name: PersonName
-    login: Login
+    username: Username
     role: Role
     invitation: PublicKey
 
 
 class PersonInvite(Command):
-    """A new invitation for a person whose slip or passphrase is lost; earlier ones stop working.
+    """Issue a new invitation, revoking earlier ones, after an invitation or passphrase is lost.
 
-    By an administrator, or for a student by an instructor of one of their courses.
+    Administrators may invite anyone. Instructors may invite their own students.
     """
 
     person: Number
@@ -78,96 +77,115 @@ class PersonInvite(Command):
 
 
 class InvitationAccept(Command):
-    """The invitation itself publishes the keys that the person's own app made, and is then dead.
+    """Publish a person's newly generated keys. Signed by the invitation, which this uses up.
 
-    ``proof`` is the new signing key's signature over `acceptance_message`.
+    ``proof`` is the new signing key's signature of `acceptance_message`.
     """
 
     person: Number
     signing: PublicKey
-    sealing: PublicKey
-    wrapped: Wrapped
+    encryption: PublicKey
+    wrapped: WrappedKeysBytes
     proof: Signature
 
 
 class PersonSetActive(Command):
-    """An administrator switches a person's account off, or on again."""
+    """Deactivate or reactivate an account (administrators)."""
 
     person: Number
     active: bool
 
 
 class PersonSetRole(Command):
-    """An administrator gives a person another role. Not while they are staff or a student of a course that
-    the new role could not be in."""
+    """Change a person's role (administrators). Rejected while it conflicts with a course membership."""
 
     person: Number
     role: Role
 
 
 class PersonRename(Command):
-    """An administrator changes a person's name and login. Who founds the school names themself first."""
+    """Change a person's name and username (administrators). Also names the first administrator."""
 
     person: Number
     name: PersonName
-    login: Login
+    username: Username
 
 
-_ACCEPTANCE = b"LMS/v1/accept\0"
+_ACCEPTANCE_TAG = b"LMS/v1/accept\0"
 
 
 def acceptance_message(
-    cluster_id: bytes, person: int, signing: bytes, sealing: bytes, wrapped: bytes
+    cluster_id: bytes, person: int, signing: bytes, encryption: bytes, wrapped: bytes
 ) -> bytes:
-    """The message that a person's new signing key signs in `InvitationAccept`."""
-    return hash_(_ACCEPTANCE, cluster_id, person.to_bytes(8, "big"), signing, sealing, wrapped)
+    """Return the message that a new signing key signs in `InvitationAccept` as proof of possession."""
+    return tagged_hash(_ACCEPTANCE_TAG, cluster_id, person.to_bytes(8, "big"), signing, encryption, wrapped)
 
 
 class InvitationState(IntEnum):
-    """What became of an invitation."""
+    """The lifecycle state of an invitation."""
 
     OPEN = 0
     USED = 1
     REPLACED = 2
 
 
-tables("""
+register_tables("""
 CREATE TABLE IF NOT EXISTS school_people (
-    person INTEGER PRIMARY KEY, name TEXT NOT NULL, login TEXT NOT NULL, role INTEGER NOT NULL,
-    key INTEGER NOT NULL, sealing BLOB, wrapped BLOB, stamp INTEGER NOT NULL, position INTEGER NOT NULL);
-CREATE INDEX IF NOT EXISTS school_people_login ON school_people (login);
+    person INTEGER PRIMARY KEY,
+    name TEXT NOT NULL,
+    username TEXT NOT NULL,
+    role INTEGER NOT NULL,
+    key INTEGER NOT NULL,
+    encryption BLOB,
+    wrapped BLOB,
+    timestamp INTEGER NOT NULL,
+    position INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_people_username ON school_people (username);
 CREATE TABLE IF NOT EXISTS school_person_keys (
-    person INTEGER NOT NULL, key INTEGER NOT NULL, signing BLOB NOT NULL, sealing BLOB NOT NULL,
-    stamp INTEGER NOT NULL, PRIMARY KEY (person, key)) WITHOUT ROWID;
+    person INTEGER NOT NULL,
+    key INTEGER NOT NULL,
+    signing BLOB NOT NULL,
+    encryption BLOB NOT NULL,
+    timestamp INTEGER NOT NULL,
+    PRIMARY KEY (person, key)
+) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS school_invitations (
-    invitation INTEGER PRIMARY KEY, person INTEGER NOT NULL, state INTEGER NOT NULL, author INTEGER NOT NULL,
-    stamp INTEGER NOT NULL, ended INTEGER);
+    invitation INTEGER PRIMARY KEY,
+    person INTEGER NOT NULL,
+    state INTEGER NOT NULL,
+    author INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    closed_at INTEGER
+);
 CREATE INDEX IF NOT EXISTS school_invitations_person ON school_invitations (person, state);
 """)
-"""Two people may have one login: a rule that refused it would judge a purged ledger otherwise."""
-_EMPTIED = {"name": EMPTIED_LINE, "login": EMPTIED_LOGIN}
+"""Usernames are not unique here, because a uniqueness rule would replay differently after a purge."""
+_ERASED_VALUES = {"name": ERASED_TEXT, "username": ERASED_USERNAME}
 
 
 def role_of(db: Database, person: int) -> Role:
-    """A person's role. Refuses for an unknown person."""
-    row = find(db, Outcome.UNKNOWN_PERSON, "SELECT role FROM school_people WHERE person = ?", (person,))
+    """Return a person's role. Reject the command if the person does not exist."""
+    row = require_row(
+        db, Outcome.UNKNOWN_PERSON, "SELECT role FROM school_people WHERE person = ?", (person,)
+    )
     return Role(row[0])
 
 
 def require_administrator(db: Database, ctx: CommandContext) -> None:
-    """Refuses unless the author is an administrator."""
-    refuse_unless(role_of(db, ctx.author) is Role.ADMINISTRATOR, Outcome.NOT_ADMINISTRATOR)
+    """Reject the command unless its author is an administrator."""
+    require(role_of(db, ctx.author) is Role.ADMINISTRATOR, Outcome.NOT_ADMINISTRATOR)
 
 
 def _require_active(db: Database, person: int) -> None:
-    refuse_unless(
-        number(db, "SELECT active FROM school_principals WHERE number = ?", (person,)),
+    require(
+        select_int(db, "SELECT active FROM school_principals WHERE number = ?", (person,)),
         Outcome.PERSON_INACTIVE,
     )
 
 
 def _invite(db: Database, person: int, public: bytes, ctx: CommandContext) -> int:
-    invitation = new_principal(db, PrincipalKind.INVITATION, public)
+    invitation = add_principal(db, PrincipalKind.INVITATION, public)
     insert(
         db,
         "school_invitations",
@@ -175,65 +193,68 @@ def _invite(db: Database, person: int, public: bytes, ctx: CommandContext) -> in
         person=person,
         state=InvitationState.OPEN,
         author=ctx.author,
-        stamp=ctx.stamp,
+        timestamp=ctx.timestamp,
     )
     return invitation
 
 
-def _end_invitations(
+def _close_invitations(
     db: Database, person: int, state: InvitationState, ctx: CommandContext
 ) -> tuple[int, ...]:
-    ended = db.execute(
+    closed = db.execute(
         "SELECT invitation FROM school_invitations WHERE person = ? AND state = ? ORDER BY invitation",
         (person, InvitationState.OPEN),
     ).fetchall()
-    for (invitation,) in ended:
+    for (invitation,) in closed:
         db.execute(
-            "UPDATE school_invitations SET state = ?, ended = ? WHERE invitation = ?",
-            (state, ctx.stamp, invitation),
+            "UPDATE school_invitations SET state = ?, closed_at = ? WHERE invitation = ?",
+            (state, ctx.timestamp, invitation),
         )
         db.execute("UPDATE school_principals SET active = 0 WHERE number = ?", (invitation,))
-    return tuple(invitation for (invitation,) in ended)
+    return tuple(invitation for (invitation,) in closed)
 
 
-@rule(
-    WrappedKeysSet, 1, N_("{who} tried to store keys."), N_("{who} stored their keys under a new passphrase.")
-)
-def _wrapped_keys_set(db: Database, command: WrappedKeysSet, ctx: CommandContext) -> Done:
+@rule(WrappedKeysSet, 1, N_("{who} tried to set a passphrase."), N_("{who} set a new passphrase."))
+def _apply_wrapped_keys_set(db: Database, command: WrappedKeysSet, ctx: CommandContext) -> RuleResult:
     db.execute("UPDATE school_people SET wrapped = ? WHERE person = ?", (command.wrapped, ctx.author))
-    return Done((ctx.author,), Changes.NOTHING)  # they are read at a sign-in: no view shows them
+    return RuleResult((ctx.author,), Changes.NOTHING)  # only read at sign-in, so no view needs to reload
 
 
 @rule(
     PersonAdd,
     2,
     N_("{who} tried to add a person."),
-    N_("{who} added {person} with the login {subject}."),
-    erase=empties("school_people", **_EMPTIED),
+    N_("{who} added {person} with the username {subject}."),
+    erase=column_eraser("school_people", **_ERASED_VALUES),
 )
-def _person_add(db: Database, command: PersonAdd, ctx: CommandContext) -> Done:
+def _apply_person_add(db: Database, command: PersonAdd, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
-    refuse_taken_key(db, command.invitation)
-    person = new_principal(db, PrincipalKind.PERSON, None)
+    require_unused_signing_key(db, command.invitation)
+    person = add_principal(db, PrincipalKind.PERSON, None)
     insert(
         db,
         "school_people",
         person=person,
         name=command.name,
-        login=command.login,
+        username=command.username,
         role=command.role,
         key=0,
-        stamp=ctx.stamp,
+        timestamp=ctx.timestamp,
         position=ctx.index,
     )
     invitation = _invite(db, person, command.invitation, ctx)
-    return Done((person, invitation), Changes.PEOPLE, person=person, subject=command.login, quoted=ctx.index)
+    return RuleResult(
+        (person, invitation), Changes.PEOPLE, person=person, subject=command.username, subject_index=ctx.index
+    )
 
 
 @rule(
-    PersonInvite, 3, N_("{who} tried to make an invitation."), N_("{who} made a new invitation for {person}.")
+    PersonInvite,
+    3,
+    N_("{who} tried to create an invitation."),
+    N_("{who} created a new invitation for {person}."),
 )
-def _person_invite(db: Database, command: PersonInvite, ctx: CommandContext) -> Done:
+def _apply_person_invite(db: Database, command: PersonInvite, ctx: CommandContext) -> RuleResult:
     role = role_of(db, command.person)
     if role_of(db, ctx.author) is not Role.ADMINISTRATOR:
         teaches = db.execute(
@@ -241,49 +262,57 @@ def _person_invite(db: Database, command: PersonInvite, ctx: CommandContext) -> 
             "WHERE e.student = ? AND e.active AND s.person = ?",
             (command.person, ctx.author),
         ).fetchone()
-        refuse_unless(role is Role.STUDENT and teaches is not None, Outcome.NOT_ADMINISTRATOR)
+        require(role is Role.STUDENT and teaches is not None, Outcome.NOT_ADMINISTRATOR)
     _require_active(db, command.person)
-    refuse_taken_key(db, command.invitation)
-    replaced = _end_invitations(db, command.person, InvitationState.REPLACED, ctx)
+    require_unused_signing_key(db, command.invitation)
+    replaced = _close_invitations(db, command.person, InvitationState.REPLACED, ctx)
     invitation = _invite(db, command.person, command.invitation, ctx)
-    return Done((invitation, replaced), Changes.PEOPLE, person=command.person)
+    return RuleResult((invitation, replaced), Changes.PEOPLE, person=command.person)
 
 
 @rule(
     InvitationAccept,
     4,
     N_("{who} tried to use an invitation."),
-    N_("{who} was used by {person}, who made their keys."),
+    N_("{who} was accepted by {person}."),
     signers=(PrincipalKind.INVITATION,),
 )
-def _invitation_accept(db: Database, command: InvitationAccept, ctx: CommandContext) -> Done:
+def _apply_invitation_accept(db: Database, command: InvitationAccept, ctx: CommandContext) -> RuleResult:
     (person,) = db.execute(
         "SELECT person FROM school_invitations WHERE invitation = ?", (ctx.author,)
     ).fetchone()
-    refuse_unless(person == command.person, Outcome.INVITATION_NOT_FOR_PERSON)
+    require(person == command.person, Outcome.INVITATION_NOT_FOR_PERSON)
     _require_active(db, person)
-    refuse_taken_key(db, command.signing)
-    refuse_unless(can_seal_to(command.sealing), Outcome.INVALID)
-    message = acceptance_message(ctx.cluster_id, person, command.signing, command.sealing, command.wrapped)
-    refuse_unless(verify(command.signing, message, command.proof), Outcome.BAD_KEY_PROOF)
-    _end_invitations(db, person, InvitationState.USED, ctx)
-    key = give_keys(db, person, command.signing, command.sealing, ctx.stamp)
+    require_unused_signing_key(db, command.signing)
+    require(is_valid_encryption_key(command.encryption), Outcome.INVALID)
+    message = acceptance_message(ctx.cluster_id, person, command.signing, command.encryption, command.wrapped)
+    require(verify_signature(command.signing, message, command.proof), Outcome.BAD_KEY_PROOF)
+    _close_invitations(db, person, InvitationState.USED, ctx)
+    key = register_person_keys(db, person, command.signing, command.encryption, ctx.timestamp)
     db.execute("UPDATE school_people SET wrapped = ? WHERE person = ?", (command.wrapped, person))
-    return Done((person, key), Changes.PEOPLE, person=person)
+    return RuleResult((person, key), Changes.PEOPLE, person=person)
 
 
-def give_keys(db: Database, person: int, signing: bytes, sealing: bytes, stamp: int) -> int:
-    """Makes new keys a person's own; answers the count of their keys."""
-    key = number(db, "SELECT key FROM school_people WHERE person = ?", (person,)) + 1
+def register_person_keys(db: Database, person: int, signing: bytes, encryption: bytes, timestamp: int) -> int:
+    """Make these public keys a person's current keys and return their generation, starting at 1."""
+    key = select_int(db, "SELECT key FROM school_people WHERE person = ?", (person,)) + 1
     db.execute("UPDATE school_principals SET public = ? WHERE number = ?", (signing, person))
-    db.execute("UPDATE school_people SET key = ?, sealing = ? WHERE person = ?", (key, sealing, person))
-    insert(db, "school_person_keys", person=person, key=key, signing=signing, sealing=sealing, stamp=stamp)
+    db.execute("UPDATE school_people SET key = ?, encryption = ? WHERE person = ?", (key, encryption, person))
+    insert(
+        db,
+        "school_person_keys",
+        person=person,
+        key=key,
+        signing=signing,
+        encryption=encryption,
+        timestamp=timestamp,
+    )
     return key
 
 
-def _refuse_last_administrator(db: Database, person: int) -> None:
-    refuse_unless(
-        number(
+def _require_other_administrator(db: Database, person: int) -> None:
+    require(
+        select_int(
             db,
             "SELECT count(*) FROM school_people p JOIN school_principals q ON q.number = p.person "
             "WHERE p.role = ? AND p.key > 0 AND q.active AND p.person <> ?",
@@ -296,16 +325,16 @@ def _refuse_last_administrator(db: Database, person: int) -> None:
 @rule(
     PersonSetActive,
     5,
-    N_("{who} tried to switch a person's account on or off."),
-    N_("{who} switched the account of {person} off."),
-    N_("{who} switched the account of {person} on."),
+    N_("{who} tried to activate or deactivate an account."),
+    N_("{who} deactivated the account of {person}."),
+    N_("{who} reactivated the account of {person}."),
 )
-def _person_set_active(db: Database, command: PersonSetActive, ctx: CommandContext) -> Done:
+def _apply_person_set_active(db: Database, command: PersonSetActive, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
     if role_of(db, command.person) is Role.ADMINISTRATOR and not command.active:
-        _refuse_last_administrator(db, command.person)
+        _require_other_administrator(db, command.person)
     db.execute("UPDATE school_principals SET active = ? WHERE number = ?", (command.active, command.person))
-    return Done(
+    return RuleResult(
         (command.person, command.active),
         Changes.PEOPLE,
         person=command.person,
@@ -322,23 +351,24 @@ def _person_set_active(db: Database, command: PersonSetActive, ctx: CommandConte
     N_("{who} made {person} an instructor."),
     N_("{who} made {person} a student."),
 )
-def _person_set_role(db: Database, command: PersonSetRole, ctx: CommandContext) -> Done:
-    """Course keys stay with staff, and work with students: who
-    changes sides leaves their courses first. An invitation that an instructor made to a student would now
-    give its holder the new role: so open ones end."""
+def _apply_person_set_role(db: Database, command: PersonSetRole, ctx: CommandContext) -> RuleResult:
+    """Change a role. A person moving between student and staff must leave their courses first.
+
+    Open invitations from instructors are revoked, because whoever holds one would gain the new role.
+    """
     require_administrator(db, ctx)
-    role, was = Role(command.role), role_of(db, command.person)
-    if was is Role.ADMINISTRATOR and role is not was:
-        _refuse_last_administrator(db, command.person)
+    role, old_role = Role(command.role), role_of(db, command.person)
+    if old_role is Role.ADMINISTRATOR and role is not old_role:
+        _require_other_administrator(db, command.person)
     if role is Role.STUDENT:
-        refuse_any(
+        require_no_row(
             db,
             Outcome.ON_STAFF,
             "SELECT 1 FROM school_staff WHERE person = ?",
             (command.person,),
         )
     else:
-        refuse_any(
+        require_no_row(
             db,
             Outcome.STILL_ENROLLED,
             "SELECT 1 FROM school_enrolments e JOIN school_courses c ON c.course = e.course "
@@ -351,76 +381,85 @@ def _person_set_role(db: Database, command: PersonSetRole, ctx: CommandContext) 
         (command.person, InvitationState.OPEN),
     ).fetchall()
     from_staff = any(role_of(db, author) is not Role.ADMINISTRATOR for (author,) in inviters)
-    ended = _end_invitations(db, command.person, InvitationState.REPLACED, ctx) if from_staff else ()
-    return Done((command.person, int(role), ended), Changes.PEOPLE, person=command.person, count=int(role))
+    closed = _close_invitations(db, command.person, InvitationState.REPLACED, ctx) if from_staff else ()
+    return RuleResult(
+        (command.person, int(role), closed), Changes.PEOPLE, person=command.person, count=int(role)
+    )
 
 
 @rule(
     PersonRename,
     7,
-    N_("{who} tried to change a person's name or login."),
-    N_("{who} corrected the name or login of “{subject}”, now “{person}”."),
-    N_("{who} founded the school."),
-    erase=empties("school_people", **_EMPTIED),
+    N_("{who} tried to change a person's name or username."),
+    N_("{who} changed the name or username of “{subject}” (now “{person}”)."),
+    N_("{who} created the school."),
+    erase=column_eraser("school_people", **_ERASED_VALUES),
 )
-def _person_rename(db: Database, command: PersonRename, ctx: CommandContext) -> Done:
+def _apply_person_rename(db: Database, command: PersonRename, ctx: CommandContext) -> RuleResult:
     require_administrator(db, ctx)
-    row = find(
+    row = require_row(
         db,
         Outcome.UNKNOWN_PERSON,
         "SELECT name, position FROM school_people WHERE person = ?",
         (command.person,),
     )
     db.execute(
-        "UPDATE school_people SET name = ?, login = ?, position = ? WHERE person = ?",
-        (command.name, command.login, ctx.index, command.person),
+        "UPDATE school_people SET name = ?, username = ?, position = ? WHERE person = ?",
+        (command.name, command.username, ctx.index, command.person),
     )
-    name, quoted = row
-    return Done(
+    name, subject_index = row
+    return RuleResult(
         (command.person,),
         Changes.PEOPLE,
         person=command.person,
-        count=int(quoted == 1),  # the genesis, which has no names
+        count=int(subject_index == 1),  # entry 1 is the genesis record, which has no names
         subject=name,
-        quoted=quoted,
+        subject_index=subject_index,
     )
 
 
 class PersonRow(Row):
-    """A person. ``key`` counts their keys (0: none yet); ``invitation`` is the open one, if any."""
+    """A user account.
+
+    Attributes:
+        key: The generation of the person's keys, or 0 before their first sign-in.
+        invitation: The ID of their open invitation, if any.
+    """
 
     person: int
     name: str
-    login: str
+    username: str
     role: Role
     active: bool
     key: int
     invitation: int | None
 
     @property
-    def signed_in_before(self) -> bool:
-        """Whether they have made their keys, at their first sign-in."""
+    def has_signed_in(self) -> bool:
+        """Whether the person has ever signed in, and so has keys."""
         return self.key > 0
 
 
 class AccountRow(PersonRow):
-    """A person with the titles of the ``courses`` that they teach or attend. ``shares_login`` marks people
-    with one login, which two administrators can give at one moment."""
+    """A person with the titles of the ``courses`` that they teach or take.
 
-    courses: Annotated[tuple[str, ...], size(0, MAX_ITEMS)]
-    shares_login: bool
+    ``shares_username`` flags a duplicate username, which two administrators can create concurrently.
+    """
+
+    courses: Annotated[tuple[str, ...], length_range(0, MAX_ARRAY_ITEMS)]
+    shares_username: bool
 
 
-class KeysRow(PersonRow):
-    """What a person signs in with, and what others seal to."""
+class PersonKeysRow(PersonRow):
+    """A person with their public keys and passphrase-wrapped private keys."""
 
     signing: bytes | None
-    sealing: bytes | None
+    encryption: bytes | None
     wrapped: bytes | None
 
 
 class InvitationRow(Row):
-    """An invitation. ``state``: 0 open, 1 used, 2 replaced (`InvitationState`)."""
+    """An invitation. ``state`` is an `InvitationState`."""
 
     invitation: int
     person: int
@@ -434,7 +473,7 @@ class SigningKeyRow(Row):
 
 
 _PEOPLE = """
-SELECT p.person, p.name, p.login, p.role, q.active, p.key,
+SELECT p.person, p.name, p.username, p.role, q.active, p.key,
     (SELECT max(i.invitation) FROM school_invitations i
         WHERE i.person = p.person AND i.state = 0) AS invitation{more}
 FROM school_people p JOIN school_principals q ON q.number = p.person
@@ -442,14 +481,14 @@ FROM school_people p JOIN school_principals q ON q.number = p.person
 
 
 @query
-def people(db: Database) -> list[PersonRow]:
-    """Everyone, by name."""
-    return rows(PersonRow, db.execute(_PEOPLE.format(more="") + "ORDER BY p.name, p.person"))
+def list_people(db: Database) -> list[PersonRow]:
+    """Return everyone in the school, sorted by name."""
+    return fetch_rows(PersonRow, db.execute(_PEOPLE.format(more="") + "ORDER BY p.name, p.person"))
 
 
 @query
-def accounts(db: Database) -> list[AccountRow]:
-    """Everyone, by name."""
+def list_accounts(db: Database) -> list[AccountRow]:
+    """Return everyone in the school with their course titles, sorted by name."""
     titles: dict[int, list[str]] = {}
     for person, title in db.execute(
         """
@@ -465,47 +504,49 @@ def accounts(db: Database) -> list[AccountRow]:
         """
     ):
         titles.setdefault(person, []).append(title)
-    shares = ", EXISTS (SELECT 1 FROM school_people o WHERE o.login = p.login AND o.person <> p.person)"
-    found = db.execute(_PEOPLE.format(more=f"{shares} AS shares_login") + "ORDER BY p.name, p.person")
-    return rows(AccountRow, found, lambda row: {"courses": tuple(titles.get(row["person"], ()))})
+    shares = ", EXISTS (SELECT 1 FROM school_people o WHERE o.username = p.username AND o.person <> p.person)"
+    cursor = db.execute(_PEOPLE.format(more=f"{shares} AS shares_username") + "ORDER BY p.name, p.person")
+    return fetch_rows(AccountRow, cursor, lambda row: {"courses": tuple(titles.get(row["person"], ()))})
 
 
 @query
-def person(db: Database, number: int) -> list[PersonRow]:
-    """One person, or nothing."""
-    return rows(PersonRow, db.execute(_PEOPLE.format(more="") + "WHERE p.person = ?", (number,)))
+def get_person(db: Database, number: int) -> list[PersonRow]:
+    """Return a person by ID, or no rows."""
+    return fetch_rows(PersonRow, db.execute(_PEOPLE.format(more="") + "WHERE p.person = ?", (number,)))
 
 
-_KEYS = _PEOPLE.format(more=", q.public AS signing, p.sealing, p.wrapped")
-
-
-@query
-def sign_in(db: Database, login: str) -> list[KeysRow]:
-    """The keys behind a login: of nobody, one person, or each of several."""
-    return rows(KeysRow, db.execute(_KEYS + "WHERE p.login = ? ORDER BY p.person", (login,)))
+_KEYS = _PEOPLE.format(more=", q.public AS signing, p.encryption, p.wrapped")
 
 
 @query
-def keys(db: Database, number: int) -> list[KeysRow]:
-    """One person's keys, or nothing."""
-    return rows(KeysRow, db.execute(_KEYS + "WHERE p.person = ?", (number,)))
+def list_keys_by_username(db: Database, username: str) -> list[PersonKeysRow]:
+    """Return the keys of every account with this username, for sign-in. There may be several."""
+    return fetch_rows(
+        PersonKeysRow, db.execute(_KEYS + "WHERE p.username = ? ORDER BY p.person", (username,))
+    )
 
 
 @query
-def invitation(db: Database, public: bytes) -> list[InvitationRow]:
-    """The invitation of a public key (that the seven words derive), or nothing."""
-    found = db.execute(
+def get_person_keys(db: Database, number: int) -> list[PersonKeysRow]:
+    """Return a person's public and wrapped keys by ID, or no rows."""
+    return fetch_rows(PersonKeysRow, db.execute(_KEYS + "WHERE p.person = ?", (number,)))
+
+
+@query
+def get_invitation(db: Database, public: bytes) -> list[InvitationRow]:
+    """Return the invitation whose code derives this public key, or no rows."""
+    cursor = db.execute(
         """
         SELECT i.* FROM school_invitations i JOIN school_principals q ON q.number = i.invitation
         WHERE q.public = ? AND q.kind = 3
         """,
         (public,),
     )
-    return rows(InvitationRow, found)
+    return fetch_rows(InvitationRow, cursor)
 
 
-def person_key(db: Database, number: int, role: Role | None = None) -> bytes | None:
-    """The public key of an active person, of this role if one is given; None for anybody else."""
+def active_signing_key(db: Database, number: int, role: Role | None = None) -> bytes | None:
+    """Return a person's public signing key, or None if they are unknown, inactive or lack `role`."""
     row = db.execute(
         "SELECT public FROM school_principals JOIN school_people ON person = number"
         " WHERE number = ?1 AND active AND coalesce(?2, role) = role",
@@ -515,9 +556,9 @@ def person_key(db: Database, number: int, role: Role | None = None) -> bytes | N
 
 
 @query
-def signing_keys(db: Database, principal: int) -> list[SigningKeyRow]:
-    """Every key that a principal ever signed with, by which old receipts are checked."""
-    return rows(
+def list_signing_keys(db: Database, principal: int) -> list[SigningKeyRow]:
+    """Return every public signing key that a principal has had, for verifying old receipts."""
+    return fetch_rows(
         SigningKeyRow,
         db.execute(
             "SELECT public FROM school_principals WHERE number = :principal AND public IS NOT NULL "

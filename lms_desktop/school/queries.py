@@ -1,7 +1,8 @@
-"""Queries: what the screens ask. Each is a function of the database and wire values that answers rows.
+"""The registry of read-only queries, and the mapping from SQL results to typed rows.
 
-An area registers its queries here by `query`; the local link calls them by name. A row reaches the screen as
-it is: functions beside it say in words what it means.
+A query takes the database and wire values and returns a list of rows, even if it looks up a single record.
+Domain modules register queries with `query`, and the app calls them by name over the local link. Rows reach
+the views unchanged.
 """
 
 import typing
@@ -13,15 +14,15 @@ from typing import Any, NamedTuple, TypeVar
 
 from lms_desktop.trust.wire import Record, decode
 
-Arguments = int | str | bytes | bool | Record | None | tuple[int | Record, ...]
+QueryArgument = int | str | bytes | bool | Record | None | tuple[int | Record, ...]
 
 
 class Row(Record):
-    """The base of every row."""
+    """Base class of query results. Field names match SQL column names, and times are Unix time in ms."""
 
 
 class Query(NamedTuple):
-    """A query by name: ``run(db, *arguments)`` answers rows of type ``row``."""
+    """A registered query. ``run(db, *arguments)`` returns rows of type ``row``."""
 
     run: Callable[..., Sequence[Row]]
     row: type[Row]
@@ -29,14 +30,14 @@ class Query(NamedTuple):
 
 
 QUERIES: dict[str, Query] = {}
-"""Every query by its name on the local link."""
+"""All registered queries, keyed by function name."""
 
 R = TypeVar("R", bound=Row)
 Q = TypeVar("Q", bound=Callable[..., Sequence[Row]])
 
 
 def query(run: Q) -> Q:
-    """Registers a function under its name; its annotations say which row it answers and what it takes."""
+    """Register a function as a query. Its annotations define the argument and row types."""
     hints = typing.get_type_hints(run, include_extras=True)
     (row,) = typing.get_args(hints.pop("return"))
     _database, *arguments = hints.values()
@@ -44,34 +45,36 @@ def query(run: Q) -> Q:
     return run
 
 
-def rows(
-    cls: type[R], cursor: Cursor, more: Callable[[dict[str, Any]], Mapping[str, Any]] | None = None
+def fetch_rows(
+    cls: type[R], cursor: Cursor, computed_fields: Callable[[dict[str, Any]], Mapping[str, Any]] | None = None
 ) -> list[R]:
-    """Rows from a cursor whose columns have the names of the fields, in any order; others are left out.
+    """Convert a cursor's results to typed rows, decoding bools, enums and nested records.
 
-    SQLite's numbers become bools and members of enumerations, and bytes the records that they are. ``more``
-    gives the fields that SQL cannot tell, from the columns of a row.
+    Args:
+        cls: The row type. Fields are matched to columns by name, and other columns are ignored.
+        cursor: An executed SELECT. If a column name repeats, the last one wins.
+        computed_fields: Given a row's columns, returns additional or replacement values.
     """
     names = [column[0] for column in cursor.description]
-    fields = _fields(cls)
-    found = []
+    fields = _field_converters(cls)
+    rows = []
     for values in cursor:
         row = dict(zip(names, values, strict=True))
-        if more is not None:
-            row.update(more(row))
-        found.append(cls(*[row[name] if read is None else read(row[name]) for name, read in fields]))
-    return found
+        if computed_fields is not None:
+            row.update(computed_fields(row))
+        rows.append(cls(*[row[name] if convert is None else convert(row[name]) for name, convert in fields]))
+    return rows
 
 
 @cache
-def _fields(cls: type[Row]) -> tuple[tuple[str, Callable[[Any], Any] | None], ...]:
-    """The fields in their order, with what makes a value of theirs from a column, if that is needed."""
+def _field_converters(cls: type[Row]) -> tuple[tuple[str, Callable[[Any], Any] | None], ...]:
+    """Return (name, converter or None) for each field, in order."""
     struct = typing.get_origin(cls) or cls
     hints = typing.get_type_hints(struct)
-    return tuple((name, _reader(hints[name])) for name in struct.__struct_fields__)
+    return tuple((name, _converter_for(hints[name])) for name in struct.__struct_fields__)
 
 
-def _reader(hint: Any) -> Callable[[Any], Any] | None:
+def _converter_for(hint: Any) -> Callable[[Any], Any] | None:
     for kind in (hint, *typing.get_args(hint)):
         if isinstance(kind, type) and issubclass(kind, bool | Enum):
             return lambda value: None if value is None else kind(value)

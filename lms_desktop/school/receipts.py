@@ -1,7 +1,4 @@
-"""Receipts: whether one is true by a ledger of the school, and work that a restart lost, claimed by one.
-
-A claim's ``place`` is the entry's index in its lost ``epoch``.
-"""
+"""Receipt verification, and claims for submissions that were lost in disaster recovery."""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
@@ -10,80 +7,88 @@ from typing import Annotated
 
 from msgspec import Meta
 
+from lms_desktop.i18n import N_
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import require_assignment
-from lms_desktop.school.courses import in_charge, is_staff
+from lms_desktop.school.assignments import require_active_assignment
+from lms_desktop.school.courses import is_staff, teaches_student_sql
+from lms_desktop.school.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.overrides import ALLOWED, Allowances, in_sql
-from lms_desktop.school.people import Role, role_of, signing_keys
-from lms_desktop.school.queries import Row, query, rows
-from lms_desktop.school.rulebook import (
+from lms_desktop.school.overrides import ACCOMMODATIONS_CTE, Accommodations, encode_accommodations
+from lms_desktop.school.people import Role, list_signing_keys, role_of
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.rules import (
     CommandContext,
-    Done,
     PrincipalKind,
-    RuleRefusal,
-    empties,
+    RuleResult,
+    RuleViolationError,
+    column_eraser,
+    get_principal,
     insert,
-    principal,
-    refuse_any,
-    refuse_unless,
-    require_new,
+    register_tables,
+    require,
+    require_no_row,
+    require_unused_id,
     rule,
-    tables,
 )
 from lms_desktop.school.schema import (
-    EMPTIED_BOX,
-    EMPTIED_HASH,
+    ERASED_CIPHERTEXT,
+    ERASED_HASH,
     Command,
-    Content,
     ContentHash,
     Database,
+    Erasable,
     Hash,
     Number,
-    Stamp,
-    size,
+    Timestamp,
+    length_range,
 )
-from lms_desktop.school.school import epochs
 from lms_desktop.school.submissions import Submission
-from lms_desktop.translation import N_
 from lms_desktop.trust.envelope import Envelope, envelope_hash
 from lms_desktop.trust.errors import TrustError
-from lms_desktop.trust.receipts import Receipt, Ticket, is_safe, tickets_needed
+from lms_desktop.trust.receipts import (
+    Receipt,
+    StorageAttestation,
+    is_durably_replicated,
+    required_attestations,
+)
 from lms_desktop.trust.wire import WireError, decode
 
 Epoch = Annotated[int, Meta(ge=1, le=1_000_000)]
 
 
 class ReceiptClaim(Command):
-    """A student, staff for them, or a machine that kept the receipt claims work that was accepted and then
-    lost by a restart of the school.
+    """Claim a submission that was accepted and then lost in disaster recovery.
 
-    ``receipt`` is a signed `trust.receipts.Receipt`; the rest is what it says (`claim_of`): accepted at
-    ``stamp`` as entry ``index`` of ``epoch``, ``envelope`` being H(envelope).
+    Signed by the student, staff, or a machine that stored the receipt. ``receipt`` is a raw signed `Receipt`,
+    and the other fields must match it (see `claim_from_receipt`). ``envelope`` is H(envelope).
     """
 
-    receipt: Annotated[bytes, size(1, limits.RECEIPT_BYTES), Content(EMPTIED_BOX)]
+    receipt: Annotated[bytes, length_range(1, limits.MAX_RECEIPT_BYTES), Erasable(ERASED_CIPHERTEXT)]
     epoch: Epoch
     index: Number
-    stamp: Stamp
+    timestamp: Timestamp
     student: Number
     assignment: Number
-    queued_at: Stamp
+    queued_at: Timestamp
     file_commitment: ContentHash
     envelope: Hash
 
 
-def claim_of(raw: bytes) -> ReceiptClaim:
-    """The claim of a receipt. Raises WireError for one of anything but a submission."""
+def claim_from_receipt(raw: bytes) -> ReceiptClaim:
+    """Build a claim from a raw signed receipt.
+
+    Raises:
+        WireError: The receipt is malformed or is not for a submission.
+    """
     receipt = Receipt.parse(raw)
-    submission = read_submission(receipt.envelope)
+    submission = parse_submission(receipt.envelope)
     if submission is None:
         raise WireError("Only a submission's receipt can be claimed.")
     return ReceiptClaim(
         raw,
         receipt.epoch,
         receipt.index,
-        receipt.stamp,
+        receipt.timestamp,
         Envelope.parse(receipt.envelope).author,
         submission.assignment,
         submission.queued_at,
@@ -93,60 +98,65 @@ def claim_of(raw: bytes) -> ReceiptClaim:
 
 
 class ReceiptState(StrEnum):
-    """What a checked receipt amounts to."""
+    """The overall result of verifying a receipt."""
 
-    SAFE = "safe"
+    DURABLE = "durable"
     ACCEPTED = "accepted"
-    LOST = "lost"  # true, but the school went on from an earlier entry: a claim to honour
-    FALSE = "false"
+    LOST = "lost"  # valid, but the school was recovered from an earlier entry, so it can be claimed
+    INVALID = "invalid"
 
 
 @dataclass(frozen=True, slots=True)
-class Statement:
-    """One thing that the receipt says. `holds` is None where this machine cannot tell.
+class ReceiptCheck:
+    """The result of one step in verifying a receipt.
 
-    `words` are English with places for `numbers`, for whoever shows them to translate first.
+    Attributes:
+        passed: None if this machine cannot tell.
+        template: An untranslated message with placeholders for `params`.
     """
 
     name: str
-    holds: bool | None
-    words: str
-    numbers: Mapping[str, int]
+    passed: bool | None
+    template: str
+    params: Mapping[str, int]
 
     @property
     def text(self) -> str:
-        """The statement in English."""
-        return self.words.format(**self.numbers)
+        """The formatted message in English."""
+        return self.template.format(**self.params)
 
 
 @dataclass(frozen=True, slots=True)
-class CheckedReceipt:
-    """Each statement of a receipt with its truth, and what they amount to."""
+class ReceiptVerification:
+    """The overall result of verifying a receipt, and the individual checks."""
 
     state: ReceiptState
-    statements: tuple[Statement, ...]
-    keepers: tuple[int, ...]  # whose valid tickets count: not the submitting machine's
+    checks: tuple[ReceiptCheck, ...]
+    storage_nodes: tuple[int, ...]  # those with valid attestations, excluding the submitting machine
 
 
 @dataclass(frozen=True, slots=True)
 class RecordedEntry:
-    """What the verifier's ledger has at the receipt's index: an outcome code, and H(envelope)."""
+    """The verifier's own log entry at a receipt's index. `envelope` is H(envelope)."""
 
     head: bytes
-    stamp: int
+    timestamp: int
     code: int
     envelope: bytes
 
 
 @dataclass(frozen=True, slots=True)
-class LedgerFacts:
-    """What the verifier's own ledger says of what a receipt names.
+class VerificationContext:
+    """The data from the verifier's own ledger against which a receipt is checked.
 
-    `keys(principal)`: every Ed25519 key that the principal ever had, retired ones included. `machines`: every
-    machine ever enrolled. `voters`: those at the receipt's `survived` index, then those of each later
-    configuration; the signer spoke under one of them. `entry` is what the ledger has there, None where it
-    does not reach it. `epochs`: the index at which each began, the first one's first. `complete`: a majority
-    confirmed that the ledger has all that was accepted up to now.
+    Attributes:
+        keys: Returns every Ed25519 key that a principal has had, including retired ones.
+        machines: Every machine that has ever joined.
+        voters: The voters at `last_surviving_index`, then those of each later configuration. The signer must
+            be in one of them.
+        entry: The entry at the receipt's index, or None if the log is shorter.
+        epochs: The first log index of each epoch, in order.
+        complete: A majority has confirmed that this log is up to date.
     """
 
     cluster_id: bytes
@@ -157,148 +167,169 @@ class LedgerFacts:
     epochs: Sequence[int] = (1,)
     complete: bool = False
 
-    def reaches(self, epoch: int) -> bool:
-        """Whether what the ledger has not at a receipt's index in this epoch, the school has not."""
+    def is_conclusive(self, epoch: int) -> bool:
+        """Return whether this log is recent enough to confirm or refute a receipt from `epoch`."""
         return self.entry is not None or (self.complete and epoch <= len(self.epochs))
 
 
-def survived(receipt: Receipt, epochs: Sequence[int]) -> int:
-    """Return the receipt's index, or the last one of its epoch that the school still has, where it was
-    restored from a backup that ends before it; `epochs` as in `LedgerFacts`."""
-    later = epochs[receipt.epoch] if 0 < receipt.epoch < len(epochs) else receipt.index + 1
-    return min(receipt.index, later - 1)
+def last_surviving_index(receipt: Receipt, epochs: Sequence[int]) -> int:
+    """Return the receipt's log index or, if recovery discarded it, the last surviving index of its epoch.
+
+    `epochs` holds the first log index of each epoch.
+    """
+    next_epoch_start = epochs[receipt.epoch] if 0 < receipt.epoch < len(epochs) else receipt.index + 1
+    return min(receipt.index, next_epoch_start - 1)
 
 
-def read_submission(envelope: bytes) -> Submission | None:
-    """The submission in these signed bytes; None for another command or a body that breaks its schema."""
+def parse_submission(envelope: bytes) -> Submission | None:
+    """Decode the submission in a raw envelope without verifying it. Return None for anything else."""
     try:
-        read = Envelope.parse(envelope)
-        return decode(Submission, read.body) if read.kind == Submission.KIND else None
+        parsed = Envelope.parse(envelope)
+        return decode(Submission, parsed.body) if parsed.kind == Submission.KIND else None
     except TrustError:
         return None
 
 
-def check_receipt(receipt: Receipt, known: LedgerFacts, commitment: bytes | None = None) -> CheckedReceipt:
-    """Check a receipt against the verifier's own ledger, with no network.
+def verify_receipt(
+    receipt: Receipt, context: VerificationContext, commitment: bytes | None = None
+) -> ReceiptVerification:
+    """Verify a receipt offline against the verifier's own ledger.
 
-    `commitment` is what nonce and list of the files make, None where these are not known, as on a node.
+    Args:
+        receipt: The signed receipt.
+        context: Keys, voters and log data from the local ledger.
+        commitment: The `file_commitment` of the claimed files. None skips that check, as on a node.
     """
-    statements: list[Statement] = []
+    checks: list[ReceiptCheck] = []
 
-    def state(name: str, holds: bool | None, true: str, false: str, **numbers: int) -> None:
-        statements.append(Statement(name, holds, false if holds is False else true, numbers))
+    def add_check(
+        name: str, passed: bool | None, pass_message: str, fail_message: str, **params: int
+    ) -> None:
+        checks.append(ReceiptCheck(name, passed, fail_message if passed is False else pass_message, params))
 
-    state(
+    add_check(
         "school",
-        receipt.cluster_id == known.cluster_id,
-        N_("It is of this school."),
-        N_("It is of another school."),
+        receipt.cluster_id == context.cluster_id,
+        N_("The receipt was issued by this school."),
+        N_("The receipt was issued by another school."),
     )
-    submission = read_submission(receipt.envelope) if _is_signed(receipt, known) else None
-    state(
+    submission = parse_submission(receipt.envelope) if _is_signed_by_author(receipt, context) else None
+    add_check(
         "author",
         submission is not None,
-        N_("The author's key signed the submission."),
-        N_("The author did not sign this submission: it was altered."),
+        N_("The student's signature is valid."),
+        N_("The student's signature is invalid. The submission was altered."),
     )
     if commitment is not None:
-        state(
+        add_check(
             "files",
             submission is not None and submission.file_commitment == commitment,
-            N_("The submission is of exactly these files."),
-            N_("The submission is not of these files."),
+            N_("The files match the submission."),
+            N_("The files do not match the submission."),
         )
-    state(
+    add_check(
         "voter",
-        any(receipt.signer in voters for voters in known.voters)
-        and any(receipt.verify(b"", key) for key in known.keys(receipt.signer)),
-        N_("A voter of the school signed its place, its time and its holders."),
-        N_("No voter of the school signed this: its place, its time or its holders were altered."),
+        any(receipt.signer in voters for voters in context.voters)
+        and any(receipt.verify(b"", key) for key in context.keys(receipt.signer)),
+        N_("The school's signature is valid."),
+        N_("The school's signature is invalid. The receipt was altered."),
     )
-    state(
+    add_check(
         "epoch",
-        None if receipt.epoch > len(known.epochs) else receipt.epoch > 0,
-        N_("It was given in epoch {epoch} of the school.")
-        if receipt.epoch <= len(known.epochs)
-        else N_("This machine knows of no epoch {epoch} of the school."),
-        N_("It names no epoch of the school."),
+        None if receipt.epoch > len(context.epochs) else receipt.epoch > 0,
+        N_("The receipt refers to version {epoch} of the school's records.")
+        if receipt.epoch <= len(context.epochs)
+        else N_("This computer does not have version {epoch} of the school's records."),
+        N_("The receipt refers to an invalid version of the school's records."),
         epoch=receipt.epoch,
     )
-    last = survived(receipt, known.epochs)
-    stands = RecordedEntry(receipt.head, receipt.stamp, 0, envelope_hash(receipt.envelope))
-    told = known.reaches(receipt.epoch) and last == receipt.index
-    in_ledger = known.entry == stands if told else None
-    unreached = (
-        N_("This machine's ledger does not reach entry {entry} yet.")
+    last = last_surviving_index(receipt, context.epochs)
+    expected_entry = RecordedEntry(receipt.head, receipt.timestamp, 0, envelope_hash(receipt.envelope))
+    is_conclusive = context.is_conclusive(receipt.epoch) and last == receipt.index
+    in_ledger = context.entry == expected_entry if is_conclusive else None
+    inconclusive_message = (
+        N_("This computer has not synced entry {entry} yet.")
         if last == receipt.index
-        else N_("The school was restored or restarted from entry {last}, before this one: the work was lost.")
+        else N_("The submission was lost when the school was restored to an earlier point (entry {last}).")
     )
-    state(
+    add_check(
         "ledger",
         in_ledger,
-        N_("The school's ledger has it at entry {entry}, with this time.") if in_ledger else unreached,
-        N_("The school's ledger has something else at entry {entry}.")
-        if known.entry is not None
-        else N_("The school's ledger ends before entry {entry}, as a majority of its voters confirms."),
+        N_("The submission and its time match entry {entry} in the school's records.")
+        if in_ledger
+        else inconclusive_message,
+        N_("The submission does not match entry {entry} in the school's records.")
+        if context.entry is not None
+        else N_("The school's records are up to date and do not contain entry {entry}."),
         entry=receipt.index,
         last=last,
     )
     machine = submission.machine if submission is not None else 0
-    keepers, sound = _check_tickets(receipt, machine, known)
-    demanded = tickets_needed(len(known.voters[0])) if known.voters else 0
-    state(
-        "tickets",
-        sound and len(keepers) >= demanded,
-        N_("{keepers} keepers besides the author's machine signed that they hold it."),
-        N_("A keeper's ticket is false, or too few keepers hold it."),
-        keepers=len(keepers),
+    storage_nodes, all_valid = _check_attestations(receipt, machine, context)
+    required = required_attestations(len(context.voters[0])) if context.voters else 0
+    add_check(
+        "attestations",
+        all_valid and len(storage_nodes) >= required,
+        N_("Copies confirmed on other storage computers: {storage_nodes}."),
+        N_("A storage confirmation is invalid, or too few copies were stored."),
+        storage_nodes=len(storage_nodes),
     )
-    if any(statement.holds is False for statement in statements):
-        amounts_to = ReceiptState.FALSE
+    if any(check.passed is False for check in checks):
+        state = ReceiptState.INVALID
     elif last < receipt.index:
-        amounts_to = ReceiptState.LOST
+        state = ReceiptState.LOST
     elif any(
-        is_safe(len(voters), keepers, (set(receipt.voters) & set(voters)) - {machine})
-        for voters in known.voters
+        is_durably_replicated(len(voters), storage_nodes, (set(receipt.voters) & set(voters)) - {machine})
+        for voters in context.voters
         if receipt.signer in voters
     ):
-        amounts_to = ReceiptState.SAFE
+        state = ReceiptState.DURABLE
     else:
-        amounts_to = ReceiptState.ACCEPTED
-    return CheckedReceipt(amounts_to, tuple(statements), keepers)
+        state = ReceiptState.ACCEPTED
+    return ReceiptVerification(state, tuple(checks), storage_nodes)
 
 
-def _is_signed(receipt: Receipt, known: LedgerFacts) -> bool:
-    """Whether the author's key signed the envelope."""
+def _is_signed_by_author(receipt: Receipt, context: VerificationContext) -> bool:
     try:
         envelope = Envelope.parse(receipt.envelope)
     except WireError:
         return False
-    return any(envelope.verify(receipt.cluster_id, key) for key in known.keys(envelope.author))
+    return any(envelope.verify(receipt.cluster_id, key) for key in context.keys(envelope.author))
 
 
-def _check_tickets(receipt: Receipt, machine: int, known: LedgerFacts) -> tuple[tuple[int, ...], bool]:
-    """The keepers besides the submitting machine whose tickets are right, and whether all tickets are."""
+def _check_attestations(
+    receipt: Receipt, machine: int, context: VerificationContext
+) -> tuple[tuple[int, ...], bool]:
+    """Return (attesting storage nodes other than `machine`, whether every attestation is valid)."""
     scope = receipt.cluster_id + envelope_hash(receipt.envelope)
-    keepers: set[int] = set()
-    for raw in receipt.tickets:
+    storage_nodes: set[int] = set()
+    for raw in receipt.attestations:
         try:
-            ticket = Ticket.parse(raw)
+            attestation = StorageAttestation.parse(raw)
         except WireError:
             return (), False
-        keys = known.keys(ticket.keeper) if ticket.keeper in known.machines else ()
-        if not any(ticket.verify(scope, key) for key in keys):
+        keys = context.keys(attestation.storage_node) if attestation.storage_node in context.machines else ()
+        if not any(attestation.verify(scope, key) for key in keys):
             return (), False
-        keepers.add(ticket.keeper)
-    return tuple(sorted(keepers - {machine})), True
+        storage_nodes.add(attestation.storage_node)
+    return tuple(sorted(storage_nodes - {machine})), True
 
 
-tables("""
+register_tables("""
 CREATE TABLE IF NOT EXISTS school_claims (
-    claim INTEGER PRIMARY KEY, epoch INTEGER NOT NULL, place INTEGER NOT NULL, accepted INTEGER NOT NULL,
-    student INTEGER NOT NULL, assignment INTEGER NOT NULL, queued_at INTEGER NOT NULL,
-    file_commitment BLOB NOT NULL, envelope BLOB NOT NULL UNIQUE, author INTEGER NOT NULL,
-    stamp INTEGER NOT NULL, position INTEGER NOT NULL);
+    claim INTEGER PRIMARY KEY,
+    epoch INTEGER NOT NULL,
+    lost_index INTEGER NOT NULL,
+    accepted INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    assignment INTEGER NOT NULL,
+    queued_at INTEGER NOT NULL,
+    file_commitment BLOB NOT NULL,
+    envelope BLOB NOT NULL UNIQUE,
+    author INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    position INTEGER NOT NULL
+);
 CREATE INDEX IF NOT EXISTS school_claims_assignment ON school_claims (assignment, student);
 """)
 
@@ -306,44 +337,44 @@ CREATE INDEX IF NOT EXISTS school_claims_assignment ON school_claims (assignment
 @rule(
     ReceiptClaim,
     166,
-    N_("{who} tried to claim lost work by a receipt."),
-    N_("{who} claimed by a receipt the lost work of {person} for “{subject}” in “{course}”."),
+    N_("{who} tried to claim a lost submission."),
+    N_("{who} used a receipt to claim a lost submission by {person} for “{subject}” in “{course}”."),
     signers=(PrincipalKind.PERSON, PrincipalKind.MACHINE),
-    erase=empties("school_claims", file_commitment=EMPTIED_HASH),
+    erase=column_eraser("school_claims", file_commitment=ERASED_HASH),
 )
-def _receipt_claim(db: Database, command: ReceiptClaim, ctx: CommandContext) -> Done:
-    assignment = require_assignment(db, command.assignment)
-    signer = ctx.signer or principal(db, ctx.author)
+def _apply_receipt_claim(db: Database, command: ReceiptClaim, ctx: CommandContext) -> RuleResult:
+    assignment = require_active_assignment(db, command.assignment)
+    signer = ctx.signer or get_principal(db, ctx.author)
     allowed = (
         (signer is not None and signer.kind is PrincipalKind.MACHINE)
         or ctx.author == command.student
         or is_staff(db, assignment.course, ctx.author)
         or role_of(db, ctx.author) is Role.ADMINISTRATOR
     )
-    refuse_unless(allowed, Outcome.NOT_YOURS)
-    refuse_any(
+    require(allowed, Outcome.NOT_OWNER)
+    require_no_row(
         db, Outcome.ALREADY_EXISTS, "SELECT 1 FROM school_claims WHERE envelope = ?", (command.envelope,)
     )
     if not ctx.erased:
-        _check_receipt(db, command, ctx)
-    claim = require_new(db, "school_claims", "claim", ctx)
+        _validate_claim(db, command, ctx)
+    claim = require_unused_id(db, "school_claims", "claim", ctx)
     insert(
         db,
         "school_claims",
         claim=claim,
         epoch=command.epoch,
-        place=command.index,
-        accepted=command.stamp,
+        lost_index=command.index,
+        accepted=command.timestamp,
         student=command.student,
         assignment=command.assignment,
         queued_at=command.queued_at,
         file_commitment=command.file_commitment,
         envelope=command.envelope,
         author=ctx.author,
-        stamp=ctx.stamp,
+        timestamp=ctx.timestamp,
         position=ctx.index,
     )
-    return assignment.done(
+    return assignment.rule_result(
         (claim, command.student, command.assignment),
         Changes.SUBMISSIONS | Changes.PROGRESS,
         person=command.student,
@@ -351,54 +382,59 @@ def _receipt_claim(db: Database, command: ReceiptClaim, ctx: CommandContext) -> 
 
 
 def needs_claim(db: Database, claim: ReceiptClaim) -> bool | None:
-    """Whether this work was lost, and nobody has claimed it; None where its assignment is not there."""
-    begun = [row.position for row in epochs(db)]
-    was_lost = claim.epoch < len(begun) and claim.index >= begun[claim.epoch]
+    """Return whether a submission was lost and is unclaimed, or None if its assignment is missing too."""
+    epoch_starts = [row.position for row in list_epochs(db)]
+    was_lost = claim.epoch < len(epoch_starts) and claim.index >= epoch_starts[claim.epoch]
     sql = "SELECT 1 FROM school_claims WHERE envelope = ?"
     if not was_lost or db.execute(sql, (claim.envelope,)).fetchone():
         return False
-    known = "SELECT 1 FROM school_assignments WHERE assignment = ?"
-    return True if db.execute(known, (claim.assignment,)).fetchone() else None
+    assignment_sql = "SELECT 1 FROM school_assignments WHERE assignment = ?"
+    return True if db.execute(assignment_sql, (claim.assignment,)).fetchone() else None
 
 
-def _check_receipt(db: Database, command: ReceiptClaim, ctx: CommandContext) -> None:
-    """Refuses a receipt that is false, says something else, or is of work that the school still has."""
-    begun = [row.position for row in epochs(db)]
-    refuse_unless(ctx.log is not None and command.epoch < len(begun), Outcome.NOT_LOST)
+def _validate_claim(db: Database, command: ReceiptClaim, ctx: CommandContext) -> None:
+    """Reject a receipt that is invalid, does not match the claim, or is for a submission that survived."""
+    epoch_starts = [row.position for row in list_epochs(db)]
+    require(ctx.log is not None and command.epoch < len(epoch_starts), Outcome.NOT_LOST)
     assert ctx.log is not None
-    last = begun[command.epoch] - 1
-    refuse_unless(command.index > last, Outcome.NOT_LOST)
-    known = LedgerFacts(
+    last = epoch_starts[command.epoch] - 1
+    require(command.index > last, Outcome.NOT_LOST)
+    context = VerificationContext(
         ctx.cluster_id,
-        lambda principal: [row.public for row in signing_keys(db, principal)],
+        lambda principal: [row.public for row in list_signing_keys(db, principal)],
         {machine for (machine,) in db.execute("SELECT machine FROM school_machines")},
         ctx.log.voters_since(last),
         None,
-        begun,
+        epoch_starts,
     )
     try:
-        refuse_unless(claim_of(command.receipt) == command, Outcome.FALSE_RECEIPT)
-        checked = check_receipt(Receipt.parse(command.receipt), known)
+        require(claim_from_receipt(command.receipt) == command, Outcome.INVALID_RECEIPT)
+        checked = verify_receipt(Receipt.parse(command.receipt), context)
     except WireError as error:
-        raise RuleRefusal(Outcome.FALSE_RECEIPT) from error
-    refuse_unless(checked.state is ReceiptState.LOST, Outcome.FALSE_RECEIPT)
+        raise RuleViolationError(Outcome.INVALID_RECEIPT) from error
+    require(checked.state is ReceiptState.LOST, Outcome.INVALID_RECEIPT)
 
 
 class ClaimRow(Row):
-    """Work that the school lost, claimed by its receipt: accepted at ``accepted`` as entry ``place`` of
-    ``epoch``. ``again`` is the submission of the same file since, if any."""
+    """A claim for a lost submission.
+
+    Attributes:
+        lost_index: The submission's log index in the abandoned part of `epoch`.
+        accepted: When it was originally accepted.
+        resubmission: The ID of a later submission of the same files, if any.
+    """
 
     claim: int
     epoch: int
-    place: int
+    lost_index: int
     accepted: int
     student: int
     name: str
-    again: int | None
+    resubmission: int | None
 
 
-class ClaimedRow(Row):
-    """An assignment with claims of lost work that wait for its staff, the last since ``newest``."""
+class PendingClaimsRow(Row):
+    """An assignment with claims awaiting staff. ``newest`` is the time of the latest claim."""
 
     course: int
     course_title: str
@@ -412,21 +448,23 @@ _CLAIMS = """
 SELECT w.*, p.name,
     (SELECT s.submission FROM school_submissions s WHERE s.assignment = w.assignment
         AND s.student = w.student AND s.file_commitment = w.file_commitment
-        ORDER BY s.position LIMIT 1) AS again
+        ORDER BY s.position LIMIT 1) AS resubmission
 FROM school_claims w JOIN school_people p ON p.person = w.student
 """
 
 
 @query
-def claims(db: Database, assignment: int) -> list[ClaimRow]:
-    """The claims for an assignment, in the order in which they came."""
-    return rows(ClaimRow, db.execute(_CLAIMS + "WHERE w.assignment = ? ORDER BY w.position", (assignment,)))
+def list_claims(db: Database, assignment: int) -> list[ClaimRow]:
+    """Return the lost-submission claims for an assignment, oldest first."""
+    return fetch_rows(
+        ClaimRow, db.execute(_CLAIMS + "WHERE w.assignment = ? ORDER BY w.position", (assignment,))
+    )
 
 
 @query
-def student_claims(db: Database, assignment: int, student: int) -> list[ClaimRow]:
-    """One student's claims for an assignment, in the order in which they came."""
-    return rows(
+def list_student_claims(db: Database, assignment: int, student: int) -> list[ClaimRow]:
+    """Return one student's lost-submission claims for an assignment, oldest first."""
+    return fetch_rows(
         ClaimRow,
         db.execute(
             _CLAIMS + "WHERE w.assignment = ? AND w.student = ? ORDER BY w.position", (assignment, student)
@@ -435,15 +473,19 @@ def student_claims(db: Database, assignment: int, student: int) -> list[ClaimRow
 
 
 @query
-def claimed(db: Database, person: int, allowances: Allowances = ()) -> list[ClaimedRow]:
-    """The assignments of the courses that a person teaches with claims of students who have had no grade
-    since, and are not excused."""
-    return rows(
-        ClaimedRow,
+def list_pending_claims(
+    db: Database, person: int, accommodations: Accommodations = ()
+) -> list[PendingClaimsRow]:
+    """Return the assignments that a person teaches with pending lost-submission claims.
+
+    A claim is pending until the student is graded after it or is exempt.
+    """
+    return fetch_rows(
+        PendingClaimsRow,
         db.execute(
-            f"""{ALLOWED}
+            f"""{ACCOMMODATIONS_CTE}
             SELECT c.course, k.title AS course_title, a.assignment, r.title, count(*) AS claims,
-                max(w.stamp) AS newest
+                max(w.timestamp) AS newest
             FROM school_staff f
             JOIN school_courses c ON c.course = f.course AND NOT c.archived
             JOIN school_revisions k ON k.revision = c.revision
@@ -451,13 +493,13 @@ def claimed(db: Database, person: int, allowances: Allowances = ()) -> list[Clai
             JOIN school_revisions r ON r.revision = a.revision
             JOIN school_claims w ON w.assignment = a.assignment
             JOIN school_enrolments e ON e.course = c.course AND e.student = w.student AND e.active
-            LEFT JOIN school_standings t ON t.student = w.student AND t.assignment = w.assignment
-            LEFT JOIN allowances u ON u.student = w.student AND u.assignment = w.assignment
+            LEFT JOIN school_submission_status t ON t.student = w.student AND t.assignment = w.assignment
+            LEFT JOIN accommodations u ON u.student = w.student AND u.assignment = w.assignment
             LEFT JOIN school_grades g ON g.grade = t.grade
-            WHERE f.person = ? AND {in_charge("w.student")}
-                AND NOT coalesce(u.excused, 0) AND coalesce(g.position, 0) < w.position
+            WHERE f.person = ? AND {teaches_student_sql("w.student")}
+                AND NOT coalesce(u.exempt, 0) AND coalesce(g.position, 0) < w.position
             GROUP BY a.assignment ORDER BY a.position
             """,
-            (in_sql(allowances), person),
+            (encode_accommodations(accommodations), person),
         ),
     )

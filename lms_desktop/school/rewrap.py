@@ -1,145 +1,155 @@
-"""What staff of a course seal anew: to a person's present keys, and to the group that a student is in."""
+"""Rewrapping item keys after a student gets new keys or moves to another group."""
 
 from typing import Annotated, NamedTuple
 
 import msgspec
 
+from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses import require_staff
+from lms_desktop.school.encrypted_items import EncryptedRow, WrappedKey
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people import InvitationState, Role
-from lms_desktop.school.queries import Row, query, rows
-from lms_desktop.school.rulebook import CommandContext, Done, RuleRefusal, find, refuse_unless, rule
-from lms_desktop.school.schema import Command, Database, Number, Numbers, size
-from lms_desktop.school.sealed import SealedRow, Slot
-from lms_desktop.translation import N_
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.rules import (
+    CommandContext,
+    RuleResult,
+    RuleViolationError,
+    require,
+    require_row,
+    rule,
+)
+from lms_desktop.school.schema import Command, Database, Number, Numbers, length_range
 from lms_desktop.trust.wire import Record
 
 
-class ItemSlot(Record):
-    """A new student slot of one sealed item, named by its reference."""
+class ItemWrappedKey(Record):
+    """A newly wrapped key for the encrypted item with the ID ``item``."""
 
     item: Number
-    slot: Slot
+    wrapped_key: WrappedKey
 
 
-class SlotsRewrap(Command):
-    """Staff of a course seal the item keys of a person's earlier items to the person's present key, after a
-    lost passphrase. All or none; what is sealed to the present key already stays as it is."""
+class StudentRewrap(Command):
+    """Atomically rewrap a person's item keys for their current key after a passphrase reset (course staff).
+
+    Items that are already wrapped for that key are unchanged.
+    """
 
     course: Number
     student: Number
-    slots: Annotated[tuple[ItemSlot, ...], size(1, limits.SLOTS_AT_ONCE)]
+    wrapped_keys: Annotated[tuple[ItemWrappedKey, ...], length_range(1, limits.MAX_REWRAPS_PER_COMMAND)]
 
 
 class GroupRewrap(Command):
-    """Staff of a course seal the item keys of a student's earlier items to the key of a group: its assistants
-    then open them too. All or none."""
+    """Atomically rewrap a student's item keys for their group's teaching assistants (course staff)."""
 
     course: Number
     student: Number
     group: Number
-    slots: Annotated[tuple[ItemSlot, ...], size(1, limits.SLOTS_AT_ONCE)]
+    wrapped_keys: Annotated[tuple[ItemWrappedKey, ...], length_range(1, limits.MAX_REWRAPS_PER_COMMAND)]
 
 
-class _Kind(NamedTuple):
-    """A kind of item that is sealed for one person; ``owner`` selects whose it is, in which course, and the
-    key that its slot was made for."""
+class _ItemTable(NamedTuple):
+    """A table of per-student encrypted items. ``owner_sql`` selects (student, course, key generation)."""
 
     table: str
-    key: str
-    owner: str
+    id_column: str
+    owner_sql: str
     changes: Changes
 
 
-_OF_ASSIGNMENT = (
+_OWNER_VIA_ASSIGNMENT = (
     "SELECT i.student, a.course, i.student_key FROM {table} i "
     "JOIN school_assignments a ON a.assignment = i.assignment WHERE i.{key} = ?"
 )
-_OF_AUTHOR = "SELECT i.author, i.course, i.student_key FROM {table} i WHERE i.{key} = ?"
-_OF_ASKER = (
+_OWNER_IS_AUTHOR = "SELECT i.author, i.course, i.student_key FROM {table} i WHERE i.{key} = ?"
+_OWNER_VIA_THREAD = (
     "SELECT q.author, q.course, i.student_key FROM {table} i "
-    "JOIN school_questions q ON q.question = i.question WHERE i.{key} = ?"
+    "JOIN school_threads q ON q.question = i.question WHERE i.{key} = ?"
 )
-_KINDS = (
-    _Kind("school_submissions", "submission", _OF_ASSIGNMENT, Changes.SUBMISSIONS),
-    _Kind("school_grades", "grade", _OF_ASSIGNMENT, Changes.GRADES),
-    _Kind("school_exchanges", "exchange", _OF_AUTHOR, Changes.TUTOR),
-    _Kind("school_questions", "question", _OF_AUTHOR, Changes.QUESTIONS),
-    _Kind("school_posts", "post", _OF_ASKER, Changes.QUESTIONS),
+_ITEM_TABLES = (
+    _ItemTable("school_submissions", "submission", _OWNER_VIA_ASSIGNMENT, Changes.SUBMISSIONS),
+    _ItemTable("school_grades", "grade", _OWNER_VIA_ASSIGNMENT, Changes.GRADES),
+    _ItemTable("school_exchanges", "exchange", _OWNER_IS_AUTHOR, Changes.TUTOR),
+    _ItemTable("school_threads", "question", _OWNER_IS_AUTHOR, Changes.DISCUSSIONS),
+    _ItemTable("school_posts", "post", _OWNER_VIA_THREAD, Changes.DISCUSSIONS),
 )
 
 
-def _find(db: Database, item: int, person: int, course: int) -> tuple[_Kind, int | None]:
-    """What a person's item in a course is, and the key of theirs that it is sealed to, if to any. Refuses an
-    item of somebody else, or of another course."""
-    for kind in _KINDS:
-        row = db.execute(kind.owner.format(table=kind.table, key=kind.key), (item,)).fetchone()
+def _require_item(db: Database, item: int, person: int, course: int) -> tuple[_ItemTable, int | None]:
+    """Return an item's table and student key generation. Reject another person's or course's item."""
+    for kind in _ITEM_TABLES:
+        row = db.execute(kind.owner_sql.format(table=kind.table, key=kind.id_column), (item,)).fetchone()
         if row is not None and row[:2] == (person, course):
             return kind, row[2]
-    raise RuleRefusal(Outcome.UNKNOWN_ITEM)
+    raise RuleViolationError(Outcome.UNKNOWN_ITEM)
 
 
 @rule(
-    SlotsRewrap,
+    StudentRewrap,
     8,
-    N_("{who} tried to hand earlier work to a person's new keys."),
-    N_("{who} handed {items} in “{course}” to the new keys of {person}."),
+    N_("{who} tried to restore a person's access to their earlier work."),
+    N_("{who} restored access to {items} in “{course}” for {person}."),
 )
-def _slots_rewrap(db: Database, command: SlotsRewrap, ctx: CommandContext) -> Done:
-    """Of archived courses too: what a student has there they
-    may read."""
+def _apply_student_rewrap(db: Database, command: StudentRewrap, ctx: CommandContext) -> RuleResult:
+    """Rewrap the keys, even in an archived course, where students can still read their work."""
     require_staff(db, command.course, ctx)
-    row = find(
+    row = require_row(
         db, Outcome.UNKNOWN_PERSON, "SELECT key FROM school_people WHERE person = ?", (command.student,)
     )
-    items = tuple(each.item for each in command.slots)
-    refuse_unless(len(set(items)) == len(items), Outcome.DUPLICATE)
-    renewed = []
-    for each in command.slots:
-        refuse_unless(each.slot.key == row[0], Outcome.WRONG_KEY)
-        kind, key = _find(db, each.item, command.student, command.course)
+    items = tuple(entry.item for entry in command.wrapped_keys)
+    require(len(set(items)) == len(items), Outcome.DUPLICATE)
+    rewrapped = []
+    for entry in command.wrapped_keys:
+        require(entry.wrapped_key.key == row[0], Outcome.WRONG_KEY)
+        kind, key = _require_item(db, entry.item, command.student, command.course)
         if key is None:
-            raise RuleRefusal(Outcome.NOT_RELEASED)
-        if key < each.slot.key:
-            renewed.append((kind, each))
+            raise RuleViolationError(Outcome.NOT_RELEASED)
+        if key < entry.wrapped_key.key:
+            rewrapped.append((kind, entry))
     changes = Changes.NOTHING
-    for kind, each in renewed:
+    for kind, entry in rewrapped:
         db.execute(
-            f"UPDATE {kind.table} SET student_key = ?, student_box = ? WHERE {kind.key} = ?",
-            (each.slot.key, each.slot.box, each.item),
+            f"UPDATE {kind.table} SET student_key = ?, student_wrapped_key = ? WHERE {kind.id_column} = ?",
+            (entry.wrapped_key.key, entry.wrapped_key.ciphertext, entry.item),
         )
         changes |= kind.changes
-    return Done(
-        (command.course, command.student, tuple(each.item for _, each in renewed)),
+    return RuleResult(
+        (command.course, command.student, tuple(entry.item for _, entry in rewrapped)),
         changes,
         course=command.course,
         person=command.student,
-        count=len(renewed),
+        count=len(rewrapped),
     )
 
 
 @rule(
     GroupRewrap,
     9,
-    N_("{who} tried to hand earlier work to the assistants of a group."),
-    N_("{who} handed {items} of {person} in “{course}” to the assistants of their group."),
+    N_("{who} tried to share earlier work with a group's teaching assistants."),
+    N_("{who} shared {items} from {person} in “{course}” with their teaching assistants."),
 )
-def _group_rewrap(db: Database, command: GroupRewrap, ctx: CommandContext) -> Done:
+def _apply_group_rewrap(db: Database, command: GroupRewrap, ctx: CommandContext) -> RuleResult:
     require_staff(db, command.course, ctx)
     sql = 'SELECT generation FROM school_groups WHERE "group" = ? AND course = ?'
-    (generation,) = find(db, Outcome.UNKNOWN_GROUP, sql, (command.group, command.course))
-    refuse_unless(all(each.slot.key <= generation for each in command.slots), Outcome.WRONG_GENERATION)
-    kinds = [_find(db, each.item, command.student, command.course)[0] for each in command.slots]
+    (generation,) = require_row(db, Outcome.UNKNOWN_GROUP, sql, (command.group, command.course))
+    require(
+        all(entry.wrapped_key.key <= generation for entry in command.wrapped_keys), Outcome.WRONG_GENERATION
+    )
+    kinds = [
+        _require_item(db, entry.item, command.student, command.course)[0] for entry in command.wrapped_keys
+    ]
     changes = Changes.NOTHING
-    for kind, each in zip(kinds, command.slots, strict=True):
+    for kind, entry in zip(kinds, command.wrapped_keys, strict=True):
         db.execute(
-            f"UPDATE {kind.table} SET staff_group = ?, staff_key = ?, staff_box = ? WHERE {kind.key} = ?",
-            (command.group, each.slot.key, each.slot.box, each.item),
+            f"UPDATE {kind.table} SET staff_group = ?, staff_key = ?, staff_wrapped_key = ? "
+            f"WHERE {kind.id_column} = ?",
+            (command.group, entry.wrapped_key.key, entry.wrapped_key.ciphertext, entry.item),
         )
         changes |= kind.changes
-    return Done(
-        (command.course, command.student, command.group, tuple(each.item for each in command.slots)),
+    return RuleResult(
+        (command.course, command.student, command.group, tuple(entry.item for entry in command.wrapped_keys)),
         changes,
         course=command.course,
         person=command.student,
@@ -147,19 +157,25 @@ def _group_rewrap(db: Database, command: GroupRewrap, ctx: CommandContext) -> Do
     )
 
 
-class StaleItemRow(SealedRow):
-    """A sealed item with a slot that was made for another key than now counts; ``item`` is its reference,
-    ``kind`` the type of its context. ``box`` is empty: only the item's key is sealed anew."""
+class StaleItemRow(EncryptedRow):
+    """An item whose key is wrapped for an outdated recipient key.
+
+    ``kind`` is the type in its encryption context. ``ciphertext`` is empty, because only the key is
+    rewrapped.
+    """
 
     item: int
     kind: str
 
 
 class StaleStudentRow(Row):
-    """A person with keys, and how many of their items in a course are sealed to earlier ones.
+    """A person whose items in a course are wrapped for their previous keys.
 
-    ``key`` counts the present keys; ``inviter`` made the slip that they came from, at ``invited``, and is
-    ``vouched`` for where that is an administrator or somebody of the course's present staff.
+    Attributes:
+        items: The number of such items.
+        key: The generation of their current keys.
+        inviter: Who issued the invitation that produced those keys, at the time `invited`.
+        is_inviter_trusted: The inviter is an administrator or on the course's current staff.
     """
 
     student: int
@@ -169,12 +185,11 @@ class StaleStudentRow(Row):
     inviter: int
     inviter_name: str
     invited: int
-    vouched: bool
+    is_inviter_trusted: bool
 
 
-class GroupedRow(Row):
-    """A student of a group, with the group's newest key, and how many of the student's items in the course
-    are not sealed to that group: its assistants cannot open them."""
+class GroupedStudentRow(Row):
+    """A student with their group's current key, and the number of ``items`` not yet wrapped for it."""
 
     student: int
     name: str
@@ -184,13 +199,13 @@ class GroupedRow(Row):
     items: int
 
 
-class AwaitedRow(Row):
-    """How many of a student's items in a course wait for one of its staff, by name."""
+class PendingRewrapRow(Row):
+    """The number of a student's items in a course that await rewrapping, and the staff who can do it."""
 
     course: int
     title: str
     items: int
-    staff: Annotated[tuple[str, ...], size(0, limits.STAFF)]
+    staff: Annotated[tuple[str, ...], length_range(0, limits.MAX_STAFF)]
 
 
 _FROM_ASSIGNMENTS = (
@@ -198,96 +213,96 @@ _FROM_ASSIGNMENTS = (
     "WHERE o.course = {course}"
 )
 _FROM_AUTHOR = "{table} i WHERE i.author = {student} AND i.course = {course}"
-_FROM_ASKER = (
-    "school_questions o CROSS JOIN school_posts i ON i.question = o.question "
+_FROM_THREADS = (
+    "school_threads o CROSS JOIN school_posts i ON i.question = o.question "
     "WHERE o.author = {student} AND o.course = {course}"
 )
-_STALE = (
+_ITEM_SOURCES = (
     ("submission", "school_submissions", "i.assignment", _FROM_ASSIGNMENTS),
     ("grade", "school_grades", "i.assignment", _FROM_ASSIGNMENTS),
     ("exchange", "school_exchanges", "i.assignment", _FROM_AUTHOR),
-    ("question", "school_questions", "i.assignment", _FROM_AUTHOR),
-    ("post", "school_posts", "o.assignment", _FROM_ASKER),
+    ("question", "school_threads", "i.assignment", _FROM_AUTHOR),
+    ("post", "school_posts", "o.assignment", _FROM_THREADS),
 )
-"""Each kind that is sealed for one person: its context's type, its table, the assignment of its context (0:
-the course itself), and where the items of a student in a course are."""
+"""For each item type: its context type, table, context assignment column, and FROM clause."""
 
 
-def _each(columns: str, course: str, student: str, which: str) -> list[str]:
-    """A SELECT for each kind, of the items of which ``which`` is true; arguments are SQL."""
+def _select_per_table(columns: str, course: str, student: str, condition: str) -> list[str]:
+    """Return one SELECT per item table for the items that match `condition`. Arguments are SQL."""
     selects = []
-    for kind, table, assignment, source in _STALE:
-        found = source.format(table=table, course=course, student=student)
+    for kind, table, assignment, source in _ITEM_SOURCES:
+        from_clause = source.format(table=table, course=course, student=student)
         names = columns.format(kind=kind, assignment=assignment)
-        selects.append(f"SELECT {names} FROM {found} AND {which}")
+        selects.append(f"SELECT {names} FROM {from_clause} AND {condition}")
     return selects
 
 
-def _stale(key: str) -> str:
-    """SQL for whether an item is sealed to a student's key before ``key``, and not erased."""
-    return f"i.student_key < {key} AND i.student_box <> x'00'"
+def _is_stale_sql(key: str) -> str:
+    """Return an SQL condition: the item is unerased and wrapped for a key generation before `key`."""
+    return f"i.student_key < {key} AND i.student_wrapped_key <> x'00'"
 
 
-def _outside(group: str) -> str:
-    """SQL for whether an item is not sealed to a group, and not erased."""
-    return f"i.staff_group IS NOT {group} AND i.staff_box <> x'00'"
+def _is_outside_group_sql(group: str) -> str:
+    """Return an SQL condition: the item is unerased and not wrapped for `group`."""
+    return f"i.staff_group IS NOT {group} AND i.staff_wrapped_key <> x'00'"
 
 
-def _count(course: str, student: str, which: str) -> str:
-    """SQL for the number of the items of which ``which`` is true."""
-    return " + ".join(f"({select})" for select in _each("count(*)", course, student, which))
+def _count_sql(course: str, student: str, condition: str) -> str:
+    """Return an SQL expression that counts the items matching `condition`."""
+    return " + ".join(f"({select})" for select in _select_per_table("count(*)", course, student, condition))
 
 
 _COLUMNS = (
-    ":course AS course, {assignment} AS assignment, i.author, i.lane, i.seq, i.stamp, x'' AS box, "
-    "i.commitment, "
-    "i.staff_key, i.staff_box, i.student_key, i.student_box, i.staff_group, i.{kind} AS item, "
-    "'{kind}' AS kind, i.position"
+    ":course AS course, {assignment} AS assignment, i.author, i.client_session, i.seq, i.timestamp, "
+    "x'' AS ciphertext, i.commitment, i.staff_key, i.staff_wrapped_key, i.student_key, "
+    "i.student_wrapped_key, i.staff_group, i.{kind} AS item, '{kind}' AS kind, i.position"
 )
 
 
 @query
-def stale_items(db: Database, course: int, student: int) -> list[StaleItemRow]:
-    """A person's items in a course that are sealed to an earlier key of theirs, the newest first."""
+def list_stale_items(db: Database, course: int, student: int) -> list[StaleItemRow]:
+    """Return a student's items in a course that are wrapped for one of their old keys, newest first."""
     key = "(SELECT p.key FROM school_people p WHERE p.person = :student)"
-    sql = " UNION ALL ".join(_each(_COLUMNS, ":course", ":student", _stale(key)))
-    found = db.execute(f"{sql} ORDER BY 16 DESC", {"course": course, "student": student})
-    return rows(StaleItemRow, found)
+    sql = " UNION ALL ".join(_select_per_table(_COLUMNS, ":course", ":student", _is_stale_sql(key)))
+    cursor = db.execute(f"{sql} ORDER BY 16 DESC", {"course": course, "student": student})
+    return fetch_rows(StaleItemRow, cursor)
 
 
 @query
-def ungrouped_items(db: Database, course: int, student: int, group: int) -> list[StaleItemRow]:
-    """A student's items in a course that are not sealed to a group, the newest first."""
-    sql = " UNION ALL ".join(_each(_COLUMNS, ":course", ":student", _outside(":group")))
-    found = db.execute(f"{sql} ORDER BY 16 DESC", {"course": course, "student": student, "group": group})
-    return rows(StaleItemRow, found)
+def list_items_outside_group(db: Database, course: int, student: int, group: int) -> list[StaleItemRow]:
+    """Return a student's items in a course that are not wrapped for `group`, newest first."""
+    sql = " UNION ALL ".join(
+        _select_per_table(_COLUMNS, ":course", ":student", _is_outside_group_sql(":group"))
+    )
+    cursor = db.execute(f"{sql} ORDER BY 16 DESC", {"course": course, "student": student, "group": group})
+    return fetch_rows(StaleItemRow, cursor)
 
 
 _GROUPED = f"""
 SELECT p.person AS student, p.name, g."group", g.generation, k.public,
-    {_count(":course", "e.student", _outside('g."group"'))} AS items
+    {_count_sql(":course", "e.student", _is_outside_group_sql('g."group"'))} AS items
 FROM school_enrolments e
 CROSS JOIN school_groups g ON g."group" = e."group"
-JOIN school_generations k ON k.owner = g."group" AND k.generation = g.generation
+JOIN school_key_generations k ON k.owner = g."group" AND k.generation = g.generation
 JOIN school_people p ON p.person = e.student
 WHERE e.course = :course AND e."group" <> 0 ORDER BY p.name, p.person
 """
 
 
 @query
-def grouped_students(db: Database, course: int) -> list[GroupedRow]:
-    """The students of a course who are in a group, by name."""
-    return rows(GroupedRow, db.execute(_GROUPED, {"course": course}))
+def list_grouped_students(db: Database, course: int) -> list[GroupedStudentRow]:
+    """Return a course's students who are in a group, sorted by name."""
+    return fetch_rows(GroupedStudentRow, db.execute(_GROUPED, {"course": course}))
 
 
 _KEY_HOLDERS = f"""
-SELECT p.person AS student, p.name, {_count(":course", "p.person", _stale("p.key"))} AS items, p.key,
-    v.author AS inviter, a.name AS inviter_name, v.stamp AS invited,
+SELECT p.person AS student, p.name, {_count_sql(":course", "p.person", _is_stale_sql("p.key"))} AS items,
+    p.key, v.author AS inviter, a.name AS inviter_name, v.timestamp AS invited,
     a.role = {Role.ADMINISTRATOR:d} OR EXISTS (SELECT 1 FROM school_staff s
-        WHERE s.course = :course AND s.person = v.author AND s."group" = 0) AS vouched
+        WHERE s.course = :course AND s.person = v.author AND s."group" = 0) AS is_inviter_trusted
 FROM (
     SELECT e.student AS person FROM school_enrolments e WHERE e.course = :course
-    UNION SELECT l.person FROM school_staff_slots l WHERE l.owner = :course
+    UNION SELECT l.person FROM school_staff_wrapped_keys l WHERE l.owner = :course
 ) m CROSS JOIN school_people p ON p.person = m.person
 JOIN school_invitations v ON v.invitation = (
     SELECT max(i.invitation) FROM school_invitations i
@@ -298,16 +313,18 @@ WHERE p.key > 1 OR p.person IN (SELECT value FROM json_each(:others)) ORDER BY p
 
 
 @query
-def stale_students(db: Database, course: int, others: Numbers = ()) -> list[StaleStudentRow]:
-    """Who is or was in a course and has items there that are sealed to earlier keys, by name; and those of
-    the ``others`` who are or were in it and have keys."""
-    given = {"course": course, "others": msgspec.json.encode(others).decode()}
-    found = rows(StaleStudentRow, db.execute(_KEY_HOLDERS, given))
-    return [row for row in found if row.items or row.student in others]
+def list_stale_students(db: Database, course: int, others: Numbers = ()) -> list[StaleStudentRow]:
+    """Return current and former course members with items wrapped for old keys, sorted by name.
+
+    Members listed in `others` are included even without such items, provided that they have keys.
+    """
+    params = {"course": course, "others": msgspec.json.encode(others).decode()}
+    students = fetch_rows(StaleStudentRow, db.execute(_KEY_HOLDERS, params))
+    return [row for row in students if row.items or row.student in others]
 
 
-_AWAITED = f"""
-SELECT e.course, c.title, {_count("e.course", "p.person", _stale("p.key"))}
+_PENDING_REWRAPS = f"""
+SELECT e.course, c.title, {_count_sql("e.course", "p.person", _is_stale_sql("p.key"))}
 FROM school_people p
 JOIN school_enrolments e ON e.student = p.person
 JOIN school_courses k ON k.course = e.course
@@ -323,10 +340,10 @@ WHERE s.course = ? AND s."group" = 0 ORDER BY p.name, p.person
 
 
 @query
-def awaited(db: Database, student: int) -> list[AwaitedRow]:
-    """A student's courses with items that wait to be sealed to their present key, and the staff who can."""
+def list_pending_rewraps(db: Database, student: int) -> list[PendingRewrapRow]:
+    """Return the courses in which staff have yet to rewrap a student's items for their current key."""
     return [
-        AwaitedRow(course, title, items, tuple(name for (name,) in db.execute(_STAFF, (course,))))
-        for course, title, items in db.execute(_AWAITED, {"student": student}).fetchall()
+        PendingRewrapRow(course, title, items, tuple(name for (name,) in db.execute(_STAFF, (course,))))
+        for course, title, items in db.execute(_PENDING_REWRAPS, {"student": student}).fetchall()
         if items
     ]

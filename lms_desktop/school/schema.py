@@ -1,9 +1,10 @@
-"""What commands hold: records whose field types say what they may be.
+"""The base class, field types and validation of commands.
 
-A command is a `trust.wire.Record`: msgspec's constraints are checked as it is decoded. Beside them stand
-marks of ours: `Content` is a person's words or sealed bytes, which a purge takes away, and `Since` is for a
-field that came later. Patterns use no Unicode tables and no locale, because those differ between Python
-versions and every replica must judge alike.
+A command is a `Record` whose msgspec constraints are checked on decoding. Two further annotations apply:
+`Erasable` marks user content that a purge removes, and `Since` marks a field added in a later rules version.
+
+Patterns avoid Unicode tables and locales, which vary between Python versions, because every replica must
+validate identically.
 """
 
 import sqlite3
@@ -15,88 +16,88 @@ from typing import Annotated, Any, ClassVar, Final, NamedTuple, TypeVar
 import msgspec
 from msgspec import Meta
 
+from lms_desktop.i18n import N_, _
 from lms_desktop.school import limits
-from lms_desktop.translation import N_, _
-from lms_desktop.trust.primitives import hash_
-from lms_desktop.trust.wire import MAX_ITEMS, Record, WireError, decode, encode
+from lms_desktop.trust.primitives import tagged_hash
+from lms_desktop.trust.wire import MAX_ARRAY_ITEMS, Record, WireError, decode, encode
 
 Value = int | str | bytes | bool | None | tuple["Value", ...]
 Database = sqlite3.Connection
-"""The connection with the school's tables."""
+"""A connection to the database that holds the school's tables."""
 
-EMPTIED_LINE: Final = "—"
-EMPTIED_LOGIN: Final = "erased"
-EMPTIED_BOX: Final = b"\0"
-EMPTIED_HASH: Final = bytes(32)
-"""What stands where a purge took something away: it passes the same checks."""
+ERASED_TEXT: Final = "—"
+ERASED_USERNAME: Final = "erased"
+ERASED_CIPHERTEXT: Final = b"\0"
+ERASED_HASH: Final = bytes(32)
+"""Placeholders for purged content. They satisfy the same constraints as the original values."""
 
 
-class Content(NamedTuple):
-    """Marks what a purge takes away, leaving ``stands_in``, or what that function makes of the value.
+class Erasable(NamedTuple):
+    """Marks a field that a purge replaces with ``placeholder``, or with ``placeholder(value)`` if callable.
 
-    Rules never judge by it, so that a command whose content was taken out does what it did.
+    Rules must never depend on such a field, so that an erased command replays with the same effects.
     """
 
-    stands_in: Any
+    placeholder: Any
 
 
 class Since(NamedTuple):
-    """Marks a field that came with this version of the school's rules. It is the last, and has a default."""
+    """Marks a field added in this rules version. It must come last and have a default."""
 
     version: int
 
 
-# Control characters, line and paragraph separators, halves of characters, and the overrides that make
-# text read in another order than it is written. The joiners and direction marks stay: scripts need them.
-HIDDEN = "\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069\ufeff\ud800-\udfff"
+# Control characters, line and paragraph separators, surrogates and bidirectional overrides. Joiners and
+# direction marks are allowed, because some scripts need them.
+FORBIDDEN_CHARACTERS = "\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069\ufeff\ud800-\udfff"
 
 
-def line(longest: int, *, empty: bool = False) -> Meta:
-    """One line of plain text with no space at its ends; blank only where it may be ``empty``."""
-    pattern = rf"\A(?! )[^\u0000-\u001f{HIDDEN}]{'*' if empty else '+'}(?<! )\Z"
-    return Meta(max_length=longest, pattern=pattern)
+def single_line(max_length: int, *, allow_empty: bool = False) -> Meta:
+    """Return a constraint for one line of plain text without leading or trailing spaces."""
+    pattern = rf"\A(?! )[^\u0000-\u001f{FORBIDDEN_CHARACTERS}]{'*' if allow_empty else '+'}(?<! )\Z"
+    return Meta(max_length=max_length, pattern=pattern)
 
 
-def prose(longest: int) -> Meta:
-    """Text of several lines, possibly empty."""
-    return Meta(max_length=longest, pattern=rf"\A[^\u0000-\u0008\u000b-\u001f{HIDDEN}]*\Z")
+def multiline(max_length: int) -> Meta:
+    """Return a constraint for plain text that may be empty or contain newlines and tabs."""
+    return Meta(max_length=max_length, pattern=rf"\A[^\u0000-\u0008\u000b-\u001f{FORBIDDEN_CHARACTERS}]*\Z")
 
 
-def size(low: int, high: int | None = None) -> Meta:
-    """So many bytes or members, from ``low`` to ``high``."""
+def length_range(low: int, high: int | None = None) -> Meta:
+    """Return a constraint for `low` to `high` bytes or items, or exactly `low` if `high` is omitted."""
     return Meta(min_length=low, max_length=low if high is None else high)
 
 
-Number = Annotated[int, Meta(ge=1, le=limits.NUMBER)]
-"""The number of a principal, or the reference of a thing (`reference`)."""
-Numbers = Annotated[tuple[Number, ...], size(0, MAX_ITEMS)]
-Stamp = Annotated[int, Meta(ge=0, le=limits.STAMP)]
-"""A time: milliseconds since 1970, UTC."""
-Points = Annotated[int, Meta(ge=0, le=limits.POINTS)]
+Number = Annotated[int, Meta(ge=1, le=limits.MAX_NUMBER)]
+"""The ID of a principal, or of a record (see `derive_record_id`)."""
+Numbers = Annotated[tuple[Number, ...], length_range(0, MAX_ARRAY_ITEMS)]
+Timestamp = Annotated[int, Meta(ge=0, le=limits.MAX_TIMESTAMP)]
+"""Unix time in milliseconds."""
+Points = Annotated[int, Meta(ge=0, le=limits.MAX_POINTS)]
 Port = Annotated[int, Meta(ge=1, le=65_535)]
-FileSize = Annotated[int, Meta(ge=1, le=limits.FILE_BYTES_MAX)]
-Hash = Annotated[bytes, size(32)]
-PublicKey = Annotated[bytes, size(32)]
-Signature = Annotated[bytes, size(64)]
-Name = Annotated[str, line(limits.NAME)]
-Title = Annotated[str, line(limits.TITLE), Content(EMPTIED_LINE)]
-Text = Annotated[str, prose(limits.TEXT), Content("")]
-Reason = Annotated[str, line(limits.REASON, empty=True)]
-ContentHash = Annotated[bytes, size(32), Content(EMPTIED_HASH)]
-"""What proves content, and could confirm a guess of it."""
-Login = Annotated[
+FileSize = Annotated[int, Meta(ge=1, le=limits.MAX_BLOB_BYTES)]
+Hash = Annotated[bytes, length_range(32)]
+PublicKey = Annotated[bytes, length_range(32)]
+Signature = Annotated[bytes, length_range(64)]
+Name = Annotated[str, single_line(limits.MAX_NAME_LENGTH)]
+Title = Annotated[str, single_line(limits.MAX_TITLE_LENGTH), Erasable(ERASED_TEXT)]
+Text = Annotated[str, multiline(limits.MAX_TEXT_LENGTH), Erasable("")]
+Reason = Annotated[str, single_line(limits.MAX_REASON_LENGTH, allow_empty=True)]
+ContentHash = Annotated[bytes, length_range(32), Erasable(ERASED_HASH)]
+"""A hash of content. It is erased with the content, because it could confirm a guess."""
+Username = Annotated[
     str,
     Meta(
-        max_length=limits.LOGIN,
+        max_length=limits.MAX_USERNAME_LENGTH,
         pattern=r"\A[a-z0-9][a-z0-9._@+-]*\Z",
-        description=N_("must be 1 to {n} of a-z, 0-9, . _ @ + - and start with a letter or digit"),
+        description=N_("must be 1 to {n} characters (a-z, 0-9, . _ @ + -) and start with a letter or digit"),
     ),
-    Content(EMPTIED_LOGIN),
+    Erasable(ERASED_USERNAME),
 ]
 Zone = Annotated[
     str,
     Meta(
-        max_length=limits.ZONE,
+        max_length=limits.MAX_ZONE_LENGTH,
         pattern=r"\A[A-Za-z][A-Za-z0-9_+/-]*\Z",
         description=N_("must be a time zone such as Europe/Oslo"),
     ),
@@ -104,7 +105,7 @@ Zone = Annotated[
 Host = Annotated[
     str,
     Meta(
-        max_length=limits.HOST,
+        max_length=limits.MAX_HOST_LENGTH,
         pattern=r"\A[A-Za-z0-9_.:%\[\]-]+\Z",
         description=N_("must be a host name or address"),
     ),
@@ -112,25 +113,29 @@ Host = Annotated[
 
 
 class Command(Record):
-    """One kind of command. ``KIND`` is its number on the wire, frozen for ever; its rule tells it."""
+    """Base class of commands. ``KIND`` is the permanent wire number, assigned by the `rule` decorator."""
 
     KIND: ClassVar[int]
 
     def body(self) -> bytes:
-        """The bytes to be signed, read back so that nothing invalid ever is. Raises `CommandError`."""
+        """Validate the command and return the bytes to sign.
+
+        Raises:
+            CommandError: A field violates its constraints.
+        """
         try:
-            body = packed(self)
-            decode(type(self), body, limit=limits.BODY_BYTES)
+            body = encode_compact(self)
+            decode(type(self), body, limit=limits.MAX_BODY_BYTES)
         except WireError as error:
-            raise _problem(self) from error
+            raise _find_error(self) from error
         return body
 
 
-# --- what is wrong with a field -----------------------------------------------------------------------------
+# --- Validation messages ---
 
-_ENTRIES = {
+_FIELD_LABELS = {
     "name": N_("name"),
-    "login": N_("login"),
+    "username": N_("username"),
     "title": N_("title"),
     "code": N_("code"),
     "description": N_("description"),
@@ -138,66 +143,75 @@ _ENTRIES = {
     "label": N_("label"),
     "reason": N_("reason"),
     "school_name": N_("school name"),
-    "zone": N_("zone"),
+    "zone": N_("time zone"),
     "host": N_("host"),
     "points": N_("points"),
-    "care": N_("what a child in danger reads"),
+    "safety_message": N_("safety message"),
 }
-"""What people fill in, as the sentence of a problem with it begins."""
+"""Labels of user-editable fields, with which validation messages begin."""
 
 
 class CommandError(ValueError):
-    """A field of a command does not hold what it must.
+    """A command field violates its constraints.
 
-    ``field`` names the field, ``problem`` says for people what is wrong with it, in their language where it
-    is something that they can have typed.
+    Attributes:
+        field: The field's name.
+        problem: A phrase such as "is too long". It is localised if user input can cause it.
     """
 
     def __init__(self, field: str, problem: str) -> None:
-        name = _(_ENTRIES[field]) if field in _ENTRIES else field.replace("_", " ")
+        name = _(_FIELD_LABELS[field]) if field in _FIELD_LABELS else field.replace("_", " ")
         super().__init__(f"{name} {problem}")
         self.field = field
         self.problem = problem
 
 
-def check(field: str, value: object, kind: Any) -> None:
-    """Raise `CommandError` unless the value is what a field of this type may hold."""
-    if not _may_be(value, kind):
-        raise CommandError(field, _why(value, kind))
+def validate_field(field: str, value: object, kind: Any) -> None:
+    """Raise `CommandError` for `field` unless `value` satisfies the annotated type `kind`."""
+    if not _is_valid(value, kind):
+        raise CommandError(field, _describe_violation(value, kind))
 
 
-def _may_be(value: object, kind: Any) -> bool:
+def _is_valid(value: object, kind: Any) -> bool:
     try:
-        decode(kind, encode(value), limit=limits.BODY_BYTES)
+        decode(kind, encode(value), limit=limits.MAX_BODY_BYTES)
     except WireError:
         return False
     return True
 
 
-def _why(value: object, kind: Any) -> str:
-    """What is wrong with a value that such a field may not hold."""
-    meta = next((mark for mark in _look_into(kind).marks if isinstance(mark, Meta)), Meta())
+def _describe_violation(value: object, kind: Any) -> str:
+    meta = next(
+        (annotation for annotation in _inspect_type(kind).annotations if isinstance(annotation, Meta)), Meta()
+    )
     if meta.description:
         return _(meta.description).format(n=meta.max_length)
     if isinstance(value, int) and meta.ge is not None:
-        return _("must be from {low} to {high}").format(low=meta.ge, high=meta.le)
+        return _("must be between {low} and {high}").format(low=meta.ge, high=meta.le)
     if not isinstance(value, str):
-        return "does not hold what it must"
+        return "is invalid"
     if meta.max_length is not None and len(value) > meta.max_length:
         return _("is longer than {n} characters").format(n=meta.max_length)
     if not value.strip(" "):
-        return _("is missing")
-    if len(value.encode(errors="replace")) > limits.BODY_BYTES:
+        return _("is required")
+    if len(value.encode(errors="replace")) > limits.MAX_BODY_BYTES:
         return _("is too long")
-    return _("has spaces at its ends") if _may_be(value.strip(" "), kind) else _("has a control character")
+    return (
+        _("must not start or end with a space")
+        if _is_valid(value.strip(" "), kind)
+        else _("contains an invalid character")
+    )
 
 
-def _problem(command: Record) -> CommandError:
-    """What is wrong with it: the first field that is wrong by itself, else the longest text."""
+def _find_error(command: Record) -> CommandError:
+    """Return the error for the first invalid field.
+
+    If the command is just too big, blame its longest text.
+    """
     texts = [(0, "command")]
-    for name, value, kind in _leaves(command):
+    for name, value, kind in _walk_fields(command):
         try:
-            check(name, value, kind)
+            validate_field(name, value, kind)
         except CommandError as error:
             return error
         if isinstance(value, str):
@@ -205,87 +219,93 @@ def _problem(command: Record) -> CommandError:
     return CommandError(max(texts)[1], _("is too long"))
 
 
-def _leaves(record: Record) -> Iterator[tuple[str, object, Any]]:
-    """Each field with its value and type, those of the records within first."""
+def _walk_fields(record: Record) -> Iterator[tuple[str, object, Any]]:
+    """Yield (name, value, type) for each field, visiting nested records first."""
     for field in _fields(type(record)):
         value = getattr(record, field.name)
         for part in value if isinstance(value, tuple) else (value,):
             if isinstance(part, Record):
-                yield from _leaves(part)
+                yield from _walk_fields(part)
         yield field.name, value, field.kind
 
 
-# --- what the marks mean ------------------------------------------------------------------------------------
+# --- Annotations ---
 
 
-class _Type(NamedTuple):
-    """The marks of a type, the record that it holds, and whether it holds several."""
+class _TypeInfo(NamedTuple):
+    """A type's annotations, the record type nested in it, and whether it is a tuple."""
 
-    marks: tuple[Any, ...]
+    annotations: tuple[Any, ...]
     record: type[Record] | None
-    several: bool
+    is_sequence: bool
 
 
 class _Field(NamedTuple):
     name: str
     kind: Any
-    content: Content | None
+    erasable: Erasable | None
     since: int
     record: type[Record] | None
-    several: bool
+    is_sequence: bool
 
 
 @cache
-def _look_into(kind: Any) -> _Type:
-    marks = getattr(kind, "__metadata__", ())
+def _inspect_type(kind: Any) -> _TypeInfo:
+    annotations = getattr(kind, "__metadata__", ())
     record = kind if isinstance(kind, type) and issubclass(kind, Record) else None
-    several = typing.get_origin(kind) is tuple
+    is_sequence = typing.get_origin(kind) is tuple
     for part in typing.get_args(kind):
-        inner = _look_into(part)
-        marks, record, several = marks + inner.marks, record or inner.record, several or inner.several
-    return _Type(marks, record, several)
+        inner = _inspect_type(part)
+        annotations, record, is_sequence = (
+            annotations + inner.annotations,
+            record or inner.record,
+            is_sequence or inner.is_sequence,
+        )
+    return _TypeInfo(annotations, record, is_sequence)
 
 
 @cache
 def _fields(record: type[Record]) -> tuple[_Field, ...]:
-    found = []
+    fields = []
     hints = typing.get_type_hints(record, include_extras=True)
     for name in record.__struct_fields__:
-        marks, inner, several = _look_into(hints[name])
-        content = next((mark for mark in marks if isinstance(mark, Content)), None)
-        since = next((mark.version for mark in marks if isinstance(mark, Since)), 1)
-        found.append(_Field(name, hints[name], content, since, inner, several))
-    return tuple(found)
+        annotations, inner, is_sequence = _inspect_type(hints[name])
+        erasable = next((annotation for annotation in annotations if isinstance(annotation, Erasable)), None)
+        since = next((annotation.version for annotation in annotations if isinstance(annotation, Since)), 1)
+        fields.append(_Field(name, hints[name], erasable, since, inner, is_sequence))
+    return tuple(fields)
 
 
 R = TypeVar("R", bound=Record)
 
 
-def emptied(record: R) -> R:
-    """The same record without its content."""
-    return type(record)(*(_emptied(getattr(record, field.name), field) for field in _fields(type(record))))
+def without_content(record: R) -> R:
+    """Return a copy of a record with every `Erasable` field replaced by its placeholder."""
+    return type(record)(
+        *(_erase_value(getattr(record, field.name), field) for field in _fields(type(record)))
+    )
 
 
-def _emptied(value: Any, field: _Field) -> Any:
-    if value is not None and field.content is not None:
-        stands_in = field.content.stands_in
-        return stands_in(value) if callable(stands_in) else stands_in
+def _erase_value(value: Any, field: _Field) -> Any:
+    if value is not None and field.erasable is not None:
+        placeholder = field.erasable.placeholder
+        return placeholder(value) if callable(placeholder) else placeholder
     if isinstance(value, tuple):
-        return tuple(_emptied(part, field) for part in value)
-    return emptied(value) if isinstance(value, Record) else value
+        return tuple(_erase_value(part, field) for part in value)
+    return without_content(value) if isinstance(value, Record) else value
 
 
 @cache
-def newest_field(record: type[Record]) -> int:
-    """The latest version of the school's rules that brought a field of it."""
+def newest_field_version(record: type[Record]) -> int:
+    """Return the newest rules version that added a field to this record type or a nested one."""
     inner = (field.record for field in _fields(record) if field.record is not None)
-    return max([1, *(field.since for field in _fields(record)), *map(newest_field, inner)])
+    return max([1, *(field.since for field in _fields(record)), *map(newest_field_version, inner)])
 
 
 def has_newer_fields(record: type[Record], body: bytes, version: int) -> bool:
-    """Whether these bytes have fields that such a record did not have under this version of the rules.
+    """Return whether an encoded record has fields that did not exist in rules version `version`.
 
-    Programs from before and from after the field came say the same.
+    Builds from before and after a field was added give the same answer.
     """
     try:
         return _is_newer(record, msgspec.msgpack.decode(body), version)
@@ -300,19 +320,18 @@ def _is_newer(record: type[Record], values: object, version: int) -> bool:
     return len(values) > len(known) or any(
         field.record is not None and _is_newer(field.record, part, version)
         for field, value in zip(known, values, strict=False)
-        for part in (value if field.several and isinstance(value, list) else (value,))
+        for part in (value if field.is_sequence and isinstance(value, list) else (value,))
     )
 
 
-def packed(value: Record | tuple[Record, ...]) -> bytes:
-    """Records as they are signed and kept: without their last fields that hold their defaults, so that these
-    are the same bytes for programs that lack the fields."""
-    return encode(_shortest(value))
+def encode_compact(value: Record | tuple[Record, ...]) -> bytes:
+    """Encode records without trailing default-valued fields, so older builds produce the same bytes."""
+    return encode(_strip_defaults(value))
 
 
-def _shortest(value: object) -> object:
+def _strip_defaults(value: object) -> object:
     if isinstance(value, tuple):
-        return [_shortest(part) for part in value]
+        return [_strip_defaults(part) for part in value]
     if not isinstance(value, Record):
         return value
     values = [getattr(value, name) for name in value.__struct_fields__]
@@ -320,21 +339,20 @@ def _shortest(value: object) -> object:
         if values[-1] != default:
             break
         values.pop()
-    return [_shortest(part) for part in values]
+    return [_strip_defaults(part) for part in values]
 
 
-# --- names of things ----------------------------------------------------------------------------------------
+# --- Record IDs ---
 
-_REFERENCE = b"LMS/v1/reference\0"
+_RECORD_ID_TAG = b"LMS/v1/reference\0"
 
 
-def reference(author: int, lane: bytes, seq: int) -> int:
-    """The reference, from 1 to 2**63 - 1, of what the command (author, lane, seq) makes.
+def derive_record_id(author: int, client_session: bytes, seq: int) -> int:
+    """Return the ID, from 1 to 2**63 - 1, of the record that a command creates.
 
-    A client knows it before the command is committed, so that a queue of commands written with no class to
-    hear them can build on one another (a course, its material, its assignment), and so that a sealed item can
-    be bound to it. Principals are numbered by apply instead, from 1. Two things of one reference are not met
-    by chance, and one made on purpose is refused at apply.
+    The client knows the ID before the command commits. Commands queued offline can therefore refer to one
+    another, and encrypted items can be bound to it. Accidental collisions are negligible, and deliberate ones
+    are rejected on apply. Principals are numbered sequentially on apply instead.
     """
-    digest = hash_(_REFERENCE, author.to_bytes(8, "big"), lane, seq.to_bytes(8, "big"))
+    digest = tagged_hash(_RECORD_ID_TAG, author.to_bytes(8, "big"), client_session, seq.to_bytes(8, "big"))
     return (int.from_bytes(digest[:8], "big") >> 1) or 1

@@ -1,39 +1,39 @@
-"""Sections: headings among the materials of a course, and the order in which all stand.
+"""Section headings and the order of a course's materials.
 
-Headings and materials are one list, by their ``place``: a section reaches to the next heading. A command
-moves one thing of it, so that what two people move at once both holds. What was taken away or archived keeps
-its place, for whoever moves something before it and does not know.
+Headings and materials form one list, ordered by ``sort_order``, and a section extends to the next heading.
+Each command moves one item, so concurrent moves both take effect. Removed and archived items keep their
+position, because a concurrent move may refer to them.
 """
 
 from collections.abc import Sequence
 from itertools import takewhile
 
-from lms_desktop.school.courses import require_teacher
+from lms_desktop.i18n import N_
+from lms_desktop.school.courses import require_instructor
 from lms_desktop.school.materials import require_material
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.queries import Row, query, rows
-from lms_desktop.school.rulebook import CommandContext, Done, find, insert, rule, tables
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.revisions import add_first_revision, add_revision, revision_eraser
+from lms_desktop.school.rules import CommandContext, RuleResult, insert, register_tables, require_row, rule
 from lms_desktop.school.schema import Command, Database, Number, Title
-from lms_desktop.school.versions import edit, empties_revisions, publish
-from lms_desktop.translation import N_
 from lms_desktop.trust.wire import Record
 
 
 class Section(Record):
-    """What a section is."""
+    """The content of a section heading."""
 
     title: Title
 
 
 class SectionPublish(Command):
-    """Staff begin a section, at the end of the course's materials."""
+    """Add a section at the end of a course's materials (course staff)."""
 
     course: Number
     content: Section
 
 
 class SectionEdit(Command):
-    """Staff retitle a section. ``replaces`` is the revision that they saw."""
+    """Rename a section (course staff). ``replaces`` is the revision that the edit is based on."""
 
     section: Number
     replaces: Number
@@ -41,44 +41,48 @@ class SectionEdit(Command):
 
 
 class SectionRemove(Command):
-    """Staff take a heading away; what stood under it belongs to the section before."""
+    """Remove a section heading (course staff). Its materials join the preceding section."""
 
     section: Number
 
 
 class MaterialMove(Command):
-    """Staff move a material, or a section with all that stands in it, ``before`` another material or section
-    of the course; nil: to the end."""
+    """Move a material or a whole section ``before`` another item, or to the end if None (course staff)."""
 
-    thing: Number
+    item: Number
     before: Number | None
 
 
-tables("""
+register_tables("""
 CREATE TABLE IF NOT EXISTS school_sections (
-    section INTEGER PRIMARY KEY, course INTEGER NOT NULL, revision INTEGER NOT NULL, removed INTEGER NOT NULL,
-    position INTEGER NOT NULL, place INTEGER NOT NULL);
+    section INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    revision INTEGER NOT NULL,
+    removed INTEGER NOT NULL,
+    position INTEGER NOT NULL,
+    sort_order INTEGER NOT NULL
+);
 CREATE INDEX IF NOT EXISTS school_sections_course ON school_sections (course);
 """)
 
 
 def _require_section(db: Database, section: int) -> int:
-    """Its course. Refuses if there is none such."""
+    """Return the section's course. Reject an unknown ID."""
     sql = "SELECT course FROM school_sections WHERE section = ?"
-    (course,) = find(db, Outcome.UNKNOWN_SECTION, sql, (section,))
+    (course,) = require_row(db, Outcome.UNKNOWN_SECTION, sql, (section,))
     return int(course)
 
 
 @rule(
     SectionPublish,
     63,
-    N_("{who} tried to begin a section."),
-    N_("{who} began the section “{subject}” in “{course}”."),
-    erase=empties_revisions(Section),
+    N_("{who} tried to add a section."),
+    N_("{who} added the section “{subject}” in “{course}”."),
+    erase=revision_eraser(Section),
 )
-def _section_publish(db: Database, command: SectionPublish, ctx: CommandContext) -> Done:
-    require_teacher(db, command.course, ctx)
-    section = publish(db, command.content, ctx)
+def _apply_section_publish(db: Database, command: SectionPublish, ctx: CommandContext) -> RuleResult:
+    require_instructor(db, command.course, ctx)
+    section = add_first_revision(db, command.content, ctx)
     insert(
         db,
         "school_sections",
@@ -87,14 +91,14 @@ def _section_publish(db: Database, command: SectionPublish, ctx: CommandContext)
         revision=section,
         removed=False,
         position=ctx.index,
-        place=ctx.index,
+        sort_order=ctx.index,
     )
-    return Done(
+    return RuleResult(
         (command.course, section),
         Changes.MATERIALS,
         course=command.course,
         subject=command.content.title,
-        quoted=ctx.index,
+        subject_index=ctx.index,
     )
 
 
@@ -103,47 +107,52 @@ def _section_publish(db: Database, command: SectionPublish, ctx: CommandContext)
     64,
     N_("{who} tried to rename a section."),
     N_("{who} renamed a section to “{subject}” in “{course}”."),
-    erase=empties_revisions(Section),
+    erase=revision_eraser(Section),
 )
-def _section_edit(db: Database, command: SectionEdit, ctx: CommandContext) -> Done:
+def _apply_section_edit(db: Database, command: SectionEdit, ctx: CommandContext) -> RuleResult:
     course = _require_section(db, command.section)
-    require_teacher(db, course, ctx)
-    conflicting = edit(db, "section", command.section, command.replaces, command.content, ctx)
-    return Done(
-        (command.section, ctx.reference, conflicting),
+    require_instructor(db, course, ctx)
+    conflicting = add_revision(db, "section", command.section, command.replaces, command.content, ctx)
+    return RuleResult(
+        (command.section, ctx.record_id, conflicting),
         Changes.MATERIALS,
         course=course,
         subject=command.content.title,
-        quoted=ctx.index,
+        subject_index=ctx.index,
     )
 
 
 @rule(
     SectionRemove,
     65,
-    N_("{who} tried to take a section away."),
-    N_("{who} took the heading of a section away in “{course}”."),
+    N_("{who} tried to remove a section."),
+    N_("{who} removed a section heading in “{course}”."),
 )
-def _section_remove(db: Database, command: SectionRemove, ctx: CommandContext) -> Done:
+def _apply_section_remove(db: Database, command: SectionRemove, ctx: CommandContext) -> RuleResult:
     course = _require_section(db, command.section)
-    require_teacher(db, course, ctx)
+    require_instructor(db, course, ctx)
     db.execute("UPDATE school_sections SET removed = 1 WHERE section = ?", (command.section,))
-    return Done((command.section,), Changes.MATERIALS, course=course)
+    return RuleResult((command.section,), Changes.MATERIALS, course=course)
 
 
-def reordered(things: Sequence[tuple[int, bool]], thing: int, before: int | None) -> list[int]:
-    """The things of a course once one of them was moved; each comes with whether it is a heading, which takes
-    along what stands under it."""
-    numbers = [number for number, _heads in things]
-    start = numbers.index(thing)
+def order_after_move(items: Sequence[tuple[int, bool]], item: int, before: int | None) -> list[int]:
+    """Return the item IDs in their new order after a move. A heading moves with its materials.
+
+    Args:
+        items: (ID, is heading) in the current order.
+        item: The ID to move.
+        before: The ID to insert it before. None or an unknown ID means the end.
+    """
+    numbers = [number for number, _is_heading in items]
+    start = numbers.index(item)
     end = start + 1
-    if things[start][1]:
-        end += len(list(takewhile(lambda each: not each[1], things[end:])))
-    moved, left = numbers[start:end], numbers[:start] + numbers[end:]
+    if items[start][1]:
+        end += len(list(takewhile(lambda entry: not entry[1], items[end:])))
+    moved, remaining = numbers[start:end], numbers[:start] + numbers[end:]
     if before in moved:
         return numbers
-    at = left.index(before) if before in left else len(left)
-    return left[:at] + moved + left[at:]
+    target = remaining.index(before) if before in remaining else len(remaining)
+    return remaining[:target] + moved + remaining[target:]
 
 
 @rule(
@@ -152,39 +161,46 @@ def reordered(things: Sequence[tuple[int, bool]], thing: int, before: int | None
     N_("{who} tried to move a material or a section."),
     N_("{who} moved a material or a section in “{course}”."),
 )
-def _material_move(db: Database, command: MaterialMove, ctx: CommandContext) -> Done:
-    """The things of a course share out their places anew: no other number ever comes in."""
-    known = db.execute("SELECT course FROM school_sections WHERE section = ?", (command.thing,)).fetchone()
-    course = known[0] if known else require_material(db, command.thing).course
-    require_teacher(db, course, ctx)
-    places = db.execute(
-        "SELECT place, material, 0 FROM school_materials WHERE course = :course UNION ALL "
-        "SELECT place, section, NOT removed FROM school_sections WHERE course = :course ORDER BY place",
+def _apply_material_move(db: Database, command: MaterialMove, ctx: CommandContext) -> RuleResult:
+    """Permute the course's existing sort orders. No new values are introduced."""
+    section_row = db.execute(
+        "SELECT course FROM school_sections WHERE section = ?", (command.item,)
+    ).fetchone()
+    course = section_row[0] if section_row else require_material(db, command.item).course
+    require_instructor(db, course, ctx)
+    old_order = db.execute(
+        "SELECT sort_order, material, 0 FROM school_materials WHERE course = :course UNION ALL "
+        "SELECT sort_order, section, NOT removed FROM school_sections "
+        "WHERE course = :course ORDER BY sort_order",
         {"course": course},
     ).fetchall()
-    things = reordered([(thing, heads) for _place, thing, heads in places], command.thing, command.before)
-    for (place, was, _heads), thing in zip(places, things, strict=True):
-        if thing != was:
-            for what in ("material", "section"):
-                db.execute(f"UPDATE school_{what}s SET place = ? WHERE {what} = ?", (place, thing))
-    return Done((command.thing, command.before), Changes.MATERIALS, course=course, audited=False)
+    items = order_after_move(
+        [(item, is_heading) for _sort_order, item, is_heading in old_order], command.item, command.before
+    )
+    for (sort_order, old_item, _is_heading), item in zip(old_order, items, strict=True):
+        if item != old_item:
+            for item_type in ("material", "section"):
+                db.execute(
+                    f"UPDATE school_{item_type}s SET sort_order = ? WHERE {item_type} = ?", (sort_order, item)
+                )
+    return RuleResult((command.item, command.before), Changes.MATERIALS, course=course, audited=False)
 
 
 class SectionRow(Row):
-    """A section of a course. What stands between its ``place`` and the next section's is in it."""
+    """A section, which contains the materials between its ``sort_order`` and the next section's."""
 
     section: int
     revision: int
     content: Section
-    place: int
+    sort_order: int
 
 
 @query
-def sections(db: Database, course: int) -> list[SectionRow]:
-    """A course's sections in their order."""
-    found = db.execute(
+def list_sections(db: Database, course: int) -> list[SectionRow]:
+    """Return a course's sections in display order."""
+    cursor = db.execute(
         "SELECT s.*, r.content FROM school_sections s JOIN school_revisions r ON r.revision = s.revision "
-        "WHERE s.course = ? AND NOT s.removed ORDER BY s.place",
+        "WHERE s.course = ? AND NOT s.removed ORDER BY s.sort_order",
         (course,),
     )
-    return rows(SectionRow, found)
+    return fetch_rows(SectionRow, cursor)

@@ -1,105 +1,130 @@
-"""Submissions: what students hand in."""
+"""Submitting and unsubmitting work, and the history of submitted versions."""
 
 from typing import Any
 
+from lms_desktop.i18n import N_, _
 from lms_desktop.school import deadlines, limits
-from lms_desktop.school.assignments import KnownAssignment, require_assignment
+from lms_desktop.school.assignments import AssignmentInfo, require_active_assignment
 from lms_desktop.school.courses import is_enrolled
+from lms_desktop.school.encrypted_items import (
+    ENCRYPTED_COLUMNS,
+    ERASED_ITEM_VALUES,
+    EncryptedItem,
+    EncryptedRow,
+    encrypted_column_values,
+    validate_encrypted_item,
+)
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.overrides import ALLOWED, Allowances, Permit, in_sql, permitted_until
-from lms_desktop.school.queries import query, rows
-from lms_desktop.school.rulebook import (
-    ORIGIN,
+from lms_desktop.school.overrides import (
+    ACCOMMODATIONS_CTE,
+    Accommodations,
+    ExtensionPermit,
+    encode_accommodations,
+    verify_extension_permit,
+)
+from lms_desktop.school.queries import fetch_rows, query
+from lms_desktop.school.rules import (
+    ORIGIN_COLUMNS,
     CommandContext,
-    Done,
-    RuleRefusal,
-    empties,
-    find,
+    RuleResult,
+    RuleViolationError,
+    column_eraser,
     insert,
-    number,
-    refuse_any,
-    refuse_unless,
-    require_new,
+    register_tables,
+    require,
+    require_no_row,
+    require_row,
+    require_unused_id,
     rule,
-    tables,
+    select_int,
 )
-from lms_desktop.school.schema import (
-    EMPTIED_HASH,
-    Command,
-    ContentHash,
-    Database,
-    FileSize,
-    Number,
-    Stamp,
-)
-from lms_desktop.school.sealed import COLUMNS, EMPTIED, Sealed, SealedRow, check_sealed, sealed_columns
-from lms_desktop.school.standings import FIRST_ACCEPTED, set_standing, standing
-from lms_desktop.translation import N_, _
-from lms_desktop.trust.receipts import tickets_needed
+from lms_desktop.school.schema import ERASED_HASH, Command, ContentHash, Database, FileSize, Number, Timestamp
+from lms_desktop.school.submission_status import FIRST_ACCEPTED_SQL, get_current_records, set_current_record
+from lms_desktop.trust.receipts import required_attestations
 
 
 class Submission(Command):
-    """A student hands in files, sealed as one; a lane of its own, seq 0.
+    """Submit files as one encrypted blob (students). Uses its own client session, with sequence number 0.
 
-    ``replaces`` is the student's version that they saw. ``machine`` made it at ``queued_at`` by its own
-    clock. ``size`` is that of its blob before sealing. ``file_commitment`` commits to a nonce and the list
-    of the files; ``details`` (that list, a note, the nonce) has both slots. ``permit`` is shown where the
-    assignment is closed to others.
+    Attributes:
+        replaces: The submission that was current when this one was made.
+        queued_at: When the student submitted, by the clock of `machine`.
+        size: The blob's size in bytes before encryption.
+        file_commitment: The commitment to a nonce and the file list.
+        details: The file list, comment and nonce, encrypted for the student and the staff.
+        permit: Required if the assignment is closed.
     """
 
     assignment: Number
     replaces: Number | None
     machine: Number
-    queued_at: Stamp
+    queued_at: Timestamp
     manifest: ContentHash
     size: FileSize
     file_commitment: ContentHash
-    details: Sealed
-    permit: Permit | None = None
+    details: EncryptedItem
+    permit: ExtensionPermit | None = None
 
 
 class SubmissionWithdraw(Command):
-    """A student takes back the version that counts, until the due time; it stays in the history. ``permit``
-    is shown past everybody's due time."""
+    """Unsubmit the current submission before the due date (students). It stays in the history.
+
+    ``permit`` is required after the assignment's regular due date.
+    """
 
     submission: Number
-    permit: Permit | None = None
+    permit: ExtensionPermit | None = None
 
 
-tables(f"""
+register_tables(f"""
 CREATE TABLE IF NOT EXISTS school_submissions (
-    submission INTEGER PRIMARY KEY, assignment INTEGER NOT NULL, student INTEGER NOT NULL,
-    number INTEGER NOT NULL, replaces INTEGER, machine INTEGER NOT NULL, queued_at INTEGER NOT NULL,
-    manifest BLOB NOT NULL, size INTEGER NOT NULL, file_commitment BLOB NOT NULL, {COLUMNS}, {ORIGIN},
-    earliest_ticket INTEGER,
-    conflicting INTEGER NOT NULL, withdrawn INTEGER);
+    submission INTEGER PRIMARY KEY,
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    number INTEGER NOT NULL,
+    replaces INTEGER,
+    machine INTEGER NOT NULL,
+    queued_at INTEGER NOT NULL,
+    manifest BLOB NOT NULL,
+    size INTEGER NOT NULL,
+    file_commitment BLOB NOT NULL,
+    {ENCRYPTED_COLUMNS},
+    {ORIGIN_COLUMNS},
+    earliest_attestation INTEGER,
+    conflicting INTEGER NOT NULL,
+    withdrawn INTEGER
+);
 CREATE INDEX IF NOT EXISTS school_submissions_assignment ON school_submissions (
     assignment, student, staff_group);
 CREATE INDEX IF NOT EXISTS school_submissions_student ON school_submissions (student, size);
 CREATE INDEX IF NOT EXISTS school_submissions_position ON school_submissions (position);
-CREATE TABLE IF NOT EXISTS school_submission_keepers (
-    submission INTEGER NOT NULL, keeper INTEGER NOT NULL, PRIMARY KEY (submission, keeper)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_submission_storage_nodes (
+    submission INTEGER NOT NULL,
+    storage_node INTEGER NOT NULL,
+    PRIMARY KEY (submission, storage_node)
+) WITHOUT ROWID;
 """)
-_EMPTIED = {"manifest": EMPTIED_HASH, "file_commitment": EMPTIED_HASH, **EMPTIED}
+_ERASED_VALUES = {"manifest": ERASED_HASH, "file_commitment": ERASED_HASH, **ERASED_ITEM_VALUES}
 
 
-def _require_taking(
-    db: Database, number: int, permit: Permit | None, ctx: CommandContext
-) -> tuple[KnownAssignment, deadlines.Deadline]:
-    """The assignment that the author attends and that takes their work at this time, and their deadline by
-    what they show."""
-    assignment = require_assignment(db, number)
-    refuse_unless(is_enrolled(db, assignment.course, ctx.author), Outcome.NOT_ENROLLED)
-    refuse_unless(not assignment.archived, Outcome.ASSIGNMENT_ARCHIVED)
-    deadline = deadlines.effective(assignment.due, permitted_until(db, number, ctx.author, permit))
-    if not deadlines.takes_work(deadline, closed=assignment.closed, now=ctx.stamp):
+def _require_open_assignment(
+    db: Database, number: int, permit: ExtensionPermit | None, ctx: CommandContext
+) -> tuple[AssignmentInfo, deadlines.Deadline]:
+    """Return the assignment and the author's deadline. Reject the command if they cannot submit now."""
+    assignment = require_active_assignment(db, number)
+    require(is_enrolled(db, assignment.course, ctx.author), Outcome.NOT_ENROLLED)
+    require(not assignment.archived, Outcome.ASSIGNMENT_ARCHIVED)
+    deadline = deadlines.effective_deadline(
+        assignment.due, verify_extension_permit(db, number, ctx.author, permit)
+    )
+    if not deadlines.accepts_submissions(deadline, closed=assignment.closed, now=ctx.timestamp):
         _require_claim(db, number, ctx.author)
     return assignment, deadline
 
 
 def _require_claim(db: Database, assignment: int, student: int) -> None:
-    """A closed assignment takes work again that the school had accepted once, and lost."""
-    find(
+    """Require a lost-submission claim, which allows resubmitting to a closed assignment."""
+    require_row(
         db,
         Outcome.ASSIGNMENT_CLOSED,
         "SELECT 1 FROM school_claims WHERE assignment = ? AND student = ?",
@@ -107,27 +132,29 @@ def _require_claim(db: Database, assignment: int, student: int) -> None:
     )
 
 
-def _check_submission(db: Database, command: Submission, ctx: CommandContext) -> KnownAssignment:
+def _check_submission(db: Database, command: Submission, ctx: CommandContext) -> AssignmentInfo:
     author = ctx.author
-    assignment, _deadline = _require_taking(db, command.assignment, command.permit, ctx)
-    refuse_unless(command.size <= assignment.largest, Outcome.WORK_TOO_LARGE)
-    find(db, Outcome.UNKNOWN_MACHINE, "SELECT 1 FROM school_machines WHERE machine = ?", (command.machine,))
-    refuse_unless(command.details.student is not None, Outcome.WRONG_KEY)
-    check_sealed(db, assignment.course, author, command.details)
-    refuse_unless(
-        number(db, "SELECT coalesce(sum(size), 0) FROM school_submissions WHERE student = ?", (author,))
+    assignment, _deadline = _require_open_assignment(db, command.assignment, command.permit, ctx)
+    require(command.size <= assignment.max_bytes, Outcome.SUBMISSION_TOO_LARGE)
+    require_row(
+        db, Outcome.UNKNOWN_MACHINE, "SELECT 1 FROM school_machines WHERE machine = ?", (command.machine,)
+    )
+    require(command.details.student is not None, Outcome.WRONG_KEY)
+    validate_encrypted_item(db, assignment.course, author, command.details)
+    require(
+        select_int(db, "SELECT coalesce(sum(size), 0) FROM school_submissions WHERE student = ?", (author,))
         + command.size
-        <= limits.SUBMISSIONS_BYTES,
-        Outcome.TOO_MUCH_WORK,
+        <= limits.STUDENT_QUOTA_BYTES,
+        Outcome.QUOTA_EXCEEDED,
     )
     return assignment
 
 
-def _conflicts(db: Database, command: Submission, student: int, current: int | None) -> bool:
-    """Whether the student made this from a version that no longer counted, while another does.
+def _is_conflicting(db: Database, command: Submission, student: int, current: int | None) -> bool:
+    """Return whether the submission is based on a version that another has since superseded.
 
-    A version that the class has not seen may still come, from a longer upload of the same student: what
-    replaces it counts, and it will conflict.
+    An unknown `replaces` may be a slower upload by the same student. This submission then wins, and that one
+    conflicts when it arrives.
     """
     if command.replaces == current:
         return False
@@ -136,41 +163,43 @@ def _conflicts(db: Database, command: Submission, student: int, current: int | N
     row = db.execute(
         "SELECT assignment, student FROM school_submissions WHERE submission = ?", (command.replaces,)
     ).fetchone()
-    refuse_unless(row in (None, (command.assignment, student)), Outcome.UNKNOWN_SUBMISSION)
+    require(row in (None, (command.assignment, student)), Outcome.UNKNOWN_SUBMISSION)
     return row is not None and current is not None
 
 
-def _require_holders(db: Database, command: Submission, ctx: CommandContext) -> dict[int, int]:
-    """The keepers that hold the file, with the times of their tickets: as many as voters may be lost, besides
-    the machine that made it, whose word on its own behalf is worth nothing."""
+def _require_attestations(db: Database, command: Submission, ctx: CommandContext) -> dict[int, int]:
+    """Return {storage node: attestation time}. Reject the command if there are too few.
+
+    The submitting machine's own attestation is not trusted and does not count.
+    """
     holders = {}
-    for machine, time in ctx.tickets:
+    for machine, time in ctx.attestations:
         row = db.execute(
-            "SELECT m.keeper AND q.active FROM school_machines m "
+            "SELECT m.storage_node AND q.active FROM school_machines m "
             "JOIN school_principals q ON q.number = m.machine WHERE m.machine = ?",
             (machine,),
         ).fetchone()
         if row is not None and row[0] and machine != command.machine:
             holders[machine] = time
-    if len(holders) < tickets_needed(ctx.voters):
-        raise RuleRefusal(Outcome.TOO_FEW_TICKETS)
+    if len(holders) < required_attestations(ctx.voters):
+        raise RuleViolationError(Outcome.TOO_FEW_ATTESTATIONS)
     return holders
 
 
 @rule(
     Submission,
     100,
-    N_("{who} tried to hand in work."),
-    N_("{who} handed in version {number} of “{subject}” in “{course}”."),
-    erase=empties("school_submissions", **_EMPTIED),
+    N_("{who} tried to submit an assignment."),
+    N_("{who} submitted version {number} of “{subject}” in “{course}”."),
+    erase=column_eraser("school_submissions", **_ERASED_VALUES),
 )
-def _submission(db: Database, command: Submission, ctx: CommandContext) -> Done:
+def _apply_submission(db: Database, command: Submission, ctx: CommandContext) -> RuleResult:
     student = ctx.author
     assignment = _check_submission(db, command, ctx)
-    current = standing(db, assignment.number, student).submission
-    conflicting = _conflicts(db, command, student, current)
-    submission = require_new(db, "school_submissions", "submission", ctx)
-    holders = _require_holders(db, command, ctx)
+    current = get_current_records(db, assignment.number, student).submission
+    conflicting = _is_conflicting(db, command, student, current)
+    submission = require_unused_id(db, "school_submissions", "submission", ctx)
+    holders = _require_attestations(db, command, ctx)
     (versions,) = db.execute(
         "SELECT count(*) FROM school_submissions WHERE assignment = ? AND student = ?",
         (assignment.number, student),
@@ -188,18 +217,18 @@ def _submission(db: Database, command: Submission, ctx: CommandContext) -> Done:
         manifest=command.manifest,
         size=command.size,
         file_commitment=command.file_commitment,
-        **sealed_columns(command.details),
+        **encrypted_column_values(command.details),
         **ctx.origin,
-        earliest_ticket=min(holders.values(), default=None),
+        earliest_attestation=min(holders.values(), default=None),
         conflicting=conflicting,
     )
     db.executemany(
-        "INSERT INTO school_submission_keepers VALUES (?, ?)",
-        [(submission, keeper) for keeper in holders],
+        "INSERT INTO school_submission_storage_nodes VALUES (?, ?)",
+        [(submission, storage_node) for storage_node in holders],
     )
     if not conflicting:
-        set_standing(db, assignment.number, student, "submission", submission)
-    return assignment.done(
+        set_current_record(db, assignment.number, student, "submission", submission)
+    return assignment.rule_result(
         (submission, versions + 1, conflicting), Changes.SUBMISSIONS | Changes.PROGRESS, count=versions + 1
     )
 
@@ -207,22 +236,22 @@ def _submission(db: Database, command: Submission, ctx: CommandContext) -> Done:
 @rule(
     SubmissionWithdraw,
     101,
-    N_("{who} tried to take back work."),
-    N_("{who} took back version {number} of “{subject}” in “{course}”."),
+    N_("{who} tried to unsubmit an assignment."),
+    N_("{who} unsubmitted version {number} of “{subject}” in “{course}”."),
 )
-def _submission_withdraw(db: Database, command: SubmissionWithdraw, ctx: CommandContext) -> Done:
-    number, student, version = find(
+def _apply_submission_withdraw(db: Database, command: SubmissionWithdraw, ctx: CommandContext) -> RuleResult:
+    number, student, version = require_row(
         db,
         Outcome.UNKNOWN_SUBMISSION,
         "SELECT assignment, student, number FROM school_submissions WHERE submission = ?",
         (command.submission,),
     )
-    refuse_unless(student == ctx.author, Outcome.NOT_YOURS)
-    assignment, deadline = _require_taking(db, number, command.permit, ctx)
-    counts = standing(db, number, student).submission
-    refuse_unless(counts == command.submission, Outcome.SUBMISSION_REPLACED)
-    refuse_unless(not deadlines.passed(deadline.due, ctx.stamp), Outcome.PAST_DUE)
-    refuse_any(
+    require(student == ctx.author, Outcome.NOT_OWNER)
+    assignment, deadline = _require_open_assignment(db, number, command.permit, ctx)
+    current = get_current_records(db, number, student).submission
+    require(current == command.submission, Outcome.SUBMISSION_REPLACED)
+    require(not deadlines.has_passed(deadline.due, ctx.timestamp), Outcome.PAST_DUE)
+    require_no_row(
         db,
         Outcome.ALREADY_GRADED,
         "SELECT 1 FROM school_grades WHERE assignment = ? AND student = ? AND submission = ? "
@@ -230,19 +259,27 @@ def _submission_withdraw(db: Database, command: SubmissionWithdraw, ctx: Command
         (number, student, command.submission),
     )
     db.execute(
-        "UPDATE school_submissions SET withdrawn = ? WHERE submission = ?", (ctx.stamp, command.submission)
+        "UPDATE school_submissions SET withdrawn = ? WHERE submission = ?",
+        (ctx.timestamp, command.submission),
     )
-    set_standing(db, number, student, "submission", None)
-    return assignment.done((command.submission,), Changes.SUBMISSIONS | Changes.PROGRESS, count=version)
+    set_current_record(db, number, student, "submission", None)
+    return assignment.rule_result(
+        (command.submission,), Changes.SUBMISSIONS | Changes.PROGRESS, count=version
+    )
 
 
-class SubmissionRow(SealedRow):
-    """One version that a student handed in (its ``author``); its ``number`` counts from 1, and the one that
-    stands ``counts``; ``conflicting``: it was made from one that no longer counted. ``stamp`` is when the
-    class accepted it, ``queued_at`` when the student pressed submit, by that machine's clock,
-    ``earliest_ticket`` when the first keeper had the file, ``withdrawn`` when the student took it back.
+class SubmissionRow(EncryptedRow):
+    """One version of a student's submission.
 
-    ``due`` is the student's own due time, and ``released_at`` when a grade of it was released.
+    Attributes:
+        number: The version number, starting at 1.
+        timestamp: When the cluster first accepted it.
+        queued_at: When the student submitted it, by their computer's clock.
+        earliest_attestation: When the first storage node had the whole blob.
+        conflicting: It was based on a superseded version, so it never became current.
+        withdrawn: When the student unsubmitted it, or None.
+        due: The student's effective due date.
+        released_at: When a grade for this version was last released, or None.
     """
 
     course_title: str
@@ -256,30 +293,30 @@ class SubmissionRow(SealedRow):
     size: int
     file_commitment: bytes
     position: int
-    earliest_ticket: int | None
+    earliest_attestation: int | None
     conflicting: bool
     withdrawn: int | None
-    counts: bool
+    is_current: bool
     due: int
     timing: deadlines.Timing
     released_at: int | None
 
     @property
-    def late(self) -> bool:
-        """It was accepted after the due time."""
-        return self.timing is not deadlines.Timing.IN_TIME
+    def is_late(self) -> bool:
+        """Whether it was accepted after the due date."""
+        return self.timing is not deadlines.Timing.ON_TIME
 
     @property
     def late_text(self) -> str:
-        """How late it came, in the reader's language; empty in time."""
-        if self.timing is deadlines.Timing.QUEUED_IN_TIME:
-            return _("handed in before, accepted after the due time")
-        return deadlines.late_by(self.due, self.stamp)
+        """A localised description of how late it was, or "" if it was on time."""
+        if self.timing is deadlines.Timing.QUEUED_ON_TIME:
+            return _("submitted on time, received late")
+        return deadlines.format_lateness(self.due, self.timestamp)
 
 
-_SUBMISSIONS = f"""{ALLOWED}
-SELECT s.*, {FIRST_ACCEPTED} AS stamp, a.course, c.title AS course_title, r.title, r.due,
-    u.until AS extended, t.submission IS s.submission AS counts,
+_SUBMISSIONS = f"""{ACCOMMODATIONS_CTE}
+SELECT s.*, {FIRST_ACCEPTED_SQL} AS timestamp, a.course, c.title AS course_title, r.title, r.due,
+    u.until AS extended, t.submission IS s.submission AS is_current,
     (SELECT max(g.released) FROM school_grades g WHERE g.assignment = s.assignment
         AND g.student = s.student AND g.submission = s.submission) AS released_at
 FROM school_submissions s
@@ -287,45 +324,60 @@ JOIN school_assignments a ON a.assignment = s.assignment
 JOIN school_revisions r ON r.revision = a.revision
 JOIN school_courses k ON k.course = a.course
 JOIN school_revisions c ON c.revision = k.revision
-LEFT JOIN school_standings t ON t.student = s.student AND t.assignment = s.assignment
-LEFT JOIN allowances u ON u.student = s.student AND u.assignment = s.assignment
+LEFT JOIN school_submission_status t ON t.student = s.student AND t.assignment = s.assignment
+LEFT JOIN accommodations u ON u.student = s.student AND u.assignment = s.assignment
 WHERE """
 
 
-def _submissions(db: Database, allowances: Allowances, where: str, *arguments: int) -> list[SubmissionRow]:
-    return rows(SubmissionRow, db.execute(_SUBMISSIONS + where, (in_sql(allowances), *arguments)), _timing)
-
-
-def _timing(row: dict[str, Any]) -> dict[str, Any]:
-    deadline = deadlines.effective(row["due"], row["extended"])
-    return {"due": deadline.due, "timing": deadlines.timing(deadline, row["stamp"], row["queued_at"])}
-
-
-@query
-def submissions(
-    db: Database, assignment: int, student: int, allowances: Allowances = ()
+def _select_submissions(
+    db: Database, accommodations: Accommodations, where: str, *arguments: int
 ) -> list[SubmissionRow]:
-    """One student's versions, the newest first."""
+    return fetch_rows(
+        SubmissionRow,
+        db.execute(_SUBMISSIONS + where, (encode_accommodations(accommodations), *arguments)),
+        _timing_fields,
+    )
+
+
+def _timing_fields(row: dict[str, Any]) -> dict[str, Any]:
+    deadline = deadlines.effective_deadline(row["due"], row["extended"])
+    return {
+        "due": deadline.due,
+        "timing": deadlines.classify_timing(deadline, row["timestamp"], row["queued_at"]),
+    }
+
+
+@query
+def list_submission_versions(
+    db: Database, assignment: int, student: int, accommodations: Accommodations = ()
+) -> list[SubmissionRow]:
+    """Return all versions of a student's submission to an assignment, newest first."""
     where = "s.assignment = ? AND s.student = ? ORDER BY s.number DESC"
-    return _submissions(db, allowances, where, assignment, student)
+    return _select_submissions(db, accommodations, where, assignment, student)
 
 
 @query
-def assignment_submissions(db: Database, assignment: int, allowances: Allowances = ()) -> list[SubmissionRow]:
-    """Every version of every student, by student, the newest first."""
+def list_assignment_submissions(
+    db: Database, assignment: int, accommodations: Accommodations = ()
+) -> list[SubmissionRow]:
+    """Return all versions submitted to an assignment, grouped by student, newest first."""
     where = "s.assignment = ? ORDER BY s.student, s.number DESC"
-    return _submissions(db, allowances, where, assignment)
+    return _select_submissions(db, accommodations, where, assignment)
 
 
 @query
-def my_submissions(db: Database, student: int, allowances: Allowances = ()) -> list[SubmissionRow]:
-    """Every version that a student ever handed in, in all courses, the newest first."""
-    return _submissions(db, allowances, "s.student = ? ORDER BY s.position DESC", student)
+def list_student_submissions(
+    db: Database, student: int, accommodations: Accommodations = ()
+) -> list[SubmissionRow]:
+    """Return every version that a student has submitted in any course, newest first."""
+    return _select_submissions(db, accommodations, "s.student = ? ORDER BY s.position DESC", student)
 
 
-def submission_manifests(db: Database, after: int = 0) -> list[tuple[bytes, int]]:
-    """What every keeper holds: the sealed files of submissions, drafts and grades whose ledger index is above
-    ``after``, with that index, in the ledger's order."""
+def encrypted_blob_manifests(db: Database, after: int = 0) -> list[tuple[bytes, int]]:
+    """Return (manifest hash, log index) of the encrypted blobs added after index `after`, in log order.
+
+    These are the submissions, feedback files and draft attachments that every storage node must store.
+    """
     return db.execute(
         "SELECT manifest, position FROM school_submissions "
         "WHERE position > :after AND manifest <> zeroblob(32) UNION ALL "
@@ -337,7 +389,9 @@ def submission_manifests(db: Database, after: int = 0) -> list[tuple[bytes, int]
     ).fetchall()
 
 
-def submission_keepers(db: Database, submission: int) -> set[int]:
-    """The keepers whose tickets were counted when a submission was accepted."""
-    found = db.execute("SELECT keeper FROM school_submission_keepers WHERE submission = ?", (submission,))
-    return {keeper for (keeper,) in found}
+def submission_storage_nodes(db: Database, submission: int) -> set[int]:
+    """Return the storage nodes whose attestations counted when a submission was accepted."""
+    cursor = db.execute(
+        "SELECT storage_node FROM school_submission_storage_nodes WHERE submission = ?", (submission,)
+    )
+    return {storage_node for (storage_node,) in cursor}

@@ -1,105 +1,147 @@
-"""The tutor: what it may do in a course, what was asked and answered, and what a course consists of."""
+"""Tutor settings, stored exchanges with the tutor, and the course documents that it indexes."""
 
 from enum import IntEnum, StrEnum
 from typing import Annotated, Any
 
 from msgspec import Meta
 
+from lms_desktop.i18n import N_
 from lms_desktop.school import deadlines, limits
-from lms_desktop.school.assignments import Assignment, require_place
-from lms_desktop.school.courses import is_enrolled, is_staff, require_staff, shown
+from lms_desktop.school.assignments import Assignment, require_course_assignment
+from lms_desktop.school.courses import can_view_student_sql, is_enrolled, is_staff, require_staff
+from lms_desktop.school.encrypted_items import (
+    ENCRYPTED_COLUMNS,
+    ERASED_ITEM_VALUES,
+    EncryptedItem,
+    EncryptedRow,
+    encrypted_column_values,
+    validate_encrypted_item,
+)
 from lms_desktop.school.materials import Files, Material
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.queries import Row, query, rows
-from lms_desktop.school.rulebook import (
-    ORIGIN,
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.revisions import is_conflicting_edit
+from lms_desktop.school.rules import (
+    ORIGIN_COLUMNS,
     CommandContext,
-    Done,
-    empties,
-    find,
+    RuleResult,
+    column_eraser,
     insert,
-    number,
-    refuse_unless,
-    require_new,
+    register_tables,
+    require,
+    require_row,
+    require_unused_id,
     rule,
-    tables,
+    select_int,
 )
-from lms_desktop.school.schema import Command, Content, Database, Number, Reason, Stamp, Value, size
-from lms_desktop.school.sealed import COLUMNS, EMPTIED, Sealed, SealedRow, check_sealed, sealed_columns
-from lms_desktop.school.versions import conflicts
-from lms_desktop.translation import N_
-from lms_desktop.trust.asks import Verdict
+from lms_desktop.school.schema import (
+    Command,
+    Database,
+    Erasable,
+    Number,
+    Reason,
+    Timestamp,
+    Value,
+    length_range,
+)
+from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.trust.wire import decode
 
-Conversation = Annotated[bytes, size(limits.CONVERSATION_BYTES)]
+ConversationId = Annotated[bytes, length_range(limits.CONVERSATION_ID_BYTES)]
 
 
 class TutorMode(IntEnum):
-    """What the tutor does with a question. ``HINTS`` quotes passages and writes no answer."""
+    """How the tutor responds to questions. ``HINTS`` quotes passages without generating an answer."""
 
     OFF = 0
     ON = 1
     HINTS = 2
 
 
-class TutorSteps(IntEnum):
-    """How far the tutor goes with who wants their work done: each step comes after those before."""
+class TutorHelpLevel(IntEnum):
+    """The most help given to a student who asks for a solution. Levels are offered in order."""
 
     HINT = 1
     BIGGER_HINT = 2
     WORKED_EXAMPLE = 3
 
 
-class TutorSet(Command):
-    """Staff set the tutor of a course, or of one assignment, from ``starts`` to ``ends`` (nil: open).
+class TutorConfigure(Command):
+    """Configure the tutor for a course or one assignment (course staff).
 
-    Outside that span it is as if nothing were set. ``replaces`` is the setting that they saw. ``per_hour``:
-    how many questions a student may ask in an hour, nil for the default. ``reason`` is read by students.
-    ``assignment`` may be the number of a draft, which keeps the setting when it is published.
+    Attributes:
+        assignment: None for the whole course. May be a draft's ID, and the setting then survives publishing.
+        replaces: The setting that this one is based on.
+        starts: With `ends`, the period in which the setting applies. None leaves that end open.
+        per_hour: The question limit per student, or None for the default.
+        reason: An explanation shown to students.
     """
 
     course: Number
     assignment: Number | None
     replaces: Number | None
     mode: TutorMode
-    starts: Stamp | None
-    ends: Stamp | None
-    per_hour: Annotated[int, Meta(ge=1, le=limits.ASKS_PER_HOUR_MAX)] | None
-    reason: Annotated[Reason, Content("")]
-    steps: TutorSteps = TutorSteps.WORKED_EXAMPLE
+    starts: Timestamp | None
+    ends: Timestamp | None
+    per_hour: Annotated[int, Meta(ge=1, le=limits.MAX_QUESTIONS_PER_HOUR)] | None
+    reason: Annotated[Reason, Erasable("")]
+    steps: TutorHelpLevel = TutorHelpLevel.WORKED_EXAMPLE
 
 
 class TutorExchange(Command):
-    """A student, or a member of staff, keeps what they asked the tutor and what ``machine`` answered.
+    """Store the author's question to the tutor and the answer from ``machine`` (students, course staff).
 
-    ``conversation``: random bytes that exchanges which follow each other share. ``verdict`` is the signed
-    answer's, 0 where none came. ``content`` (the signed ask, the signed answer, how it ended; `trust.asks`)
-    has the staff's slot and the author's.
+    Attributes:
+        conversation: A random ID shared by the exchanges of one conversation.
+        status: The answer's `AnswerStatus`, or 0 if there was no answer.
+        content: The signed question, the signed answer and the result, encrypted for the author and the
+            staff.
     """
 
     course: Number
     assignment: Number | None
-    conversation: Conversation
-    asked_at: Stamp
+    conversation: ConversationId
+    asked_at: Timestamp
     machine: Number
-    verdict: Annotated[int, Meta(ge=0, le=int(max(Verdict)))]
-    content: Sealed
+    status: Annotated[int, Meta(ge=0, le=int(max(AnswerStatus)))]
+    content: EncryptedItem
 
 
-tables(f"""
+register_tables(f"""
 CREATE TABLE IF NOT EXISTS school_tutor_settings (
-    revision INTEGER PRIMARY KEY, course INTEGER NOT NULL, assignment INTEGER NOT NULL, replaces INTEGER,
-    mode INTEGER NOT NULL, starts INTEGER, ends INTEGER, per_hour INTEGER, reason TEXT NOT NULL,
-    steps INTEGER NOT NULL, author INTEGER NOT NULL, stamp INTEGER NOT NULL, position INTEGER NOT NULL,
-    conflicting INTEGER NOT NULL);
+    revision INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    assignment INTEGER NOT NULL,
+    replaces INTEGER,
+    mode INTEGER NOT NULL,
+    starts INTEGER,
+    ends INTEGER,
+    per_hour INTEGER,
+    reason TEXT NOT NULL,
+    steps INTEGER NOT NULL,
+    author INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
+    position INTEGER NOT NULL,
+    conflicting INTEGER NOT NULL
+);
 CREATE INDEX IF NOT EXISTS school_tutor_settings_course ON school_tutor_settings (course, assignment);
-CREATE TABLE IF NOT EXISTS school_tutor (
-    course INTEGER NOT NULL, assignment INTEGER NOT NULL, revision INTEGER NOT NULL,
-    PRIMARY KEY (course, assignment)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS school_current_tutor_settings (
+    course INTEGER NOT NULL,
+    assignment INTEGER NOT NULL,
+    revision INTEGER NOT NULL,
+    PRIMARY KEY (course, assignment)
+) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS school_exchanges (
-    exchange INTEGER PRIMARY KEY, course INTEGER NOT NULL, assignment INTEGER NOT NULL,
-    conversation BLOB NOT NULL, asked_at INTEGER NOT NULL, machine INTEGER NOT NULL,
-    verdict INTEGER NOT NULL, {COLUMNS}, {ORIGIN});
+    exchange INTEGER PRIMARY KEY,
+    course INTEGER NOT NULL,
+    assignment INTEGER NOT NULL,
+    conversation BLOB NOT NULL,
+    asked_at INTEGER NOT NULL,
+    machine INTEGER NOT NULL,
+    status INTEGER NOT NULL,
+    {ENCRYPTED_COLUMNS},
+    {ORIGIN_COLUMNS}
+);
 CREATE INDEX IF NOT EXISTS school_exchanges_course ON school_exchanges (course, position);
 CREATE INDEX IF NOT EXISTS school_exchanges_author ON school_exchanges (
     author, course, position, staff_group);
@@ -108,47 +150,51 @@ CREATE INDEX IF NOT EXISTS school_exchanges_conversation ON school_exchanges (co
 
 
 def require_own_conversation(db: Database, conversation: bytes, course: int, author: int) -> None:
-    """Refuses a conversation that began as somebody else's, or in another course."""
+    """Reject the command if the conversation ID is already used by another person or in another course."""
     row = db.execute(
-        "SELECT author, course FROM school_exchanges WHERE conversation = :it "
-        "UNION ALL SELECT author, course FROM school_questions WHERE conversation = :it LIMIT 1",
-        {"it": conversation},
+        "SELECT author, course FROM school_exchanges WHERE conversation = :id "
+        "UNION ALL SELECT author, course FROM school_threads WHERE conversation = :id LIMIT 1",
+        {"id": conversation},
     ).fetchone()
-    refuse_unless(row in (None, (author, course)), Outcome.NOT_YOURS)
+    require(row in (None, (author, course)), Outcome.NOT_OWNER)
 
 
 @rule(
-    TutorSet,
+    TutorConfigure,
     180,
     N_("{who} tried to change the tutor's settings."),
-    N_("{who} switched the tutor off in “{course}”."),
-    N_("{who} switched the tutor on in “{course}”."),
+    N_("{who} disabled the tutor in “{course}”."),
+    N_("{who} enabled the tutor in “{course}”."),
     N_("{who} set the tutor to hints only in “{course}”."),
-    N_("{who} switched the tutor off for the assignment “{subject}” in “{course}”."),
-    N_("{who} switched the tutor on for the assignment “{subject}” in “{course}”."),
+    N_("{who} disabled the tutor for the assignment “{subject}” in “{course}”."),
+    N_("{who} enabled the tutor for the assignment “{subject}” in “{course}”."),
     N_("{who} set the tutor to hints only for the assignment “{subject}” in “{course}”."),
-    erase=empties("school_tutor_settings", reason=""),
+    erase=column_eraser("school_tutor_settings", reason=""),
 )
-def _tutor_set(db: Database, command: TutorSet, ctx: CommandContext) -> Done:
+def _apply_tutor_configure(db: Database, command: TutorConfigure, ctx: CommandContext) -> RuleResult:
     sql = "SELECT 1 FROM school_drafts WHERE draft = ? AND course = ?"
     is_draft = db.execute(sql, (command.assignment, command.course)).fetchone() is not None
-    assignment = require_place(db, command.course, None if is_draft else command.assignment)
+    assignment = require_course_assignment(db, command.course, None if is_draft else command.assignment)
     require_staff(db, command.course, ctx)
-    spans = command.starts is None or command.ends is None or command.starts < command.ends
-    refuse_unless(spans, Outcome.EMPTY_SPAN)
-    place = {"course": command.course, "assignment": command.assignment or 0}
+    is_valid_range = command.starts is None or command.ends is None or command.starts < command.ends
+    require(is_valid_range, Outcome.INVALID_TIME_RANGE)
+    scope = {"course": command.course, "assignment": command.assignment or 0}
     row = db.execute(
-        "SELECT revision FROM school_tutor WHERE course = :course AND assignment = :assignment", place
+        "SELECT revision FROM school_current_tutor_settings "
+        "WHERE course = :course AND assignment = :assignment",
+        scope,
     ).fetchone()
     current = None if row is None else row[0]
     table = "school_tutor_settings"
-    conflicting = conflicts(db, table, command.replaces, current, {"revision": command.replaces, **place})
-    revision = require_new(db, table, "revision", ctx)
+    conflicting = is_conflicting_edit(
+        db, table, command.replaces, current, {"revision": command.replaces, **scope}
+    )
+    revision = require_unused_id(db, table, "revision", ctx)
     insert(
         db,
         table,
         revision=revision,
-        **place,
+        **scope,
         replaces=command.replaces,
         mode=command.mode,
         starts=command.starts,
@@ -157,23 +203,23 @@ def _tutor_set(db: Database, command: TutorSet, ctx: CommandContext) -> Done:
         reason=command.reason,
         steps=command.steps,
         author=ctx.author,
-        stamp=ctx.stamp,
+        timestamp=ctx.timestamp,
         position=ctx.index,
         conflicting=conflicting,
     )
     if not conflicting:
         db.execute(
-            "INSERT INTO school_tutor VALUES (:course, :assignment, :revision) "
+            "INSERT INTO school_current_tutor_settings VALUES (:course, :assignment, :revision) "
             "ON CONFLICT DO UPDATE SET revision = excluded.revision",
-            {**place, "revision": revision},
+            {**scope, "revision": revision},
         )
-    return Done(
-        (*place.values(), revision, conflicting),
+    return RuleResult(
+        (*scope.values(), revision, conflicting),
         Changes.TUTOR,
         course=command.course,
         count=command.mode if assignment is None else len(TutorMode) + command.mode,
         subject="" if assignment is None else assignment.title,
-        quoted=None if assignment is None else assignment.position,
+        subject_index=None if assignment is None else assignment.position,
         audited=not is_draft,
     )
 
@@ -181,30 +227,31 @@ def _tutor_set(db: Database, command: TutorSet, ctx: CommandContext) -> Done:
 @rule(
     TutorExchange,
     181,
-    N_("{who} tried to keep an answer of the tutor."),
-    N_("{who} asked the tutor in “{course}”."),
-    erase=empties("school_exchanges", **EMPTIED),
+    N_("{who} tried to save a tutor answer."),
+    N_("{who} asked the tutor a question in “{course}”."),
+    erase=column_eraser("school_exchanges", **ERASED_ITEM_VALUES),
 )
-def _tutor_exchange(db: Database, command: TutorExchange, ctx: CommandContext) -> Done:
-    """What was asked when stays between its author and the staff: it is not
-    in the audit."""
-    require_place(db, command.course, command.assignment)
-    belongs = is_enrolled(db, command.course, ctx.author) or is_staff(db, command.course, ctx.author)
-    refuse_unless(belongs, Outcome.NOT_IN_COURSE)
-    find(db, Outcome.UNKNOWN_MACHINE, "SELECT 1 FROM school_machines WHERE machine = ?", (command.machine,))
-    refuse_unless(command.content.student is not None, Outcome.WRONG_KEY)
-    check_sealed(db, command.course, ctx.author, command.content)
+def _apply_tutor_exchange(db: Database, command: TutorExchange, ctx: CommandContext) -> RuleResult:
+    """Store an exchange. For privacy, it is left out of the audit log."""
+    require_course_assignment(db, command.course, command.assignment)
+    is_member = is_enrolled(db, command.course, ctx.author) or is_staff(db, command.course, ctx.author)
+    require(is_member, Outcome.NOT_IN_COURSE)
+    require_row(
+        db, Outcome.UNKNOWN_MACHINE, "SELECT 1 FROM school_machines WHERE machine = ?", (command.machine,)
+    )
+    require(command.content.student is not None, Outcome.WRONG_KEY)
+    validate_encrypted_item(db, command.course, ctx.author, command.content)
     require_own_conversation(db, command.conversation, command.course, ctx.author)
-    refuse_unless(
-        number(
+    require(
+        select_int(
             db,
             "SELECT count(*) FROM school_exchanges WHERE author = ? AND course = ?",
             (ctx.author, command.course),
         )
-        < limits.EXCHANGES,
+        < limits.MAX_EXCHANGES,
         Outcome.TOO_MANY_EXCHANGES,
     )
-    exchange = require_new(db, "school_exchanges", "exchange", ctx)
+    exchange = require_unused_id(db, "school_exchanges", "exchange", ctx)
     insert(
         db,
         "school_exchanges",
@@ -214,16 +261,18 @@ def _tutor_exchange(db: Database, command: TutorExchange, ctx: CommandContext) -
         conversation=command.conversation,
         asked_at=command.asked_at,
         machine=command.machine,
-        verdict=command.verdict,
-        **sealed_columns(command.content),
+        status=command.status,
+        **encrypted_column_values(command.content),
         **ctx.origin,
     )
-    return Done((exchange, command.course), Changes.TUTOR, course=command.course, audited=False)
+    return RuleResult((exchange, command.course), Changes.TUTOR, course=command.course, audited=False)
 
 
 class TutorSettingRow(Row):
-    """How the tutor is set for a course, or (``assignment`` not 0, with its ``title``) for an assignment of
-    it; see `TutorSet`. There is no ``revision`` where it never was: then it is on."""
+    """The tutor setting of a course (``assignment`` 0) or an assignment. See `TutorConfigure`.
+
+    ``revision`` is None if it was never configured, in which case the tutor is on.
+    """
 
     course: int
     assignment: int
@@ -234,45 +283,44 @@ class TutorSettingRow(Row):
     ends: int | None
     per_hour: int | None
     reason: str
-    steps: TutorSteps = TutorSteps.WORKED_EXAMPLE
+    steps: TutorHelpLevel = TutorHelpLevel.WORKED_EXAMPLE
 
-    def holds(self, now: int) -> bool:
-        """Whether it is in force at a time."""
-        return (self.starts or 0) <= now and (self.ends is None or not deadlines.passed(self.ends, now))
+    def is_active_at(self, now: int) -> bool:
+        """Return whether the setting applies at `now` (Unix ms)."""
+        return (self.starts or 0) <= now and (self.ends is None or not deadlines.has_passed(self.ends, now))
 
 
-class TutorStateRow(Row):
-    """What the tutor may do at a time, for a ``reason``, to the end of minute ``ends`` (nil: open)."""
+class TutorPolicyRow(Row):
+    """The effective tutor policy at some time. It lasts to the end of the minute ``ends``, if set."""
 
     mode: TutorMode
     reason: str
     ends: int | None
     per_hour: int
-    steps: TutorSteps = TutorSteps.WORKED_EXAMPLE
+    steps: TutorHelpLevel = TutorHelpLevel.WORKED_EXAMPLE
 
 
-class ExchangeRow(SealedRow):
-    """One exchange of its ``author`` (``name``) with the tutor. ``assignment`` 0: on the whole course;
-    ``position`` is its index in the ledger."""
+class ExchangeRow(EncryptedRow):
+    """An encrypted tutor exchange. ``name`` is its author's, and ``position`` is its log index."""
 
     exchange: int
     name: str
     conversation: bytes
     asked_at: int
     machine: int
-    verdict: Verdict
+    status: AnswerStatus
     position: int
 
 
 class DocumentKind(StrEnum):
-    """What a document of a course is."""
+    """The type of a course document."""
 
     MATERIAL = "material"
     ASSIGNMENT = "assignment"
 
 
 class DocumentRow(Row):
-    """What a course consists of: a material or an assignment, with its text and its files."""
+    """A material or assignment with the text and files that the tutor indexes."""
 
     document: int
     kind: DocumentKind
@@ -284,47 +332,47 @@ class DocumentRow(Row):
 _SETTINGS = f"""
 SELECT :course AS course, f.assignment, f.title, t.revision, coalesce(t.mode, {TutorMode.ON:d}) AS mode,
     t.starts, t.ends, t.per_hour, coalesce(t.reason, '') AS reason,
-    coalesce(t.steps, {TutorSteps.WORKED_EXAMPLE:d}) AS steps
+    coalesce(t.steps, {TutorHelpLevel.WORKED_EXAMPLE:d}) AS steps
 FROM (
     SELECT 0 AS assignment, '' AS title, 0 AS due, 0 AS position
     UNION ALL
     SELECT a.assignment, r.title, r.due, a.position FROM school_assignments a
     JOIN school_revisions r ON r.revision = a.revision WHERE a.course = :course AND NOT a.archived
 ) f
-LEFT JOIN school_tutor u ON u.course = :course AND u.assignment = f.assignment
+LEFT JOIN school_current_tutor_settings u ON u.course = :course AND u.assignment = f.assignment
 LEFT JOIN school_tutor_settings t ON t.revision = u.revision
 ORDER BY f.assignment <> 0, f.due, f.position
 """
 
 
 @query
-def tutor_settings(db: Database, course: int) -> list[TutorSettingRow]:
-    """The course's own setting first, then one of each of its assignments, set or never set."""
-    return rows(TutorSettingRow, db.execute(_SETTINGS, {"course": course}))
+def list_tutor_settings(db: Database, course: int) -> list[TutorSettingRow]:
+    """Return the course's tutor setting, then each active assignment's, with defaults where unset."""
+    return fetch_rows(TutorSettingRow, db.execute(_SETTINGS, {"course": course}))
 
 
 @query
-def stored_tutor_settings(db: Database, course: int) -> list[TutorSettingRow]:
+def list_stored_tutor_settings(db: Database, course: int) -> list[TutorSettingRow]:
     """Return the settings that staff have made in a course, including those of drafts. Titles are empty."""
     sql = """
-        SELECT t.*, '' AS title FROM school_tutor u JOIN school_tutor_settings t ON t.revision = u.revision
+        SELECT t.*, '' AS title FROM school_current_tutor_settings u
+        JOIN school_tutor_settings t ON t.revision = u.revision
         WHERE u.course = ? ORDER BY u.assignment"""
-    return rows(TutorSettingRow, db.execute(sql, (course,)))
+    return fetch_rows(TutorSettingRow, db.execute(sql, (course,)))
 
 
 _STRICTEST_FIRST = (TutorMode.OFF, TutorMode.HINTS, TutorMode.ON)
 
 
 @query
-def tutor_setting(db: Database, course: int, assignment: int, now: int) -> list[TutorStateRow]:
-    """What holds at a time for questions on an assignment (0: on the course): one row.
+def get_tutor_policy(db: Database, course: int, assignment: int, now: int) -> list[TutorPolicyRow]:
+    """Return one row with the tutor policy at `now` (Unix ms) for an assignment, or the course if 0.
 
-    Of the course's setting and the assignment's the stricter one decides, and the fewer questions an hour
-    and steps of help.
+    The course and assignment settings are combined by taking the stricter mode, rate limit and help level.
     """
-    found = db.execute(
+    settings = db.execute(
         """
-        SELECT t.mode, t.reason, t.ends, t.per_hour, t.steps FROM school_tutor u
+        SELECT t.mode, t.reason, t.ends, t.per_hour, t.steps FROM school_current_tutor_settings u
         JOIN school_tutor_settings t ON t.revision = u.revision
         WHERE u.course = :course AND u.assignment IN (0, :assignment)
             AND coalesce(t.starts <= :now, 1) AND coalesce(:now / 60000 <= t.ends / 60000, 1)
@@ -332,34 +380,38 @@ def tutor_setting(db: Database, course: int, assignment: int, now: int) -> list[
         """,
         {"course": course, "assignment": assignment, "now": now},
     ).fetchall()
-    per_hour = min((each[3] for each in found if each[3] is not None), default=limits.ASKS_PER_HOUR)
-    steps = TutorSteps(min((each[4] for each in found), default=TutorSteps.WORKED_EXAMPLE))
-    if not found:
-        return [TutorStateRow(TutorMode.ON, "", None, per_hour, steps)]
-    mode, reason, ends, *_ = min(found, key=lambda setting: _STRICTEST_FIRST.index(setting[0]))
-    return [TutorStateRow(TutorMode(mode), reason, ends, per_hour, steps)]
+    per_hour = min(
+        (setting[3] for setting in settings if setting[3] is not None),
+        default=limits.DEFAULT_QUESTIONS_PER_HOUR,
+    )
+    steps = TutorHelpLevel(min((setting[4] for setting in settings), default=TutorHelpLevel.WORKED_EXAMPLE))
+    if not settings:
+        return [TutorPolicyRow(TutorMode.ON, "", None, per_hour, steps)]
+    mode, reason, ends, *_ = min(settings, key=lambda setting: _STRICTEST_FIRST.index(setting[0]))
+    return [TutorPolicyRow(TutorMode(mode), reason, ends, per_hour, steps)]
 
 
-def closed_assignments(db: Database, course: int, now: int) -> frozenset[int]:
-    """The assignments of a course for which staff have switched the tutor off at a time."""
-    found = db.execute(
+def tutor_disabled_assignments(db: Database, course: int, now: int) -> frozenset[int]:
+    """Return the IDs of a course's assignments for which the tutor is off at `now` (Unix ms)."""
+    cursor = db.execute(
         """
-        SELECT u.assignment FROM school_tutor u JOIN school_tutor_settings t ON t.revision = u.revision
+        SELECT u.assignment FROM school_current_tutor_settings u
+        JOIN school_tutor_settings t ON t.revision = u.revision
         WHERE u.course = :course AND u.assignment != 0 AND t.mode = :off
             AND coalesce(t.starts <= :now, 1) AND coalesce(:now / 60000 <= t.ends / 60000, 1)
         """,
         {"course": course, "off": int(TutorMode.OFF), "now": now},
     )
-    return frozenset(assignment for (assignment,) in found)
+    return frozenset(assignment for (assignment,) in cursor)
 
 
-def closed_solutions(db: Database, course: int) -> frozenset[int]:
-    """The materials of a course with solutions that somebody may still have time to find.
+def embargoed_solutions(db: Database, course: int) -> frozenset[int]:
+    """Return the IDs of solution materials that the tutor must not quote, because students can still submit.
 
-    Late work is taken until an assignment is closed or archived. How long an extension lasts is sealed: where
-    there is any override, only staff know that everybody's time is over, and open the solutions.
+    Late work is accepted until an assignment is closed or archived. Extensions are encrypted, so if a closed
+    assignment has any override, staff must lift the embargo themselves.
     """
-    found = db.execute(
+    cursor = db.execute(
         """
         SELECT m.material FROM school_materials m JOIN school_revisions r ON r.revision = m.revision
         WHERE m.course = ? AND r.solves NOT NULL AND NOT EXISTS (
@@ -369,7 +421,7 @@ def closed_solutions(db: Database, course: int) -> frozenset[int]:
         """,
         (course,),
     )
-    return frozenset(material for (material,) in found)
+    return frozenset(material for (material,) in cursor)
 
 
 _EXCHANGES = """
@@ -378,38 +430,41 @@ FROM school_exchanges e JOIN school_people p ON p.person = e.author
 """
 
 
-def _newest(db: Database, where: str, *arguments: Value) -> list[ExchangeRow]:
-    newest = f"{_EXCHANGES} WHERE {where} ORDER BY e.position DESC LIMIT {limits.EXCHANGES_AT_ONCE}"
-    return rows(ExchangeRow, db.execute(newest, arguments))
+def _select_newest_exchanges(db: Database, where: str, *arguments: Value) -> list[ExchangeRow]:
+    newest = f"{_EXCHANGES} WHERE {where} ORDER BY e.position DESC LIMIT {limits.MAX_EXCHANGES_PER_QUERY}"
+    return fetch_rows(ExchangeRow, db.execute(newest, arguments))
 
 
 @query
-def exchanges(db: Database, course: int, person: int, before: int) -> list[ExchangeRow]:
-    """What was asked in a course before a position (0: up to now), for one of its staff, the newest first, a
-    bounded number."""
-    where = f"e.course = ? AND {shown('e.course', 'e.author')} AND e.position < ?"
-    return _newest(db, where, course, person, before or limits.NUMBER)
+def list_course_exchanges(db: Database, course: int, person: int, before: int) -> list[ExchangeRow]:
+    """Return a page of the course's tutor exchanges that the staff member `person` can see, newest first.
+
+    `before` is an exclusive log index, or 0 for the latest page.
+    """
+    where = f"e.course = ? AND {can_view_student_sql('e.course', 'e.author')} AND e.position < ?"
+    return _select_newest_exchanges(db, where, course, person, before or limits.MAX_NUMBER)
 
 
 @query
-def my_exchanges(db: Database, author: int, course: int, before: int) -> list[ExchangeRow]:
-    """What one person asked in a course before a position (0: up to now), the newest first, a bounded
-    number."""
+def list_author_exchanges(db: Database, author: int, course: int, before: int) -> list[ExchangeRow]:
+    """Return a page of one person's tutor exchanges in a course, newest first.
+
+    `before` is an exclusive log index, or 0 for the latest page.
+    """
     where = "e.author = ? AND e.course = ? AND e.position < ?"
-    return _newest(db, where, author, course, before or limits.NUMBER)
+    return _select_newest_exchanges(db, where, author, course, before or limits.MAX_NUMBER)
 
 
 @query
-def conversation(db: Database, conversation: bytes) -> list[ExchangeRow]:
-    """The newest exchanges of one conversation, a bounded number, the oldest first."""
-    return _newest(db, "e.conversation = ?", conversation)[::-1]
+def list_conversation_exchanges(db: Database, conversation: bytes) -> list[ExchangeRow]:
+    """Return the last `MAX_EXCHANGES_PER_QUERY` exchanges of a conversation, oldest first."""
+    return _select_newest_exchanges(db, "e.conversation = ?", conversation)[::-1]
 
 
 @query
-def course_documents(db: Database, course: int) -> list[DocumentRow]:
-    """The materials and assignments of a course that are not archived, in the order of publishing; no
-    links, which lead out of it."""
-    found = db.execute(
+def list_course_documents(db: Database, course: int) -> list[DocumentRow]:
+    """Return a course's unarchived materials and assignments in publication order, without external links."""
+    cursor = db.execute(
         """
         SELECT document, kind, content FROM (
             SELECT m.material AS document, 'material' AS kind, r.content, m.position
@@ -423,11 +478,15 @@ def course_documents(db: Database, course: int) -> list[DocumentRow]:
         """,
         {"course": course},
     )
-    documents = rows(DocumentRow, found, _document)
-    return [each for each in documents if each.kind == DocumentKind.ASSIGNMENT or each.text or each.files]
+    documents = fetch_rows(DocumentRow, cursor, _document_fields)
+    return [
+        document
+        for document in documents
+        if document.kind == DocumentKind.ASSIGNMENT or document.text or document.files
+    ]
 
 
-def _document(row: dict[str, Any]) -> dict[str, Any]:
+def _document_fields(row: dict[str, Any]) -> dict[str, Any]:
     kind: type[Material] | type[Assignment] = Material if row["kind"] == "material" else Assignment
     content = decode(kind, row["content"])
     return {"title": content.title, "text": content.text, "files": content.files}

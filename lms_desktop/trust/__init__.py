@@ -1,7 +1,7 @@
-"""Signatures, seals and the formats that carry them. Knows nothing of schools, networks or databases.
+"""Cryptography and the signed wire formats. Independent of the domain, network and database.
 
-Every hash, signature and seal starts with a tag `b"LMS/v1/<name>\\0"`, so that bytes made for one purpose
-never pass for another.
+Every hash, signature and ciphertext is domain-separated with a tag `b"LMS/v1/<name>\\0"`, so bytes produced
+for one purpose are never valid for another.
 """
 
 from lms_desktop.trust.errors import TrustError

@@ -1,16 +1,17 @@
-"""Commands as they are signed, stored and erased, and the hashes that prove them and their order.
+"""Signed command envelopes, their erased form, and the log's hash chains.
 
-    envelope     a signed record (`signed`): author, lane, seq, kind, body
-    payload      what a log entry holds for a command: the envelope and its tickets
-    H(payload)   BLAKE2b("LMS/v1/payload\\0" + H(envelope) + H(tickets) + [author, lane, seq, kind]):
-                 an erased entry keeps these, and so still proves its place in the chain
-    head         what was ordered: BLAKE2b("LMS/v1/head\\0" + head before + index u64 + term u64 + type u8 +
-                 stamp i64 + H(payload))
-    digest       what it did: BLAKE2b("LMS/v1/digest\\0" + digest before + index u64 + code i64 + H(effects))
-    H(effects)   BLAKE2b, keyed with the envelope's signature, of "LMS/v1/effects\\0" + the effects: once an
-                 envelope is erased, nobody can confirm a guess of what it did
+    envelope     a signed record: author, client session, seq, kind, body
+    payload      the content of a command's log entry: the envelope and its storage attestations
+    H(payload)   BLAKE2b("LMS/v1/payload\\0" + H(envelope) + H(attestations) + command ID).
+                 An erased entry keeps these inputs, so the chain can still be verified.
+    head         commits to the order: BLAKE2b("LMS/v1/head\\0" + previous head + index u64 +
+                 term u64 + type u8 + timestamp i64 + H(payload))
+    digest       commits to the results: BLAKE2b("LMS/v1/digest\\0" + previous digest +
+                 index u64 + code i64 + H(effects))
+    H(effects)   BLAKE2b("LMS/v1/effects\\0" + envelope signature + effects). The signature is a salt:
+                 once the envelope is erased, a guess at its effects cannot be confirmed.
 
-Hashes are 32 bytes, integers big-endian. Head and digest start from 32 zeros.
+Hashes are 32 bytes and integers are big-endian. The head and the digest start as 32 zero bytes.
 """
 
 import struct
@@ -19,200 +20,235 @@ from typing import Annotated, Final, Self
 
 from msgspec import Meta
 
-from lms_desktop.trust.primitives import HASH_BYTES, SIGNATURE_BYTES, hash_, tag
-from lms_desktop.trust.signed import Signed
-from lms_desktop.trust.wire import Count, Hash, Number, Record, Whole, WireError, decode, encode
+from lms_desktop.trust.primitives import HASH_BYTES, SIGNATURE_BYTES, domain_tag, tagged_hash
+from lms_desktop.trust.signed import SignedRecord
+from lms_desktop.trust.wire import Count, Hash, Int64, Number, Record, WireError, decode, encode
 
-LANE_BYTES: Final = 16
-MAX_ENVELOPE: Final = 64 * 1024
-MAX_TICKETS: Final = 16
-MAX_TICKET: Final = 128
-MAX_PAYLOAD: Final = MAX_ENVELOPE + MAX_TICKETS * (MAX_TICKET + 3) + 16
-COMMAND: Final = 1  # the entry type whose payload is a `Payload`; others are hashed whole
-ZERO: Final = bytes(HASH_BYTES)
+CLIENT_SESSION_BYTES: Final = 16
+MAX_ENVELOPE_BYTES: Final = 64 * 1024
+MAX_ATTESTATIONS: Final = 16
+MAX_ATTESTATION_BYTES: Final = 128
+MAX_PAYLOAD_BYTES: Final = MAX_ENVELOPE_BYTES + MAX_ATTESTATIONS * (MAX_ATTESTATION_BYTES + 3) + 16
+COMMAND_ENTRY_TYPE: Final = 1  # carries a `Payload`; other entry types are hashed as opaque bytes
+ZERO_HASH: Final = bytes(HASH_BYTES)
 
-_ENVELOPE_TAG = tag("envelope")
-_TICKETS_TAG = tag("tickets")
-_PAYLOAD_TAG = tag("payload")
-_OPAQUE_TAG = tag("opaque")
-_HEAD_TAG = tag("head")
-_DIGEST_TAG = tag("digest")
-_EFFECTS_TAG = tag("effects")
-_NO_TICKETS_HASH = hash_(_TICKETS_TAG, encode(()))
-_ERASED_HEAD = b"\x9a\xc0"  # an array of ten that begins with nil: no payload does
-_place = struct.Struct(">QQBq").pack
-_outcome = struct.Struct(">Qq").pack
+_ENVELOPE_TAG = domain_tag("envelope")
+_ATTESTATIONS_TAG = domain_tag("tickets")
+_PAYLOAD_TAG = domain_tag("payload")
+_OPAQUE_TAG = domain_tag("opaque")
+_HEAD_TAG = domain_tag("head")
+_DIGEST_TAG = domain_tag("digest")
+_EFFECTS_TAG = domain_tag("effects")
+_NO_ATTESTATIONS_HASH = tagged_hash(_ATTESTATIONS_TAG, encode(()))
+_ERASED_PREFIX = b"\x9a\xc0"  # msgpack array of ten starting with nil, which no payload does
+_pack_entry_header = struct.Struct(">QQBq").pack
+_pack_outcome = struct.Struct(">Qq").pack
 
-Lane = Annotated[bytes, Meta(min_length=LANE_BYTES, max_length=LANE_BYTES)]
-Tickets = Annotated[tuple[Annotated[bytes, Meta(max_length=MAX_TICKET)], ...], Meta(max_length=MAX_TICKETS)]
+ClientSessionId = Annotated[bytes, Meta(min_length=CLIENT_SESSION_BYTES, max_length=CLIENT_SESSION_BYTES)]
+Attestations = Annotated[
+    tuple[Annotated[bytes, Meta(max_length=MAX_ATTESTATION_BYTES)], ...], Meta(max_length=MAX_ATTESTATIONS)
+]
 
 
-class Envelope(Signed):
-    """One signed command of `author`, a principal's number.
+class Envelope(SignedRecord):
+    """A command signed by its author.
 
-    A lane is 16 random bytes, made at each sign-in; `seq` counts from 0 in it. `kind` says which command.
-    `body` is the command, encoded: looked at only after the signature.
+    Attributes:
+        author: ID of the principal who signed it.
+        client_session: 16 random bytes, generated at each sign-in.
+        seq: Sequence number within the client session, starting at 0.
+        kind: Numeric command type.
+        body: The encoded command. Decode it only after verifying the signature.
     """
 
-    TAG = tag("cmd")
-    LIMIT = MAX_ENVELOPE
+    TAG = domain_tag("cmd")
+    MAX_BYTES = MAX_ENVELOPE_BYTES
 
     author: Number
-    lane: Lane
+    client_session: ClientSessionId
     seq: Count
     kind: Count
     body: bytes
 
 
 class Payload(Record):
-    """What a log entry holds for a command."""
+    """The content of a command's log entry."""
 
-    envelope: Annotated[bytes, Meta(max_length=MAX_ENVELOPE)]
-    tickets: Tickets
+    envelope: Annotated[bytes, Meta(max_length=MAX_ENVELOPE_BYTES)]
+    attestations: Attestations
 
 
-def make_payload(envelope: bytes, tickets: Sequence[bytes] = ()) -> bytes:
-    """Return a log entry's payload; raises WireError when `split_payload` would refuse it."""
-    payload = encode(Payload(envelope, tuple(tickets)))
-    split_payload(payload)
+def encode_payload(envelope: bytes, attestations: Sequence[bytes] = ()) -> bytes:
+    """Encode a signed envelope and its storage attestations as a log entry payload.
+
+    Raises:
+        WireError: A size limit is exceeded.
+    """
+    payload = encode(Payload(envelope, tuple(attestations)))
+    decode_payload(payload)
     return payload
 
 
-def split_payload(payload: bytes) -> tuple[bytes, tuple[bytes, ...]]:
-    """Return (envelope's bytes, tickets); raises WireError."""
-    found = decode(Payload, payload, limit=MAX_PAYLOAD)
-    return found.envelope, found.tickets
+def decode_payload(payload: bytes) -> tuple[bytes, tuple[bytes, ...]]:
+    """Decode a log entry payload into (raw envelope, raw attestations).
+
+    Raises:
+        WireError: The payload is malformed or erased.
+    """
+    decoded = decode(Payload, payload, limit=MAX_PAYLOAD_BYTES)
+    return decoded.envelope, decoded.attestations
 
 
 def envelope_hash(raw: bytes) -> bytes:
-    """Return H(envelope): what tickets name."""
-    return hash_(_ENVELOPE_TAG, raw)
+    """Return the hash by which storage attestations refer to a signed envelope."""
+    return tagged_hash(_ENVELOPE_TAG, raw)
 
 
-def tickets_hash(tickets: Sequence[bytes]) -> bytes:
-    """Return H(tickets)."""
-    return hash_(_TICKETS_TAG, encode(tuple(tickets))) if tickets else _NO_TICKETS_HASH
-
-
-# --- erased commands ---
-
-
-class Residue(Record):
-    """What apply needs to do again what an accepted command did, without its content: its body, encoded, and
-    (machine, time in ms) of the tickets that counted."""
-
-    body: bytes
-    tickets: Annotated[tuple[tuple[Number, Whole], ...], Meta(max_length=MAX_TICKETS)]
-
-
-class Erased(Record):
-    """What is kept of a command's payload once its content is erased.
-
-    `code` and `effects` (their hash) are its verdict. H(payload) does not prove these, nor the residue: the
-    verdict digest does, and the effects of the purge that names the entry.
-    """
-
-    mark: None
-    author: Number
-    lane: Lane
-    seq: Count
-    kind: Count
-    envelope_hash: Hash
-    tickets_hash: Hash
-    code: Whole
-    effects: Hash
-    residue: Residue | None
-
-    @classmethod
-    def parse(cls, payload: bytes) -> Self | None:
-        """What is left of an erased payload; None for any other bytes."""
-        if not is_erased(payload):
-            return None
-        try:
-            return decode(cls, payload, limit=MAX_PAYLOAD)
-        except WireError:
-            return None
-
-
-AnyCommand = Envelope | Erased
-"""What still says whose command it is, where it stands in its lane, and of which kind."""
-Place = tuple[int, bytes, int, int]
-"""That: author, lane, seq, kind."""
-
-
-def is_erased(payload: bytes) -> bool:
-    """Whether a command's payload begins as an erased one does."""
-    return payload.startswith(_ERASED_HEAD)
-
-
-def erase(payload: bytes, code: int, effects: bytes, residue: Residue | None) -> Erased:
-    """Return what stays of a command's payload without its content: it has the same `payload_hash`. Raises
-    WireError for what is no command."""
-    raw, tickets = split_payload(payload)
-    command = Envelope.parse(raw)
-    return Erased(
-        None,
-        command.author,
-        command.lane,
-        command.seq,
-        command.kind,
-        envelope_hash(raw),
-        tickets_hash(tickets),
-        code,
-        effects,
-        residue,
+def attestations_hash(attestations: Sequence[bytes]) -> bytes:
+    """Return the hash of a payload's raw storage attestations."""
+    return (
+        tagged_hash(_ATTESTATIONS_TAG, encode(tuple(attestations))) if attestations else _NO_ATTESTATIONS_HASH
     )
 
 
-# --- the chains ---
+# --- Erased commands ---
 
 
-def place_of(command: AnyCommand) -> Place:
-    """Return whose command it is, where it stands in its lane, and of which kind."""
-    return command.author, command.lane, command.seq, command.kind
+class Tombstone(Record):
+    """The minimum needed to replay an accepted command after its content has been erased.
+
+    Attributes:
+        body: The encoded command with its content fields blanked.
+        attestations: (machine, time in ms) of each attestation that was counted.
+    """
+
+    body: bytes
+    attestations: Annotated[tuple[tuple[Number, Int64], ...], Meta(max_length=MAX_ATTESTATIONS)]
 
 
-def command_hash(place: Place, hash_of_envelope: bytes, hash_of_tickets: bytes) -> bytes:
-    """Return H(payload) of a command that was taken apart."""
-    return hash_(_PAYLOAD_TAG, hash_of_envelope, hash_of_tickets, encode(place))
+class ErasedPayload(Record):
+    """The record that replaces a command's payload when its content is erased.
+
+    `code` and `effects` (a hash) record the command's result. H(payload) covers neither these nor the
+    tombstone. They are authenticated by the state digest and by the effects of the purge that erased the
+    entry.
+    """
+
+    marker: None
+    author: Number
+    client_session: ClientSessionId
+    seq: Count
+    kind: Count
+    envelope_hash: Hash
+    attestations_hash: Hash
+    code: Int64
+    effects: Hash
+    tombstone: Tombstone | None
+
+    @classmethod
+    def parse(cls, payload: bytes) -> Self | None:
+        """Decode an erased payload, or return None for any other bytes."""
+        if not is_erased(payload):
+            return None
+        try:
+            return decode(cls, payload, limit=MAX_PAYLOAD_BYTES)
+        except WireError:
+            return None
+
+
+AnyCommand = Envelope | ErasedPayload
+"""An intact or erased command. Both have an author, client session, sequence number and kind."""
+CommandId = tuple[int, bytes, int, int]
+"""(author, client session, sequence number, kind)."""
+
+
+def is_erased(payload: bytes) -> bool:
+    """Return whether a payload starts with the prefix of an `ErasedPayload`."""
+    return payload.startswith(_ERASED_PREFIX)
+
+
+def erase_payload(payload: bytes, code: int, effects: bytes, tombstone: Tombstone | None) -> ErasedPayload:
+    """Return the erased form of a command's payload, which has the same `payload_hash`.
+
+    Args:
+        payload: The intact payload.
+        code: The command's outcome code.
+        effects: The hash of its effects.
+        tombstone: The data needed to replay it, if it was accepted.
+
+    Raises:
+        WireError: The payload is not a command.
+    """
+    raw, attestations = decode_payload(payload)
+    command = Envelope.parse(raw)
+    return ErasedPayload(
+        None,
+        command.author,
+        command.client_session,
+        command.seq,
+        command.kind,
+        envelope_hash(raw),
+        attestations_hash(attestations),
+        code,
+        effects,
+        tombstone,
+    )
+
+
+# --- Hash chains ---
+
+
+def command_id_of(command: AnyCommand) -> CommandId:
+    """Return a command's (author, client session, sequence number, kind)."""
+    return command.author, command.client_session, command.seq, command.kind
+
+
+def command_hash(command_id: CommandId, hash_of_envelope: bytes, hash_of_attestations: bytes) -> bytes:
+    """Compute H(payload) from the parts of an already decoded command."""
+    return tagged_hash(_PAYLOAD_TAG, hash_of_envelope, hash_of_attestations, encode(command_id))
 
 
 def payload_hash(entry_type: int, payload: bytes) -> bytes:
-    """Return H(payload), for any bytes: what is not a command's payload is hashed whole, by its own tag."""
-    if entry_type == COMMAND:
-        erased = Erased.parse(payload)
+    """Return H(payload) for any log entry. Anything but a valid command is hashed as opaque bytes."""
+    if entry_type == COMMAND_ENTRY_TYPE:
+        erased = ErasedPayload.parse(payload)
         if erased is not None:
-            return command_hash(place_of(erased), erased.envelope_hash, erased.tickets_hash)
+            return command_hash(command_id_of(erased), erased.envelope_hash, erased.attestations_hash)
         try:
-            raw, tickets = split_payload(payload)
-            return command_hash(place_of(Envelope.parse(raw)), envelope_hash(raw), tickets_hash(tickets))
+            raw, attestations = decode_payload(payload)
+            return command_hash(
+                command_id_of(Envelope.parse(raw)), envelope_hash(raw), attestations_hash(attestations)
+            )
         except WireError:
             pass
-    return hash_(_OPAQUE_TAG, payload)
+    return tagged_hash(_OPAQUE_TAG, payload)
 
 
 def next_head(
-    head: bytes, index: int, term: int, entry_type: int, stamp: int, hash_of_payload: bytes
+    head: bytes, index: int, term: int, entry_type: int, timestamp: int, hash_of_payload: bytes
 ) -> bytes:
-    """Return the head after this entry, empty where its numbers are none of an entry's: a disk altered them.
-    `stamp` is in ms since 1970, UTC."""
+    """Extend the log's hash chain by one entry, whose `timestamp` is Unix time in ms.
+
+    Returns:
+        The new head, or empty bytes if an integer is out of range, which indicates disk corruption.
+    """
     try:
-        place = _place(index, term, entry_type, stamp)
+        header = _pack_entry_header(index, term, entry_type, timestamp)
     except struct.error:
         return b""
-    return hash_(_HEAD_TAG, head, place, hash_of_payload)
+    return tagged_hash(_HEAD_TAG, head, header, hash_of_payload)
 
 
-def entry_head(head: bytes, index: int, term: int, entry_type: int, stamp: int, payload: bytes) -> bytes:
-    """Return `next_head` of an entry whose payload is at hand: the chain function that Raft is given."""
-    return next_head(head, index, term, entry_type, stamp, payload_hash(entry_type, payload))
+def entry_head(head: bytes, index: int, term: int, entry_type: int, timestamp: int, payload: bytes) -> bytes:
+    """Hash a payload and return `next_head`. This is the chain function passed to the Raft core."""
+    return next_head(head, index, term, entry_type, timestamp, payload_hash(entry_type, payload))
 
 
 def effects_hash(effects: Sequence[object], signature: bytes = bytes(SIGNATURE_BYTES)) -> bytes:
-    """Return the hash of what a command did; `signature` is its envelope's, zeros for other entries."""
-    return hash_(_EFFECTS_TAG, signature, encode(tuple(effects)))
+    """Hash an entry's effects, salted with its envelope's signature (zeros if it is not a command)."""
+    return tagged_hash(_EFFECTS_TAG, signature, encode(tuple(effects)))
 
 
 def next_digest(digest: bytes, index: int, code: int, hash_of_effects: bytes) -> bytes:
-    """Return the verdict digest after the entry at this index got this outcome code and these effects."""
-    return hash_(_DIGEST_TAG, digest, _outcome(index, code), hash_of_effects)
+    """Extend the state digest with the outcome code and effects of the entry at `index`."""
+    return tagged_hash(_DIGEST_TAG, digest, _pack_outcome(index, code), hash_of_effects)

@@ -1,17 +1,17 @@
-"""What can be wrong with something that came from another machine or from a person."""
+"""Exceptions raised for invalid keys, ciphertexts and other untrusted input."""
 
 
 class TrustError(Exception):
-    """Base of every refusal of this package; the message says what is wrong and what to do."""
+    """Base class of this package's errors. The message says what is wrong and what to do."""
 
 
-class BadKey(TrustError):
-    """Bytes that are not a key of the expected kind."""
+class InvalidKeyError(TrustError):
+    """The bytes are not a valid key of the expected type."""
 
 
-class SealError(TrustError):
-    """A sealed item that this key does not open, or that was altered or moved to another place."""
+class DecryptionError(TrustError):
+    """The key is wrong, or the ciphertext was altered or moved to another context."""
 
 
-class WeakParameters(TrustError):
-    """A key derivation cheaper than the floor (or dearer than the ceiling): never computed."""
+class KdfParamsError(TrustError):
+    """The key derivation cost is outside the allowed range."""

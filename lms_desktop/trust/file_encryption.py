@@ -9,26 +9,31 @@ The last chunk is the only short one, and may be empty, so truncation is detecte
 import itertools
 from typing import BinaryIO
 
-from lms_desktop.trust.errors import SealError
+from lms_desktop.errors import translatable
+from lms_desktop.trust.errors import DecryptionError
 from lms_desktop.trust.primitives import (
+    AEAD_OVERHEAD,
     KEY_BYTES,
-    SEAL_OVERHEAD,
-    SealingKey,
+    EncryptionKey,
     decrypt,
+    domain_tag,
     encrypt,
+    encrypt_box,
     random_bytes,
-    seal_box,
-    tag,
 )
 
 _CHUNK_BYTES = 1 << 20
-_TAG = tag("local-file")
+_TAG = domain_tag("local-file")
 
 
 def encrypt_file(public: bytes, name: bytes, source: BinaryIO, sink: BinaryIO) -> None:
-    """Encrypt a buffered stream and its name to an X25519 public key. Raises BadKey."""
+    """Encrypt a buffered stream and its name to an X25519 public key.
+
+    Raises:
+        InvalidKeyError: The public key is invalid.
+    """
     key = random_bytes(KEY_BYTES)
-    header = seal_box(public, key + name)
+    header = encrypt_box(public, key + name)
     sink.write(len(header).to_bytes(2) + header)
     for number in itertools.count():
         chunk = source.read(_CHUNK_BYTES)
@@ -37,18 +42,18 @@ def encrypt_file(public: bytes, name: bytes, source: BinaryIO, sink: BinaryIO) -
             break
 
 
-def decrypt_file(recipient: SealingKey, source: BinaryIO, sink: BinaryIO) -> bytes:
-    """Decrypt the output of `encrypt_file` and return the name.
+def decrypt_file(recipient: EncryptionKey, source: BinaryIO, sink: BinaryIO) -> bytes:
+    """Decrypt the output of `encrypt_file` into `sink` and return the file name.
 
     Raises:
-        SealError: Wrong key, or altered or truncated data. Discard what was written to `sink`.
+        DecryptionError: Wrong key, or altered or truncated data. Discard what was written to `sink`.
     """
-    header = recipient.open_box(source.read(int.from_bytes(source.read(2))))
+    header = recipient.decrypt_box(source.read(int.from_bytes(source.read(2))))
     if len(header) < KEY_BYTES:
-        raise SealError("The header of an encrypted file is too short.")
+        raise DecryptionError(translatable("The header of an encrypted file is too short."))
     for number in itertools.count():
         chunk = decrypt(
-            header[:KEY_BYTES], source.read(_CHUNK_BYTES + SEAL_OVERHEAD), _TAG + number.to_bytes(8)
+            header[:KEY_BYTES], source.read(_CHUNK_BYTES + AEAD_OVERHEAD), _TAG + number.to_bytes(8)
         )
         sink.write(chunk)
         if len(chunk) < _CHUNK_BYTES:

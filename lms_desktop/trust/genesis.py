@@ -1,45 +1,46 @@
-"""The genesis: the first entry's payload, which says what school this is. Its hash names the school.
+"""The genesis record: the payload of the first log entry and the school's root of trust.
 
-    genesis       a record that its administrator signs (`signed`), of an empty scope
+    genesis       a record signed by the first administrator, with an empty scope
     cluster_id    BLAKE2b("LMS/v1/genesis\\0" + genesis)
 
-Every other key of the school is vouched for, in the end, by these. It stays for ever, so nobody's name
-stands in it: the administrator's comes with their first commands.
+Every other key in the school is ultimately certified by the keys in this record. It can never be erased, so
+it contains no personal names. The administrator's name is set by their first commands.
 """
 
 from typing import Annotated, Final, Self
 
 from msgspec import Meta
 
+from lms_desktop.errors import translatable
 from lms_desktop.trust.errors import TrustError
-from lms_desktop.trust.primitives import SigningKey, hash_, random_bytes, tag
-from lms_desktop.trust.signed import Signed
+from lms_desktop.trust.primitives import SigningKey, domain_tag, random_bytes, tagged_hash
+from lms_desktop.trust.signed import SignedRecord
 from lms_desktop.trust.wire import Hash, Number, Record, WireError
 
-MAX_TEXT: Final = 200
+MAX_TEXT_LENGTH: Final = 200
 INCARNATION_BYTES: Final = 16
-ADMINISTRATOR: Final = 1  # the numbers of the principals that the genesis makes
+FIRST_ADMINISTRATOR: Final = 1  # IDs of the two principals that the genesis record creates
 FIRST_MACHINE: Final = 2
 
-_GENESIS_TAG = tag("genesis")
+_GENESIS_TAG = domain_tag("genesis")
 
-Text = Annotated[str, Meta(min_length=1, max_length=MAX_TEXT)]
+Text = Annotated[str, Meta(min_length=1, max_length=MAX_TEXT_LENGTH)]
 Port = Annotated[int, Meta(ge=1, le=65_535)]
 
 
 class GenesisError(TrustError):
-    """Bytes that are not the genesis of a school, or one that its administrator did not sign."""
+    """The genesis record is malformed or not signed by its administrator."""
 
 
 class FirstAdministrator(Record):
-    """The keys of the person who creates the school."""
+    """The public keys of the person who creates the school."""
 
     signing_public: Hash
-    sealing_public: Hash
+    encryption_public: Hash
 
 
 class FirstMachine(Record):
-    """The machine on which the school is created: its sole voter and first keeper at the start."""
+    """The machine on which the school is created, initially its only voter and storage node."""
 
     signing_public: Hash
     curve_public: Hash
@@ -51,11 +52,11 @@ class FirstMachine(Record):
     hardware: Hash
 
 
-class Genesis(Signed):
-    """A school's founding record. `salt` is random: two schools of the same name differ."""
+class Genesis(SignedRecord):
+    """The record that creates a school. The random `salt` distinguishes schools with the same name."""
 
-    TAG = tag("genesis-signature")
-    LIMIT = 4096
+    TAG = domain_tag("genesis-signature")
+    MAX_BYTES = 4096
 
     rules_version: Number
     salt: Hash
@@ -67,8 +68,8 @@ class Genesis(Signed):
 
     @property
     def cluster_id(self) -> bytes:
-        """The school's identity, which every signature in it covers."""
-        return hash_(_GENESIS_TAG, self.raw)
+        """The hash that identifies the school. Every signature in the school is bound to it."""
+        return tagged_hash(_GENESIS_TAG, self.raw)
 
     @classmethod
     def create(
@@ -82,23 +83,34 @@ class Genesis(Signed):
         machine: FirstMachine,
         recovery_public: bytes,
     ) -> Self:
-        """Found a school; `key` is the administrator's. Raises GenesisError for what `parse` refuses."""
+        """Create a genesis record and sign it with the administrator's `key`.
+
+        Raises:
+            GenesisError: A field is invalid, or `key` is not the administrator's.
+        """
         salt = random_bytes(32)
-        founded = cls(rules_version, salt, school, zone, administrator, machine, recovery_public)
+        genesis = cls(rules_version, salt, school, zone, administrator, machine, recovery_public)
         try:
-            return founded.sign(b"", key)
+            return genesis.sign(b"", key)
         except WireError as error:
-            raise GenesisError("A school's names have 1 to 200 characters each.") from error
+            raise GenesisError(translatable("Names must be between 1 and 200 characters long.")) from error
 
     @classmethod
     def parse(cls, raw: bytes) -> Self:
-        """Read a genesis and check its signature; raises GenesisError."""
+        """Decode a genesis record and verify its signature.
+
+        Raises:
+            GenesisError: The record is malformed or the signature is invalid.
+        """
         try:
             genesis = super().parse(raw)
         except WireError as error:
             raise GenesisError(
-                "This is not a school's genesis, or one of a newer LMS Desktop: update it on this machine."
+                translatable(
+                    "The school's setup data is invalid or needs a newer version. Update LMS Desktop "
+                    "on this computer."
+                )
             ) from error
         if not genesis.verify(b"", genesis.administrator.signing_public):
-            raise GenesisError("This school's genesis is not signed by its administrator.")
+            raise GenesisError(translatable("The school's setup data is not signed by its administrator."))
         return genesis

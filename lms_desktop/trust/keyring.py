@@ -1,29 +1,31 @@
-"""Keys that people and machines get from a secret: passphrase, invitation, join token, recovery key.
+"""Keys derived from or protected by a secret: passphrase, invitation code, join token, recovery key.
 
-A person's keys are wrapped by a passphrase, so that they can be replicated and unwrapped at any seat:
+A person's private keys are wrapped with their passphrase, so they can be replicated and unwrapped on any
+machine:
 
-    wrapped      [memory KiB, passes, salt (16), secret key used, box]
-    box          XChaCha20-Poly1305(key, signing seed (32) + sealing seed (32)); its associated data are
-                 "LMS/v1/wrapped-keys\\0" + cluster_id + [person, memory KiB, passes, salt, secret key used]
-    key          BLAKE2b("LMS/v1/wrapping-key\\0" + Argon2id(passphrase, salt) + secret key (16, or nothing))
+    wrapped      [memory KiB, passes, salt (16), uses secret key, ciphertext]
+    ciphertext   XChaCha20-Poly1305(key, signing seed (32) + encryption seed (32)), with associated data
+                 "LMS/v1/wrapped-keys\\0" + cluster_id + [person, memory KiB, passes, salt, uses secret key]
+    key          BLAKE2b("LMS/v1/wrapping-key\\0" + Argon2id(passphrase, salt) + optional secret key (16))
 
-The cost is authenticated by the box and checked against a floor before anything is computed, so that nobody
-can lower it and have the passphrase guessed cheaply.
+The Argon2id cost is authenticated, and checked against a minimum before derivation, to prevent downgrade
+attacks.
 
-What lets somebody in once:
+Bootstrap credentials:
 
     invitation   Ed25519 from the seed BLAKE2b("LMS/v1/invitation\\0" + cluster_id + "word word ...")
     join token   Ed25519 from the seed BLAKE2b("LMS/v1/join-signing\\0" + token),
                  CURVE from the seed BLAKE2b("LMS/v1/join-curve\\0" + token)
 
-An invitation can do one thing, publish the keys that the person's own app has made; then it is dead. Seven
-words are 77 bits. Publishing needs both signatures: the invitation's on the envelope, the new key's as proof
-that its maker holds it.
+An invitation code has seven words (77 bits). It can be used once, and only to publish the keys that the
+person's app generated. Publishing needs two signatures: the invitation key signs the envelope, and the new
+key signs a proof of possession.
 
-The school's recovery key opens every course's keys. Its secret is 128 random bits, X25519's own strength; its
-seed is BLAKE2b("LMS/v1/recovery\\0" + secret). On paper it is seven groups of five characters of base32. The
-first four of each group are 28 characters: the secret, and 12 bits that check it. The fifth checks the group
-and its place, so that a mistyped or misplaced group is named.
+The school's recovery key unwraps every course key. Its secret is 128 random bits, matching the security level
+of X25519, and its seed is BLAKE2b("LMS/v1/recovery\\0" + secret). It is printed as seven groups of five
+base32 characters. The first four of each group (28 in total) encode the secret and a 12-bit checksum. The
+fifth is a check character over the group and its position, so a mistyped or misplaced group can be
+identified.
 """
 
 import unicodedata
@@ -33,284 +35,347 @@ from typing import Annotated, Final, TypeAlias
 
 from msgspec import Meta
 
-from lms_desktop.trust.derive import derive_in_child
-from lms_desktop.trust.errors import BadKey, SealError, TrustError
+from lms_desktop.errors import translatable
+from lms_desktop.trust.errors import DecryptionError, InvalidKeyError, TrustError
+from lms_desktop.trust.kdf_subprocess import derive_key_in_subprocess
 from lms_desktop.trust.primitives import (
     SALT_BYTES,
     SEED_BYTES,
     CurveKeys,
+    EncryptionKey,
     KdfParams,
-    SealingKey,
     SigningKey,
     decrypt,
+    domain_tag,
     encrypt,
-    hash_,
     random_bytes,
-    tag,
+    tagged_hash,
 )
 from lms_desktop.trust.wire import Count, Record, WireError, decode, encode
-from lms_desktop.trust.words import (
+from lms_desktop.trust.wordlist import (
     BASE32,
-    UnknownWord,
-    clean_base32,
+    UnknownWordError,
     from_base32,
-    new_words,
-    read_words,
+    normalise_base32,
+    parse_words,
+    random_words,
     to_base32,
 )
 
-STUDENT_WORDS: Final = 5  # 55 bits
-STAFF_WORDS: Final = 7  # 77 bits
+STUDENT_PASSPHRASE_WORDS: Final = 5  # 55 bits
+STAFF_PASSPHRASE_WORDS: Final = 7  # 77 bits
 INVITATION_WORDS: Final = 7
 SECRET_KEY_BYTES: Final = 16
 TOKEN_BYTES: Final = 32
-MAX_WRAPPED: Final = 512
-MAX_PASSPHRASE: Final = 1024  # bytes of UTF-8
+MAX_WRAPPED_KEYS_BYTES: Final = 512
+MAX_PASSPHRASE_BYTES: Final = 1024  # bytes of UTF-8
 RECOVERY_BYTES: Final = 16
-GROUPS: Final = 7
-GROUP: Final = 5
+RECOVERY_KEY_GROUPS: Final = 7
+RECOVERY_GROUP_LENGTH: Final = 5
 
-_KEY_TAG = tag("wrapping-key")
-_BOX_TAG = tag("wrapped-keys")
-_INVITATION_TAG = tag("invitation")
-_JOIN_SIGNING_TAG = tag("join-signing")
-_JOIN_CURVE_TAG = tag("join-curve")
-_RECOVERY_TAG = tag("recovery")
-_CHECK_TAG = tag("recovery-check")
-_GROUP_TAG = tag("recovery-group")
+_KEY_TAG = domain_tag("wrapping-key")
+_CIPHERTEXT_TAG = domain_tag("wrapped-keys")
+_INVITATION_TAG = domain_tag("invitation")
+_JOIN_SIGNING_TAG = domain_tag("join-signing")
+_JOIN_CURVE_TAG = domain_tag("join-curve")
+_RECOVERY_TAG = domain_tag("recovery")
+_CHECK_TAG = domain_tag("recovery-check")
+_GROUP_TAG = domain_tag("recovery-group")
 
-Derive: TypeAlias = Callable[[bytes, bytes, KdfParams], bytes]
-
-
-class WrongPassphrase(TrustError):
-    """The passphrase (or the secret key beside it) does not open these keys."""
+KeyDerivationFunction: TypeAlias = Callable[[bytes, bytes, KdfParams], bytes]
 
 
-class SecretKeyNeeded(TrustError):
-    """These keys open only with the secret key of the person's kit, beside the passphrase."""
+class WrongPassphraseError(TrustError):
+    """The passphrase or the secret key is incorrect."""
+
+
+class SecretKeyRequiredError(TrustError):
+    """Unwrapping these keys requires the person's secret key as well as their passphrase."""
 
 
 class KeyringError(TrustError):
-    """Bytes that are not wrapped keys, or a passphrase that cannot be used."""
+    """The wrapped keys are malformed or the passphrase is invalid."""
 
 
 class InvitationError(TrustError):
-    """Words that cannot be an invitation."""
+    """An invitation code or join token has the wrong length."""
 
 
 class RecoveryKeyError(TrustError):
-    """A recovery key that was not typed as it is printed; the message names the group."""
+    """The recovery key was mistyped. The message identifies the group where possible."""
 
 
-# --- a person's keys -------------------------------------------------------------------------------------
+# --- Personal keys ---
 
 
 @dataclass(frozen=True, slots=True, repr=False)
 class PersonKeys:
-    """A person's two key pairs. Only the person's own app ever holds them."""
+    """A person's signing and encryption key pairs. They never leave the app unwrapped."""
 
     signing: SigningKey
-    sealing: SealingKey
+    encryption: EncryptionKey
 
     @classmethod
     def generate(cls) -> "PersonKeys":
-        """Make the keys of a person who signs in for the first time."""
-        return cls(SigningKey.generate(), SealingKey.generate())
+        """Generate new random key pairs, as on first sign-in."""
+        return cls(SigningKey.generate(), EncryptionKey.generate())
 
     def __repr__(self) -> str:
-        return f"PersonKeys({self.signing!r}, {self.sealing!r})"
+        return f"PersonKeys({self.signing!r}, {self.encryption!r})"
 
 
-class WrappedKeys(Record):
-    """The seeds of a person's keys in a box, and what its key was derived with besides the passphrase."""
+class WrappedPersonKeys(Record):
+    """A person's encrypted key seeds and the parameters needed to derive the wrapping key."""
 
     memory_kib: Count
     passes: Count
     salt: Annotated[bytes, Meta(min_length=SALT_BYTES, max_length=SALT_BYTES)]
-    with_secret: bool
-    box: bytes
+    uses_secret_key: bool
+    ciphertext: bytes
 
-    def associated(self, cluster_id: bytes, person: int) -> bytes:
-        """What the box is bound to."""
-        said = (person, self.memory_kib, self.passes, self.salt, self.with_secret)
-        return _BOX_TAG + cluster_id + encode(said)
-
-
-def new_passphrase(words: int) -> str:
-    """Return a generated passphrase: five words for a student, seven for staff."""
-    return new_words(words)
+    def associated_data(self, cluster_id: bytes, person: int) -> bytes:
+        """Return the AEAD associated data that binds the ciphertext to its school, owner and cost."""
+        fields = (person, self.memory_kib, self.passes, self.salt, self.uses_secret_key)
+        return _CIPHERTEXT_TAG + cluster_id + encode(fields)
 
 
-def normalise(passphrase: str) -> bytes:
-    """Return the bytes that are derived from: words of the list, whole, in whatever case and spacing and with
-    however many letters from the fourth on they were typed; else the text in NFKC.
+def generate_passphrase(word_count: int) -> str:
+    """Generate a random passphrase. Students get five words and staff get seven."""
+    return random_words(word_count)
 
-    Raises KeyringError for an empty or overlong passphrase.
+
+def normalise_passphrase(passphrase: str) -> bytes:
+    """Return the canonical bytes of a passphrase, for key derivation.
+
+    A passphrase of five or more words from the word list ignores case and spacing, and words may be
+    abbreviated to four letters. Any other passphrase is stripped and NFKC-normalised.
+
+    Raises:
+        KeyringError: The passphrase is empty, too long or not valid Unicode.
     """
     text = passphrase.strip()
     try:
-        words = read_words(passphrase)
-    except UnknownWord:
+        words = parse_words(passphrase)
+    except UnknownWordError:
         words = ()
-    if len(words) >= STUDENT_WORDS:
+    if len(words) >= STUDENT_PASSPHRASE_WORDS:
         text = " ".join(words)
     try:
         data = unicodedata.normalize("NFKC", text).encode()
     except UnicodeEncodeError as error:
-        raise KeyringError("This passphrase holds a character that cannot be used.") from error
-    if not 0 < len(data) <= MAX_PASSPHRASE:
-        raise KeyringError(f"A passphrase has 1 to {MAX_PASSPHRASE} characters.")
+        raise KeyringError(translatable("The passphrase contains an invalid character.")) from error
+    if not 0 < len(data) <= MAX_PASSPHRASE_BYTES:
+        raise KeyringError(
+            translatable(
+                "The passphrase must be between 1 and {limit} characters long.", limit=MAX_PASSPHRASE_BYTES
+            )
+        )
     return data
 
 
-def wrap(
+def wrap_person_keys(
     keys: PersonKeys,
     passphrase: str,
     *,
     cluster_id: bytes,
     person: int,
     secret_key: bytes = b"",
-    derive: Derive | None = None,
+    derive: KeyDerivationFunction | None = None,
 ) -> bytes:
-    """Return the wrapped keys of this person (a principal's number) of this school.
+    """Encrypt a person's private keys with their passphrase. Takes about half a second.
 
-    Takes about half a second. Raises KeyringError for an unusable passphrase, DeriveFailed.
+    The result is bound to `cluster_id` and `person`. `secret_key` is an optional 16-byte second factor, and
+    `derive` defaults to Argon2id in a subprocess.
+
+    Returns:
+        An encoded `WrappedPersonKeys`.
+
+    Raises:
+        KeyringError: The passphrase is invalid.
+        KeyDerivationError: The subprocess failed.
     """
     params, salt = KdfParams(), random_bytes(SALT_BYTES)
-    wrapped = WrappedKeys(params.memory_kib, params.passes, salt, bool(secret_key), b"")
-    key = _wrapping_key(passphrase, salt, params, secret_key, derive)
-    box = encrypt(key, keys.signing.seed + keys.sealing.seed, wrapped.associated(cluster_id, person))
-    return encode(WrappedKeys(params.memory_kib, params.passes, salt, bool(secret_key), box))
+    wrapped = WrappedPersonKeys(params.memory_kib, params.passes, salt, bool(secret_key), b"")
+    key = _derive_wrapping_key(passphrase, salt, params, secret_key, derive)
+    ciphertext = encrypt(
+        key, keys.signing.seed + keys.encryption.seed, wrapped.associated_data(cluster_id, person)
+    )
+    return encode(WrappedPersonKeys(params.memory_kib, params.passes, salt, bool(secret_key), ciphertext))
 
 
-def unwrap(
+def unwrap_person_keys(
     wrapped: bytes,
     passphrase: str,
     *,
     cluster_id: bytes,
     person: int,
     secret_key: bytes = b"",
-    derive: Derive | None = None,
+    derive: KeyDerivationFunction | None = None,
 ) -> PersonKeys:
-    """Return the keys; takes about half a second.
+    """Decrypt the output of `wrap_person_keys`. Takes about half a second.
 
-    Raises WrongPassphrase, SecretKeyNeeded, WeakParameters (before deriving), KeyringError, DeriveFailed.
+    Raises:
+        WrongPassphraseError: The passphrase or secret key is incorrect.
+        SecretKeyRequiredError: The keys need a secret key and none was given.
+        KdfParamsError: The stored cost is out of range. This is checked before derivation.
+        KeyringError: The record is malformed or the passphrase is invalid.
+        KeyDerivationError: The subprocess failed.
     """
     try:
-        found = decode(WrappedKeys, wrapped, limit=MAX_WRAPPED)
+        record = decode(WrappedPersonKeys, wrapped, limit=MAX_WRAPPED_KEYS_BYTES)
     except WireError as error:
         raise KeyringError(
-            "These are not wrapped keys: the copy on this machine is damaged, or of a newer LMS Desktop."
+            translatable(
+                "Your account data on this computer is damaged or needs a newer version of LMS Desktop."
+            )
         ) from error
-    params = KdfParams(found.memory_kib, found.passes)
-    params.check()
-    if found.with_secret and not secret_key:
-        raise SecretKeyNeeded("Enter the secret key of your kit beside your passphrase.")
-    key = _wrapping_key(passphrase, found.salt, params, secret_key if found.with_secret else b"", derive)
+    params = KdfParams(record.memory_kib, record.passes)
+    params.validate()
+    if record.uses_secret_key and not secret_key:
+        raise SecretKeyRequiredError(translatable("Enter your secret key as well as your passphrase."))
+    key = _derive_wrapping_key(
+        passphrase, record.salt, params, secret_key if record.uses_secret_key else b"", derive
+    )
     try:
-        seeds = decrypt(key, found.box, found.associated(cluster_id, person))
-    except SealError as error:
-        raise WrongPassphrase("This passphrase does not open your keys. Check it and try again.") from error
-    return PersonKeys(SigningKey(seeds[:SEED_BYTES]), SealingKey(seeds[SEED_BYTES:]))
+        seeds = decrypt(key, record.ciphertext, record.associated_data(cluster_id, person))
+    except DecryptionError as error:
+        raise WrongPassphraseError(translatable("Incorrect passphrase. Check it and try again.")) from error
+    return PersonKeys(SigningKey(seeds[:SEED_BYTES]), EncryptionKey(seeds[SEED_BYTES:]))
 
 
-def _wrapping_key(
-    passphrase: str, salt: bytes, params: KdfParams, secret_key: bytes, derive: Derive | None
+def _derive_wrapping_key(
+    passphrase: str, salt: bytes, params: KdfParams, secret_key: bytes, derive: KeyDerivationFunction | None
 ) -> bytes:
     if secret_key and len(secret_key) != SECRET_KEY_BYTES:
-        raise BadKey(f"A secret key has {SECRET_KEY_BYTES} bytes, not {len(secret_key)}.")
-    derive = derive or derive_in_child
-    return hash_(_KEY_TAG, derive(normalise(passphrase), salt, params), secret_key)
+        raise InvalidKeyError(f"A secret key must be {SECRET_KEY_BYTES} bytes, not {len(secret_key)}.")
+    derive = derive or derive_key_in_subprocess
+    return tagged_hash(_KEY_TAG, derive(normalise_passphrase(passphrase), salt, params), secret_key)
 
 
-# --- invitations and join tokens -------------------------------------------------------------------------
+# --- Invitations and join tokens ---
 
 
-def new_invitation() -> str:
-    """Return seven words for a printed slip."""
-    return new_words(INVITATION_WORDS)
+def generate_invitation_code() -> str:
+    """Generate a random seven-word invitation code."""
+    return random_words(INVITATION_WORDS)
 
 
-def invitation_key(cluster_id: bytes, words: str) -> SigningKey:
-    """Return the key that the words stand for in this school; case, blanks and hyphens do not matter,
-    and four letters of each are enough.
+def derive_invitation_key(cluster_id: bytes, code: str) -> SigningKey:
+    """Derive the signing key for an invitation code in a school.
 
-    Raises UnknownWord, and InvitationError for more or fewer than seven words.
+    Case, spaces and hyphens are ignored, and words may be abbreviated to four letters.
+
+    Raises:
+        UnknownWordError: A word is not in the word list.
+        InvitationError: The code does not have exactly seven words.
     """
-    typed = read_words(words)
-    if len(typed) != INVITATION_WORDS:
-        raise InvitationError(f"An invitation has {INVITATION_WORDS} words; {len(typed)} were typed.")
-    return SigningKey(hash_(_INVITATION_TAG, cluster_id, " ".join(typed).encode("ascii")))
+    code_words = parse_words(code)
+    if len(code_words) != INVITATION_WORDS:
+        raise InvitationError(
+            translatable(
+                "An invitation code has {expected} words, but you entered {actual}.",
+                expected=INVITATION_WORDS,
+                actual=len(code_words),
+            )
+        )
+    return SigningKey(tagged_hash(_INVITATION_TAG, cluster_id, " ".join(code_words).encode("ascii")))
 
 
-def new_token() -> bytes:
-    """Return a new join token for a provisioning file."""
+def generate_join_token() -> bytes:
+    """Generate a random join token for a provisioning file."""
     return random_bytes(TOKEN_BYTES)
 
 
-def token_keys(token: bytes) -> tuple[SigningKey, CurveKeys]:
-    """Return the two key pairs with which the token's holder may join, and do nothing else."""
+def derive_join_keys(token: bytes) -> tuple[SigningKey, CurveKeys]:
+    """Derive a join token's signing and CURVE key pairs, which authorise joining and nothing else.
+
+    Raises:
+        InvitationError: The token has the wrong length.
+    """
     if len(token) != TOKEN_BYTES:
-        raise InvitationError(f"A join token has {TOKEN_BYTES} bytes, not {len(token)}. Ask for a new file.")
-    return SigningKey(hash_(_JOIN_SIGNING_TAG, token)), CurveKeys(hash_(_JOIN_CURVE_TAG, token))
+        raise InvitationError(
+            f"A join token must be {TOKEN_BYTES} bytes, not {len(token)}. Ask for a new provisioning file."
+        )
+    return SigningKey(tagged_hash(_JOIN_SIGNING_TAG, token)), CurveKeys(tagged_hash(_JOIN_CURVE_TAG, token))
 
 
-# --- the recovery key ------------------------------------------------------------------------------------
+# --- Recovery key ---
 
 
 class RecoveryKey:
-    """The key that opens every course's keys. Made once, at the school's founding, and kept offline."""
+    """The escrow key that unwraps every course key. It is created with the school and stored offline."""
 
-    __slots__ = ("_secret", "sealing")
+    __slots__ = ("_secret", "encryption")
 
     def __init__(self, secret: bytes) -> None:
         assert len(secret) == RECOVERY_BYTES
         self._secret = secret
-        self.sealing = SealingKey(hash_(_RECOVERY_TAG, secret))
+        self.encryption = EncryptionKey(tagged_hash(_RECOVERY_TAG, secret))
 
     @classmethod
     def generate(cls) -> "RecoveryKey":
-        """Make a school's recovery key; its `sealing.public` goes into the genesis."""
+        """Generate a random recovery key. Its `encryption.public` goes into the genesis record."""
         return cls(random_bytes(RECOVERY_BYTES))
 
     @property
     def text(self) -> str:
-        """The key as it is printed: `XXXXX-XXXXX-...`, seven groups."""
+        """The printable form: seven groups, as in `XXXXX-XXXXX-...`."""
         number = int.from_bytes(self._secret, "big") << 12 | _checksum(self._secret)
-        characters = to_base32(number, GROUPS * (GROUP - 1))
-        groups = (characters[start : start + GROUP - 1] for start in range(0, len(characters), GROUP - 1))
-        return "-".join(group + _check_character(place, group) for place, group in enumerate(groups, 1))
+        characters = to_base32(number, RECOVERY_KEY_GROUPS * (RECOVERY_GROUP_LENGTH - 1))
+        groups = (
+            characters[start : start + RECOVERY_GROUP_LENGTH - 1]
+            for start in range(0, len(characters), RECOVERY_GROUP_LENGTH - 1)
+        )
+        return "-".join(group + _check_character(position, group) for position, group in enumerate(groups, 1))
 
     @classmethod
-    def parse(cls, typed: str) -> "RecoveryKey":
-        """Read a typed key, in any case and spacing; raises RecoveryKeyError."""
-        text = clean_base32(typed)
-        if len(text) != GROUPS * GROUP:
+    def parse(cls, user_input: str) -> "RecoveryKey":
+        """Parse the printable form, ignoring case and spacing.
+
+        Raises:
+            RecoveryKeyError: The length or a checksum is wrong.
+        """
+        text = normalise_base32(user_input)
+        if len(text) != RECOVERY_KEY_GROUPS * RECOVERY_GROUP_LENGTH:
             raise RecoveryKeyError(
-                f"A recovery key has {GROUPS} groups of {GROUP} characters; {len(text)} were typed."
+                translatable(
+                    "A recovery key has {groups} groups of {length} characters, but you entered "
+                    "{actual} characters.",
+                    groups=RECOVERY_KEY_GROUPS,
+                    length=RECOVERY_GROUP_LENGTH,
+                    actual=len(text),
+                )
             )
         data = ""
-        for place in range(1, GROUPS + 1):
-            group = text[(place - 1) * GROUP : place * GROUP]
-            if not set(group) <= set(BASE32) or _check_character(place, group[:-1]) != group[-1]:
-                raise RecoveryKeyError(f"Group {place} of the recovery key, “{group}”, is mistyped.")
+        for position in range(1, RECOVERY_KEY_GROUPS + 1):
+            group = text[(position - 1) * RECOVERY_GROUP_LENGTH : position * RECOVERY_GROUP_LENGTH]
+            if not set(group) <= set(BASE32) or _check_character(position, group[:-1]) != group[-1]:
+                raise RecoveryKeyError(
+                    translatable(
+                        "Group {position} of the recovery key, “{group}”, contains a typo.",
+                        position=position,
+                        group=group,
+                    )
+                )
             data += group[:-1]
         number = from_base32(data)
         secret = (number >> 12).to_bytes(RECOVERY_BYTES, "big")
         if number & 0xFFF != _checksum(secret):
-            raise RecoveryKeyError("The recovery key is mistyped. Compare each group with the paper.")
+            raise RecoveryKeyError(
+                translatable("The recovery key contains a typo. Check each group against your printed copy.")
+            )
         return cls(secret)
 
     def __repr__(self) -> str:
-        return f"RecoveryKey({self.sealing!r})"
+        return f"RecoveryKey({self.encryption!r})"
 
     def __reduce__(self) -> str:
-        raise TypeError("A private key is not pickled.")
+        raise TypeError("Private keys cannot be pickled.")
 
 
 def _checksum(secret: bytes) -> int:
-    return int.from_bytes(hash_(_CHECK_TAG, secret)[:2], "big") >> 4
+    return int.from_bytes(tagged_hash(_CHECK_TAG, secret)[:2], "big") >> 4
 
 
-def _check_character(place: int, group: str) -> str:
-    return BASE32[hash_(_GROUP_TAG, bytes([place]), group.encode("ascii"))[0] & 31]
+def _check_character(position: int, group: str) -> str:
+    return BASE32[tagged_hash(_GROUP_TAG, bytes([position]), group.encode("ascii"))[0] & 31]

@@ -1,8 +1,8 @@
-"""The cryptographic primitives: the only module that imports `nacl`.
+"""Cryptographic primitives. This is the only module that imports `nacl`.
 
-Ed25519 signatures, X25519 sealed boxes, XChaCha20-Poly1305 and Argon2id are libsodium's, by PyNaCl; BLAKE2b
-and SHA-256 are hashlib's. There is one Ed25519 implementation in the whole system, so that no two replicas
-can disagree about a signature.
+Ed25519 signatures, X25519 sealed boxes, XChaCha20-Poly1305 and Argon2id come from libsodium through PyNaCl.
+BLAKE2b and SHA-256 come from hashlib. The system uses a single Ed25519 implementation so that replicas cannot
+disagree about whether a signature is valid.
 """
 
 import hashlib
@@ -14,7 +14,8 @@ from typing import Final, Self
 import nacl.bindings as sodium
 from nacl.exceptions import CryptoError
 
-from lms_desktop.trust.errors import BadKey, SealError, WeakParameters
+from lms_desktop.errors import translatable
+from lms_desktop.trust.errors import DecryptionError, InvalidKeyError, KdfParamsError
 
 HASH_BYTES: Final = 32
 KEY_BYTES: Final = 32
@@ -22,64 +23,67 @@ SEED_BYTES: Final = 32
 SIGNATURE_BYTES: Final = 64
 SALT_BYTES: Final = 16
 NONCE_BYTES: Final = 24
-SEAL_OVERHEAD: Final = NONCE_BYTES + 16  # what `encrypt` adds
-BOX_OVERHEAD: Final = 48  # what `seal_box` adds: an ephemeral public key and a tag
+AEAD_OVERHEAD: Final = NONCE_BYTES + 16  # bytes added by `encrypt`
+BOX_OVERHEAD: Final = 48  # bytes added by `encrypt_box`: an ephemeral public key and a MAC
 
 _ANY_SCALAR = bytes([1]) * KEY_BYTES
 
 
-def tag(name: str) -> bytes:
-    """Return the domain tag `b"LMS/v1/<name>\\0"`."""
+def domain_tag(name: str) -> bytes:
+    """Return the domain separation tag `b"LMS/v1/<name>\\0"`.
+
+    Names are part of the wire format. Changing one invalidates existing hashes and signatures.
+    """
     return b"LMS/v1/" + name.encode("ascii") + b"\0"
 
 
-def hash_(domain: bytes, *parts: bytes) -> bytes:
-    """Return BLAKE2b-256 of the tag and the parts, joined.
+def tagged_hash(domain: bytes, *parts: bytes) -> bytes:
+    """Return the BLAKE2b-256 hash of a domain tag followed by `parts`.
 
-    Parts must be of fixed length, but for the last one: nothing marks where one ends.
+    Parts are concatenated without delimiters, so all but the last must have a fixed length.
     """
-    hashing = _begun(domain).copy()
-    hashing.update(b"".join(parts))
-    return hashing.digest()
+    hasher = _hasher_for(domain).copy()
+    hasher.update(b"".join(parts))
+    return hasher.digest()
 
 
 @cache
-def _begun(domain: bytes) -> "hashlib.blake2b":
-    """A hash that has the tag already: to copy it takes less than to begin anew."""
+def _hasher_for(domain: bytes) -> "hashlib.blake2b":
+    """Return a hasher that has absorbed the tag. Copying it is faster than creating a new one."""
     return hashlib.blake2b(domain, digest_size=HASH_BYTES)
 
 
 def keyed_hash(key: bytes, domain: bytes, *parts: bytes) -> bytes:
-    """Return BLAKE2b-256 keyed with up to 64 bytes: without the key nobody can confirm a guess."""
+    """Return the BLAKE2b-256 MAC of a domain tag followed by `parts`, under a key of up to 64 bytes."""
     return hashlib.blake2b(domain + b"".join(parts), digest_size=HASH_BYTES, key=key).digest()
 
 
 def random_bytes(count: int) -> bytes:
-    """Return that many bytes from the system's generator."""
+    """Return `count` cryptographically secure random bytes."""
     return secrets.token_bytes(count)
 
 
 class KeyPair:
-    """A private key, its 32-byte `seed`, with its `public` one. Never shown by repr, never pickled."""
+    """A 32-byte private `seed` and its `public` key. The seed is never shown by repr or pickled."""
 
     __slots__ = ("public", "seed")
     public: bytes
 
     def __init__(self, seed: bytes) -> None:
         if len(seed) != SEED_BYTES:
-            raise BadKey(f"A key's seed has {SEED_BYTES} bytes, not {len(seed)}.")
+            raise InvalidKeyError(f"A key seed must be {SEED_BYTES} bytes, not {len(seed)}.")
         self.seed = seed
 
     @classmethod
     def generate(cls) -> Self:
-        """Make a new key pair."""
+        """Generate a random key pair."""
         return cls(random_bytes(SEED_BYTES))
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}(public={self.public.hex()})"
 
     def __reduce__(self) -> str:
-        raise TypeError("A private key is not pickled.")
+        raise TypeError("Private keys cannot be pickled.")
 
 
 class SigningKey(KeyPair):
@@ -92,12 +96,12 @@ class SigningKey(KeyPair):
         self.public, self._secret = sodium.crypto_sign_seed_keypair(seed)
 
     def sign(self, message: bytes) -> bytes:
-        """Return the 64-byte signature of the message; the caller puts the domain tag in front of it."""
+        """Return the 64-byte detached signature. The caller must prefix `message` with a domain tag."""
         return sodium.crypto_sign(message, self._secret)[:SIGNATURE_BYTES]
 
 
-def verify(public: bytes, message: bytes, signature: bytes) -> bool:
-    """Tell whether the Ed25519 signature is right; False too for a key or a signature of the wrong size."""
+def verify_signature(public: bytes, message: bytes, signature: bytes) -> bool:
+    """Return whether an Ed25519 signature is valid. A key or signature of the wrong size is invalid."""
     if len(public) != KEY_BYTES or len(signature) != SIGNATURE_BYTES:
         return False
     try:
@@ -108,7 +112,7 @@ def verify(public: bytes, message: bytes, signature: bytes) -> bool:
 
 
 class CurveKeys(KeyPair):
-    """An X25519 key pair for ZeroMQ's CURVE, whose options take keys as they are: 32 bytes."""
+    """An X25519 key pair for ZeroMQ CURVE, as raw 32-byte keys."""
 
     __slots__ = ()
 
@@ -117,8 +121,8 @@ class CurveKeys(KeyPair):
         self.public = sodium.crypto_scalarmult_base(seed)
 
 
-class SealingKey(KeyPair):
-    """An X25519 key pair for sealed boxes."""
+class EncryptionKey(KeyPair):
+    """An X25519 key pair for libsodium sealed boxes."""
 
     __slots__ = ()
 
@@ -126,18 +130,22 @@ class SealingKey(KeyPair):
         super().__init__(seed)
         self.public = sodium.crypto_scalarmult_base(seed)
 
-    def open_box(self, box: bytes) -> bytes:
-        """Return what `seal_box` sealed for this key; raises SealError."""
-        if len(box) < BOX_OVERHEAD:
-            raise SealError("A sealed box is too short: it was cut off.")
+    def decrypt_box(self, ciphertext: bytes) -> bytes:
+        """Decrypt a libsodium sealed box that `encrypt_box` created for this key.
+
+        Raises:
+            DecryptionError: The ciphertext is truncated, altered or for another key.
+        """
+        if len(ciphertext) < BOX_OVERHEAD:
+            raise DecryptionError(translatable("The ciphertext is truncated."))
         try:
-            return sodium.crypto_box_seal_open(box, self.public, self.seed)
+            return sodium.crypto_box_seal_open(ciphertext, self.public, self.seed)
         except CryptoError as error:
-            raise SealError("A sealed box is for another key, or was altered.") from error
+            raise DecryptionError(translatable("Decryption failed: wrong key or altered data.")) from error
 
 
-def can_seal_to(public: bytes) -> bool:
-    """Tell whether `seal_box` takes this key: not one of small order, whose every secret everyone knows."""
+def is_valid_encryption_key(public: bytes) -> bool:
+    """Return whether an X25519 public key has the right size and is not a small-order point."""
     if len(public) != KEY_BYTES:
         return False
     try:
@@ -147,64 +155,83 @@ def can_seal_to(public: bytes) -> bool:
     return True
 
 
-def seal_box(public: bytes, plaintext: bytes) -> bytes:
-    """Seal for the holder of an X25519 key: 48 bytes longer than the plaintext; raises BadKey."""
+def encrypt_box(public: bytes, plaintext: bytes) -> bytes:
+    """Encrypt to an X25519 public key as a libsodium sealed box, which adds 48 bytes.
+
+    Raises:
+        InvalidKeyError: The key has the wrong size or is a small-order point.
+    """
     if len(public) != KEY_BYTES:
-        raise BadKey(f"A sealing key has {KEY_BYTES} bytes, not {len(public)}.")
+        raise InvalidKeyError(f"An encryption key must be {KEY_BYTES} bytes, not {len(public)}.")
     try:
         return sodium.crypto_box_seal(plaintext, public)
     except CryptoError as error:
-        raise BadKey("This public key can seal nothing: it is of small order.") from error
+        raise InvalidKeyError("The public key is invalid: it has small order.") from error
 
 
-def encrypt(key: bytes, plaintext: bytes, associated: bytes, nonce: bytes | None = None) -> bytes:
-    """Return `nonce (24) + ciphertext + tag (16)` of XChaCha20-Poly1305; the nonce is random unless given."""
+def encrypt(key: bytes, plaintext: bytes, associated_data: bytes, nonce: bytes | None = None) -> bytes:
+    """Encrypt with XChaCha20-Poly1305, using a random nonce unless one is given.
+
+    Returns:
+        `nonce (24) + ciphertext + MAC (16)`.
+    """
     nonce = random_bytes(NONCE_BYTES) if nonce is None else nonce
-    return nonce + sodium.crypto_aead_xchacha20poly1305_ietf_encrypt(plaintext, associated, nonce, key)
+    return nonce + sodium.crypto_aead_xchacha20poly1305_ietf_encrypt(plaintext, associated_data, nonce, key)
 
 
-def decrypt(key: bytes, box: bytes, associated: bytes) -> bytes:
-    """Return what `encrypt` sealed; raises SealError for another key or place, or altered bytes."""
-    if len(box) < SEAL_OVERHEAD:
-        raise SealError("A sealed item is too short: it was cut off.")
-    nonce, ciphertext = box[:NONCE_BYTES], box[NONCE_BYTES:]
+def decrypt(key: bytes, message: bytes, associated_data: bytes) -> bytes:
+    """Authenticate and decrypt the output of `encrypt`.
+
+    Raises:
+        DecryptionError: The key or associated data is wrong, or the message was altered.
+    """
+    if len(message) < AEAD_OVERHEAD:
+        raise DecryptionError(translatable("The ciphertext is truncated."))
+    nonce, ciphertext = message[:NONCE_BYTES], message[NONCE_BYTES:]
     try:
-        return sodium.crypto_aead_xchacha20poly1305_ietf_decrypt(ciphertext, associated, nonce, key)
+        return sodium.crypto_aead_xchacha20poly1305_ietf_decrypt(ciphertext, associated_data, nonce, key)
     except CryptoError as error:
-        raise SealError("A sealed item does not open: other key, other place, or altered.") from error
+        raise DecryptionError(
+            translatable("Decryption failed: wrong key, wrong context or altered data.")
+        ) from error
 
 
 @dataclass(frozen=True, slots=True)
 class KdfParams:
-    """Argon2id's cost. A stated cost is checked against floor and ceiling before anything is computed."""
+    """Argon2id cost parameters. Always validated before a key is derived."""
 
     memory_kib: int = 256 * 1024
     passes: int = 3
 
-    FLOOR_MEMORY_KIB = 256 * 1024
-    FLOOR_PASSES = 3
-    CEILING_MEMORY_KIB = 1024 * 1024
-    CEILING_PASSES = 16
+    MIN_MEMORY_KIB = 256 * 1024
+    MIN_PASSES = 3
+    MAX_MEMORY_KIB = 1024 * 1024
+    MAX_PASSES = 16
 
-    def check(self) -> None:
-        """Raise WeakParameters unless within bounds: a lowered cost is how a hostile copy gets guessed."""
-        memory_fits = self.FLOOR_MEMORY_KIB <= self.memory_kib <= self.CEILING_MEMORY_KIB
-        if not (memory_fits and self.FLOOR_PASSES <= self.passes <= self.CEILING_PASSES):
-            raise WeakParameters(
-                f"These keys ask for {self.memory_kib} KiB and {self.passes} passes of Argon2id, which is "
-                "outside what LMS Desktop accepts. The copy on this machine may have been altered: "
-                "tell your administrator."
+    def validate(self) -> None:
+        """Raise `KdfParamsError` if the cost is out of range. The minimum prevents downgrade attacks."""
+        is_memory_in_range = self.MIN_MEMORY_KIB <= self.memory_kib <= self.MAX_MEMORY_KIB
+        if not (is_memory_in_range and self.MIN_PASSES <= self.passes <= self.MAX_PASSES):
+            raise KdfParamsError(
+                translatable(
+                    "Your account uses unsupported Argon2id settings ({memory} KiB, {passes} passes)."
+                    " The data on this computer may have been altered. Contact your administrator.",
+                    memory=self.memory_kib,
+                    passes=self.passes,
+                )
             )
 
 
 def derive_key(passphrase: bytes, salt: bytes, params: KdfParams) -> bytes:
-    """Return the 32-byte Argon2id key (0.4 s and 269 MB of memory: run it in a child, see `derive`).
+    """Derive a 32-byte Argon2id key. Takes 0.4 s and 269 MB, so prefer `derive_key_in_subprocess`.
 
-    Raises WeakParameters, and BadKey for a salt that is not 16 bytes.
+    Raises:
+        KdfParamsError: The cost is out of range.
+        InvalidKeyError: The salt is not 16 bytes.
     """
-    params.check()
+    params.validate()
     if len(salt) != SALT_BYTES:
-        raise BadKey(f"A salt has {SALT_BYTES} bytes, not {len(salt)}.")
+        raise InvalidKeyError(f"A salt must be {SALT_BYTES} bytes, not {len(salt)}.")
     return sodium.crypto_pwhash_alg(
         KEY_BYTES,
         passphrase,

@@ -1,10 +1,10 @@
-"""What keepers and voters sign of a submission, and what its student keeps to show.
+"""Storage attestations and submission receipts.
 
-    commitment   in the submission's signed body: BLAKE2b("LMS/v1/files\\0" + nonce + the list of its files)
+    commitment   in the submission's signed body: BLAKE2b("LMS/v1/files\\0" + nonce + file list)
     short code   the first 40 bits of BLAKE2b("LMS/v1/short-code\\0" + cluster_id + H(envelope)), in base32
 
-The voter vouches for the order, and never learns what the files are: the student's app adds the nonce and the
-list, which the commitment proves.
+A voter certifies the submission's position in the log without learning what the files are. The student's app
+adds the nonce and the file list, which open the commitment.
 """
 
 from collections.abc import Collection, Sequence
@@ -13,27 +13,37 @@ from typing import Annotated, Final, Self
 
 from msgspec import Meta
 
-from lms_desktop.trust.envelope import MAX_ENVELOPE, MAX_PAYLOAD, MAX_TICKET, Tickets, envelope_hash
-from lms_desktop.trust.primitives import hash_, random_bytes, tag
-from lms_desktop.trust.signed import Signed
+from lms_desktop.trust.envelope import (
+    MAX_ATTESTATION_BYTES,
+    MAX_ENVELOPE_BYTES,
+    MAX_PAYLOAD_BYTES,
+    Attestations,
+    envelope_hash,
+)
+from lms_desktop.trust.primitives import domain_tag, random_bytes, tagged_hash
+from lms_desktop.trust.signed import SignedRecord
 from lms_desktop.trust.wire import Count, Hash, Number, Record, decode, encode
-from lms_desktop.trust.words import to_base32
+from lms_desktop.trust.wordlist import to_base32
 
-MAX_RECEIPT: Final = MAX_PAYLOAD + 1024
+MAX_RECEIPT_BYTES: Final = MAX_PAYLOAD_BYTES + 1024
 MAX_VOTERS: Final = 64
-MAX_FILES: Final = 100  # in a list that is part of a command
+MAX_FILES: Final = 100  # in a file list stored inline in a command
 MAX_SUBMISSION_FILES: Final = 5_000
-MAX_LIST: Final = 2 * 1024 * 1024  # bytes of a list of files
+MAX_FILE_LIST_BYTES: Final = 2 * 1024 * 1024
 
-_FILES_TAG = tag("files")
-_CODE_TAG = tag("short-code")
+_FILES_TAG = domain_tag("files")
+_CODE_TAG = domain_tag("short-code")
 
 
-class WorkFile(Record):
-    """A file of a hand-in: its name with the folders above it ("web/index.html"), its bytes, its SHA-256.
+class FileEntry(Record):
+    """Metadata of one file in a blob, such as a submission or a set of attachments.
 
-    No name holds what would hide a part of it, or turn it around, where it is shown. `damaged` is set if the
-    author's app found it blank, truncated or of the wrong type. Only files from staff are `executable`.
+    Attributes:
+        name: Relative path, such as "web/index.html". Control and bidirectional characters are not allowed,
+            because they could disguise the name on screen.
+        size: Size in bytes.
+        damaged: The author's app found the file blank, truncated or of the wrong type.
+        executable: Only ever set on files from staff.
     """
 
     name: Annotated[
@@ -50,107 +60,123 @@ class WorkFile(Record):
     executable: bool = False
 
 
-WorkFiles = Annotated[tuple[WorkFile, ...], Meta(min_length=1, max_length=MAX_FILES)]
-"""Files in the order in which they lie in their blob, one after the other."""
-SubmissionFiles = Annotated[tuple[WorkFile, ...], Meta(max_length=MAX_SUBMISSION_FILES)]
+FileEntries = Annotated[tuple[FileEntry, ...], Meta(min_length=1, max_length=MAX_FILES)]
+"""Files in the order in which they are concatenated in their blob."""
+SubmissionFiles = Annotated[tuple[FileEntry, ...], Meta(max_length=MAX_SUBMISSION_FILES)]
 
 
-class Ticket(Signed):
-    """A keeper's word that all chunks of a submission are durable on its disk, since `time` (ms UTC).
+class StorageAttestation(SignedRecord):
+    """A storage node's signed statement that it durably stores every chunk of a submission.
 
-    Its scope is the cluster id and the submission's H(envelope).
+    `time` is when the blob became durable, as Unix time in ms. The signature's scope is the cluster ID
+    followed by the submission's H(envelope).
     """
 
-    TAG = tag("ticket")
-    LIMIT = MAX_TICKET
+    TAG = domain_tag("ticket")
+    MAX_BYTES = MAX_ATTESTATION_BYTES
 
-    keeper: Number
+    storage_node: Number
     time: Count
 
 
-class Receipt(Signed):
-    """What a voter, `signer`, says of an accepted submission once it is committed: where it stands in the
-    log, since when (`stamp`, ms UTC), and which voters hold the entry.
+class Receipt(SignedRecord):
+    """A voter's signed statement that a submission was accepted and committed.
 
-    Its scope is empty: it names the school itself.
+    The signature's scope is empty, because the record includes the cluster ID.
+
+    Attributes:
+        index: Log index of the submission.
+        timestamp: Timestamp of that entry, as Unix time in ms.
+        voters: The voters that store the entry.
+        signer: The voter that issued the receipt.
     """
 
-    TAG = tag("receipt")
-    LIMIT = MAX_RECEIPT
+    TAG = domain_tag("receipt")
+    MAX_BYTES = MAX_RECEIPT_BYTES
 
     cluster_id: Hash
     epoch: Count
     index: Number
     head: Hash
-    stamp: Count
-    envelope: Annotated[bytes, Meta(max_length=MAX_ENVELOPE)]
-    tickets: Tickets
+    timestamp: Count
+    envelope: Annotated[bytes, Meta(max_length=MAX_ENVELOPE_BYTES)]
+    attestations: Attestations
     voters: Annotated[tuple[Number, ...], Meta(max_length=MAX_VOTERS)]
     signer: Number
 
     @property
     def code(self) -> str:
-        """The submission's code for people, like `K7QF-2M9X`: the same on all its receipts."""
+        """The confirmation code, such as `K7QF-2M9X`. All receipts for a submission share it."""
         return short_code(self.cluster_id, self.envelope)
 
 
 class FileReceipt(Record, dict=True):
-    """A receipt as its student keeps it: with the list of the files, and the nonce that proves it. Where they
-    are not known there are no files; an unknown nonce is zeros."""
+    """The student's copy of a receipt, with the file list and the nonce that open its commitment.
 
-    receipt: Annotated[bytes, Meta(max_length=MAX_RECEIPT)]
+    `files` is empty if the list is unknown, and `nonce` is all zeros if it is unknown.
+    """
+
+    receipt: Annotated[bytes, Meta(max_length=MAX_RECEIPT_BYTES)]
     nonce: Hash
     files: SubmissionFiles
 
     @classmethod
     def parse(cls, raw: bytes) -> Self:
-        """Read one; whether it is true is another question. Raises WireError."""
-        found = decode(cls, raw, limit=MAX_RECEIPT + MAX_LIST)
-        found.__dict__["signed"] = Receipt.parse(found.receipt)
-        return found
+        """Decode a receipt without verifying it.
+
+        Raises:
+            WireError: The receipt is malformed.
+        """
+        file_receipt = decode(cls, raw, limit=MAX_RECEIPT_BYTES + MAX_FILE_LIST_BYTES)
+        file_receipt.__dict__["signed"] = Receipt.parse(file_receipt.receipt)
+        return file_receipt
 
     @cached_property
     def signed(self) -> Receipt:
-        """The voter's part."""
+        """The part that the voter signed."""
         return Receipt.parse(self.receipt)
 
     @property
     def commitment(self) -> bytes:
-        """What the submission must say of these files."""
+        """The commitment to `files`, which must match the one in the submission."""
         return file_commitment(self.nonce, self.files)
 
 
-def tickets_needed(voters: int) -> int:
-    """Return how many keepers besides the author's machine must hold a submission before it is accepted.
+def required_attestations(voters: int) -> int:
+    """Return how many storage nodes besides the author's machine must attest to a submission.
 
-    As many as the voters may lose: one of three or four, two of five, none below.
+    This is the number of voter failures that the cluster tolerates: none for one or two voters, one for three
+    or four, and two for five.
     """
     return max(0, (voters - 1) // 2)
 
 
-def is_safe(voters: int, keepers: Collection[int], holders: Collection[int]) -> bool:
-    """Tell whether an accepted submission outlives its author's machine and, besides, a minority of the
-    voters.
+def is_durably_replicated(voters: int, storage_nodes: Collection[int], holders: Collection[int]) -> bool:
+    """Return whether a submission survives the loss of its author's machine and a minority of voters.
 
-    `keepers` gave valid tickets and `holders` are voters that hold the entry, both without the author's
-    machine.
+    Args:
+        voters: Number of voters in the cluster.
+        storage_nodes: Machines that issued valid attestations, excluding the author's.
+        holders: Voters that store the log entry, excluding the author's machine.
     """
-    lost = tickets_needed(voters)
-    return lost > 0 and min(len(keepers), len(holders)) > lost
+    tolerated_failures = required_attestations(voters)
+    return tolerated_failures > 0 and min(len(storage_nodes), len(holders)) > tolerated_failures
 
 
-def new_file_nonce() -> bytes:
-    """Return a nonce for `file_commitment`; the student's app keeps it sealed in the submission."""
+def generate_file_nonce() -> bytes:
+    """Generate a nonce for `file_commitment`. The app stores it encrypted in the submission."""
     return random_bytes(32)
 
 
-def file_commitment(nonce: bytes, files: Sequence[WorkFile]) -> bytes:
-    """Return what the submission's body says of its files: a bare hash would let others confirm a guess."""
+def file_commitment(nonce: bytes, files: Sequence[FileEntry]) -> bytes:
+    """Return a hiding commitment to a file list. The 32-byte nonce stops others confirming a guess."""
     assert len(nonce) == 32
-    return hash_(_FILES_TAG, nonce, encode(tuple(files)))
+    return tagged_hash(_FILES_TAG, nonce, encode(tuple(files)))
 
 
 def short_code(cluster_id: bytes, envelope: bytes) -> str:
-    """Return `Receipt.code` of a submission's signed bytes."""
-    code = to_base32(int.from_bytes(hash_(_CODE_TAG, cluster_id, envelope_hash(envelope))[:5], "big"), 8)
+    """Return the confirmation code, such as `K7QF-2M9X`, of a submission's signed envelope."""
+    code = to_base32(
+        int.from_bytes(tagged_hash(_CODE_TAG, cluster_id, envelope_hash(envelope))[:5], "big"), 8
+    )
     return f"{code[:4]}-{code[4:]}"

@@ -1,90 +1,105 @@
-"""What people and machines sign: the base of it all, and the records that only travel between them."""
+"""The base class of signed records, and the signed records that are never stored in the ledger."""
 
 from typing import Annotated, ClassVar, Final, Self
 
 from msgspec import Meta
 
-from lms_desktop.trust.primitives import SIGNATURE_BYTES, SigningKey, tag, verify
-from lms_desktop.trust.wire import DEFAULT_LIMIT, Count, Hash, Number, Record, decode, encode
+from lms_desktop.trust.primitives import SIGNATURE_BYTES, SigningKey, domain_tag, verify_signature
+from lms_desktop.trust.wire import DEFAULT_MAX_BYTES, Count, Hash, Number, Record, decode, encode
 
 NONCE_BYTES: Final = 16
-MAX_REQUEST: Final = 16 * 1024
+MAX_REQUEST_BYTES: Final = 16 * 1024
 
 
-class Signed(Record, dict=True):
-    """The base of records that somebody signs.
+class SignedRecord(Record, dict=True):
+    """Base class of records with an Ed25519 signature.
 
-        signed    = signature (64) + record
-        signature   Ed25519 over the tag of the kind + scope + record
+        raw         signature (64) + record
+        signature   Ed25519 over the subclass's domain tag + scope + record
 
-    The scope is what a record holds for, and of one length in each kind: the school's cluster id, unless the
-    kind says otherwise. The bytes are kept as they came, so that a record of before, which lacks the newest
-    fields, stays as genuine as it was.
+    The scope is the context in which the signature is valid. It has a fixed length for each subclass and is
+    the cluster ID unless the subclass says otherwise. The original bytes are retained, so an older record
+    that lacks the newest fields still verifies.
     """
 
     TAG: ClassVar[bytes]
-    LIMIT: ClassVar[int] = DEFAULT_LIMIT
-    """Bytes of a signed record."""
+    MAX_BYTES: ClassVar[int] = DEFAULT_MAX_BYTES
+    """Maximum encoded size, including the signature."""
 
     @classmethod
     def parse(cls, raw: bytes) -> Self:
-        """Read one; nothing in it is believed before `verify`. Raises WireError."""
-        record = decode(cls, raw[SIGNATURE_BYTES:], limit=cls.LIMIT - SIGNATURE_BYTES)
+        """Decode a signed record. Its fields are untrusted until `verify` succeeds.
+
+        Raises:
+            WireError: The record is malformed or too large.
+        """
+        record = decode(cls, raw[SIGNATURE_BYTES:], limit=cls.MAX_BYTES - SIGNATURE_BYTES)
         record.__dict__["raw"] = raw
         return record
 
     def sign(self, scope: bytes, key: SigningKey) -> Self:
-        """The record with its signature. Raises WireError where a field does not hold what it must."""
+        """Return a signed copy of the record.
+
+        Raises:
+            WireError: A field violates its constraints.
+        """
         record = encode(self)
         return self.parse(key.sign(self.TAG + scope + record) + record)
 
     def verify(self, scope: bytes, public: bytes) -> bool:
-        """Whether the holder of this key signed exactly these bytes, for this scope."""
+        """Return whether the signature is valid for this scope and public key."""
         raw = self.raw
-        return verify(public, self.TAG + scope + raw[SIGNATURE_BYTES:], raw[:SIGNATURE_BYTES])
+        return verify_signature(public, self.TAG + scope + raw[SIGNATURE_BYTES:], raw[:SIGNATURE_BYTES])
 
     @property
     def raw(self) -> bytes:
-        """The signed bytes; there are none before `sign`."""
+        """The signature followed by the encoded record. Only set on the result of `sign` or `parse`."""
         raw: bytes = self.__dict__["raw"]
         return raw
 
     @property
     def signature(self) -> bytes:
-        """The first 64 of them."""
+        """The 64-byte Ed25519 signature."""
         return self.raw[:SIGNATURE_BYTES]
 
 
-class Order(Signed):
-    """A signed order to one node, such as to stop: given over the local link, never entered in the ledger.
+class SignedRequest(SignedRecord):
+    """A privileged request to one node, such as to stop.
 
-    It says what a person (`author`) asks of one `machine`; `request` are the bytes of what is asked.
+    Sent over the local link and never logged in Raft.
 
-    The nonce is the node's own, new at each start of it, so that an order can neither be kept for later nor
-    carried to another machine. Its scope is the cluster id.
+    The signature's scope is the cluster ID.
+
+    Attributes:
+        author: The person making the request.
+        machine: The machine that it is addressed to.
+        nonce: Chosen by the node at each boot, to prevent replay later or on another machine.
+        request: The encoded request.
     """
 
-    TAG = tag("order")
-    LIMIT = MAX_REQUEST + 256
+    TAG = domain_tag("order")
+    MAX_BYTES = MAX_REQUEST_BYTES + 256
 
     author: Number
     machine: Number
     nonce: Annotated[bytes, Meta(min_length=NONCE_BYTES, max_length=NONCE_BYTES)]
-    request: Annotated[bytes, Meta(max_length=MAX_REQUEST)]
+    request: Annotated[bytes, Meta(max_length=MAX_REQUEST_BYTES)]
 
 
-class HeadAnnouncement(Signed):
-    """A voter's word how far the ledger is decided, for machines that others feed.
+class CommitAnnouncement(SignedRecord):
+    """A voter's signed statement of the commit index, which lets learners replicate from any peer.
 
-    The log is decided up to `index`, and durable at the `voter`, who signs with its machine's key.
-
-    `leader` leads in `term` as the voter knows; 0: nobody does. Each of a voter's announcements has a later
-    `stamp`, ms UTC by its clock. `holders` are voters known to hold the entries up to an index, by ascending
-    machine. Whoever passes entries on can leave out nothing and alter nothing: the `head` would be another.
+    Attributes:
+        voter: The machine that signed it.
+        leader: The leader of `term` as far as the voter knows, or 0 if there is none.
+        index: The log is committed, and durable on the voter, up to this index.
+        head: The chain hash at `index`. It exposes any entry that a relaying peer omits or alters.
+        timestamp: Unix time in ms on the voter's clock. Strictly increasing for each voter.
+        holders: (voter, highest index it is known to store), sorted by voter.
     """
 
-    TAG = tag("announcement")
-    LIMIT = 4096
+    TAG = domain_tag("announcement")
+    MAX_BYTES = 4096
 
     voter: Count
     epoch: Count
@@ -92,9 +107,9 @@ class HeadAnnouncement(Signed):
     leader: Count
     index: Count
     head: Hash
-    stamp: Count
+    timestamp: Count
     holders: Annotated[tuple[tuple[Count, Count], ...], Meta(max_length=64)]
 
     def __post_init__(self) -> None:
         if list(self.holders) != sorted(self.holders):
-            raise ValueError("the holders are not in order")
+            raise ValueError("holders must be sorted")

@@ -1,7 +1,7 @@
-"""Strict msgpack: the only bytes that are signed, stored or sent.
+"""Canonical MessagePack, the encoding of everything that is signed, stored or sent.
 
-A value is an int (64 bits, signed), a str (UTF-8), bytes, a bool, None, or an array of values: a record is
-the array of its fields. Each value has exactly one encoding: msgpack's shortest.
+A value is a signed 64-bit int, a UTF-8 str, bytes, a bool, None or an array of values. A record is the array
+of its fields. Only the shortest encoding of each value is accepted.
 """
 
 from collections.abc import Callable
@@ -12,33 +12,34 @@ from msgspec import Meta
 
 from lms_desktop.trust.errors import TrustError
 
-DEFAULT_LIMIT: Final = 64 * 1024
-MAX_ITEMS: Final = 16 * 1024  # of one array
+DEFAULT_MAX_BYTES: Final = 64 * 1024
+MAX_ARRAY_ITEMS: Final = 16 * 1024
 
 _INT_MIN, _INT_MAX = -(1 << 63), (1 << 63) - 1
 _to_msgpack = msgspec.msgpack.Encoder().encode
 
-Whole = Annotated[int, Meta(ge=_INT_MIN, le=_INT_MAX)]
+Int64 = Annotated[int, Meta(ge=_INT_MIN, le=_INT_MAX)]
 Count = Annotated[int, Meta(ge=0, le=_INT_MAX)]
-"""From 0: an index, a term, a time in ms."""
+"""A non-negative integer, such as an index, a term or a time in ms."""
 Number = Annotated[int, Meta(ge=1, le=_INT_MAX)]
-"""From 1: a principal, the reference of a thing, an epoch."""
+"""A positive integer, such as an ID or an epoch."""
 Hash = Annotated[bytes, Meta(min_length=32, max_length=32)]
-"""Of BLAKE2b or SHA-256; keys have 32 bytes as well."""
+"""32 bytes: a BLAKE2b or SHA-256 hash, or a key."""
 
 
 class WireError(TrustError):
-    """Bytes that are not one canonical value, or a value that cannot be put on the wire."""
+    """The bytes are not a valid canonical encoding, or the value cannot be encoded."""
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(msgspec.field,))
 class Record(msgspec.Struct, array_like=True, forbid_unknown_fields=True, frozen=True):
-    """The base of all that is signed, stored or sent: on the wire the array of its fields, in their order.
+    """Base class of everything that is signed, stored or sent. Encoded as the array of its fields.
 
-    A field says what it may hold (``Annotated[int, Meta(ge=1)]``); an array says how long it may be, which is
-    checked before there is memory for it. A new field comes last and has a default: the shorter arrays of
-    before stay valid. With ``tag=`` the array begins with that number or word, so that a union of records can
-    be read. Making a record checks nothing; `decode` does.
+    Fields declare constraints such as ``Annotated[int, Meta(ge=1)]``. Arrays declare a maximum length, which
+    is checked before memory is allocated. Constraints are enforced by `decode`, not by the constructor.
+
+    Add new fields at the end with a default, so that older records stay valid. With ``tag=`` the array starts
+    with the tag, which allows a union of records to be decoded.
     """
 
 
@@ -46,8 +47,11 @@ R = TypeVar("R")
 
 
 def encode(value: object) -> bytes:
-    """Return the only encoding of a record, or of a plain value; raises WireError for text that is no text
-    and integers of more than 64 bits."""
+    """Return the canonical encoding of a record or plain value.
+
+    Raises:
+        WireError: The value contains invalid Unicode, an integer over 64 bits or an unsupported type.
+    """
     try:
         return _to_msgpack(value)
     except (TypeError, ValueError, OverflowError) as error:
@@ -55,36 +59,37 @@ def encode(value: object) -> bytes:
 
 
 @overload
-def decode(kind: type[R], data: bytes, *, limit: int = DEFAULT_LIMIT) -> R: ...
+def decode(kind: type[R], data: bytes, *, limit: int = DEFAULT_MAX_BYTES) -> R: ...
 @overload
-def decode(kind: Any, data: bytes, *, limit: int = DEFAULT_LIMIT) -> Any: ...  # a union, which is no class
-def decode(kind: Any, data: bytes, *, limit: int = DEFAULT_LIMIT) -> Any:
-    """Return the record, or the value of another type, that these bytes are.
+def decode(kind: Any, data: bytes, *, limit: int = DEFAULT_MAX_BYTES) -> Any: ...  # for unions
+def decode(kind: Any, data: bytes, *, limit: int = DEFAULT_MAX_BYTES) -> Any:
+    """Decode and validate `data` as a value of type `kind`.
 
-    Raises WireError for more bytes than the limit, a field that does not hold what its record says, an
-    encoding that is not the shortest, or bytes left over.
+    Raises:
+        WireError: The data exceeds `limit` bytes, violates a field constraint, is not canonical or has
+            trailing bytes.
     """
     if len(data) > limit:
-        raise WireError(f"A message of {len(data)} bytes is over its limit of {limit}.")
+        raise WireError(f"A message of {len(data)} bytes exceeds the limit of {limit}.")
     try:
-        value = _readers[kind](data)
+        value = _decoders[kind](data)
         if _to_msgpack(value) == data:
             return value
-        # A record of before lacks the newest fields: then what came is compared, not what was made of it.
-        shortest = _to_msgpack(msgspec.msgpack.decode(data)) == data
+        # Older records lack the newest fields, so compare an untyped round trip instead.
+        is_canonical = _to_msgpack(msgspec.msgpack.decode(data)) == data
     except (ValueError, RecursionError) as error:
-        raise WireError(f"A message is not as it should be: {error}.") from error
-    if not shortest:
-        raise WireError("A message is not in its shortest encoding.")
+        raise WireError(f"Malformed message: {error}.") from error
+    if not is_canonical:
+        raise WireError("The message is not canonically encoded.")
     return value
 
 
-class _Readers(dict[Any, Callable[[bytes], Any]]):
-    """A reader for each type that was ever decoded; `functools.cache` takes as long as reading does."""
+class _DecoderCache(dict[Any, Callable[[bytes], Any]]):
+    """One decoder per type. A `functools.cache` lookup would cost as much as the decoding."""
 
     def __missing__(self, kind: Any) -> Callable[[bytes], Any]:
-        reader = self[kind] = msgspec.msgpack.Decoder(kind).decode
-        return reader
+        decoder = self[kind] = msgspec.msgpack.Decoder(kind).decode
+        return decoder
 
 
-_readers = _Readers()
+_decoders = _DecoderCache()

@@ -1,7 +1,6 @@
-"""Trying the tutor on a folder of documents before a class asks it: what does it say to these questions?
+"""Runs the tutor on a local folder of documents, without a node (`lms-desktop tutor try`).
 
-The worker's own threads read the folder as a course, and answer. What they report is heard here instead of by
-a node.
+The folder is indexed as a course by the same threads that the worker uses. Their reports are collected here.
 """
 
 import hashlib
@@ -12,49 +11,48 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
-from lms_desktop.protocol.trials import VERDICTS, TrialQuestion
+from lms_desktop.i18n import _, format_integer
+from lms_desktop.protocol.trials import VERDICT_LABELS, TrialQuestion
 from lms_desktop.protocol.tutor import (
-    AskUpdate,
-    Busy,
+    AnswerFailed,
+    AnswerFinished,
+    AuthorisedQuestion,
     Document,
     DocumentFile,
-    Failed,
-    Finished,
-    Indexed,
-    Judged,
-    Open,
-    PermittedAsk,
-    Quoted,
+    IndexCourse,
+    IndexProgress,
+    QuestionUpdate,
     Ready,
-    Report,
-    has_text,
+    RelevanceChecked,
+    SourcesRetrieved,
+    WorkerBusy,
+    WorkerReport,
+    is_indexable,
 )
-from lms_desktop.safety import contains_risk_phrase
-from lms_desktop.translation import _, overheard, whole
-from lms_desktop.trust.asks import ID_BYTES, QuotedPassage, Verdict
-from lms_desktop.tutor.documents import Extracted
-from lms_desktop.tutor.encoder import has_gpu, load_encoder
-from lms_desktop.tutor.safety import SafetyClassifier
-from lms_desktop.tutor.worker import Asker, Indexer, Writer
+from lms_desktop.safety.phrases import contains_risk_phrase
+from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, AnswerStatus, QuotedPassage
+from lms_desktop.tutor.ingest.extraction import ExtractedText
+from lms_desktop.tutor.relevance.safety import SafetyClassifier
+from lms_desktop.tutor.retrieval.encoder import has_gpu, load_encoder
+from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalThread
 
-FILES: Final = 1_000
-OTHERS: Final = 10  # folders beside it
-OTHER_BYTES: Final = 1_000_000  # of each of them: some pages tell the courses apart
-DEADLINE_MS: Final = 120_000  # of an answer, as in a school
+MAX_FILES: Final = 1_000
+MAX_SIBLING_COURSES: Final = 10
+MAX_SIBLING_BYTES: Final = 1_000_000  # per course; a few pages are enough to distinguish it
+DEADLINE_MS: Final = 120_000  # per answer, as in production
 
-_COURSE: Final = 1  # the folder's number; the other courses have the next ones
-_ASSIGNMENT: Final = 1  # among the documents
-_LOOK_S: Final = 0.5
+_COURSE_ID: Final = 1  # sibling courses get the following IDs
+_ASSIGNMENT_ID: Final = 1  # materials get the following IDs
+_POLL_INTERVAL_S: Final = 0.5
 
 
-class TrialFailed(Exception):
-    """The folder cannot be tried; the message says why."""
+class TrialError(Exception):
+    """The trial cannot run. The message is meant for the user."""
 
 
 @dataclass(frozen=True, slots=True)
 class Quote:
-    """A passage, word for word. `document` is a file's path in the folder; pages count from 1, and 0 is the
-    file's name."""
+    """A verbatim quote. `document` is a relative path; `page` is 1-based, or 0 for the file name."""
 
     document: str
     page: int
@@ -63,11 +61,16 @@ class Quote:
 
 @dataclass(frozen=True, slots=True)
 class TrialResult:
-    """What the tutor says to a question.
+    """The tutor's response to one question. The field names are the keys of the JSON output.
 
-    `verdict` is one of `VERDICTS`, `reason` a `RelevanceReason`; score and threshold are in thousandths. What
-    is not answered has the nearest passage as its quote. `answer` is what a language model wrote; `problem`
-    says why an answer failed. `safety_message`: a student would see it first, and no refusal.
+    Attributes:
+        verdict: One of `VERDICT_LABELS`.
+        reason: A `RelevanceReason`.
+        score: Relevance from 0 to 1000, to be compared with `threshold`.
+        quotes: The sources or, if the question was not answered, the nearest passage.
+        answer: The generated text, if a language model answered.
+        problem: The error message, if answering failed.
+        safety_message: Whether a student would see the safety message first, and no refusal.
     """
 
     question: str
@@ -84,149 +87,180 @@ class TrialResult:
 
 @dataclass(frozen=True, slots=True)
 class TrialCourse:
-    """A folder as a course: its documents, the other courses by their names, and which of its files are left
-    out, because they are no PDFs, texts or pictures."""
+    """A folder treated as a course.
+
+    Attributes:
+        others: Sample documents from the sibling folders, by folder name.
+        skipped: Relative paths of the files that are not PDFs, text files or images.
+    """
 
     folder: Path
     documents: tuple[Document, ...]
     others: Mapping[str, tuple[Document, ...]]
-    left_out: tuple[str, ...]
+    skipped: tuple[str, ...]
 
 
-def find_course(folder: Path) -> TrialCourse:
-    """Find the documents of a folder, and some of the folders beside it. Raises TrialFailed, OSError."""
+def load_trial_course(folder: Path) -> TrialCourse:
+    """Collect the documents in a folder and a sample of those in its sibling folders.
+
+    Raises:
+        TrialError: The folder is missing, has too many files or has no supported ones.
+        OSError: A file could not be read.
+    """
     if not folder.is_dir():
-        raise TrialFailed(_("There is no folder {folder}.").format(folder=folder))
+        raise TrialError(_("Folder not found: {folder}").format(folder=folder))
     folder = folder.resolve()
-    files = _files(folder)
-    if len(files) > FILES:
-        raise TrialFailed(
-            _("{folder} has more than {most} files: name the folder of one course.").format(
-                folder=folder, most=whole(FILES)
+    files = _list_files(folder)
+    if len(files) > MAX_FILES:
+        raise TrialError(
+            _("{folder} contains more than {limit} files. Choose the folder of a single course.").format(
+                folder=folder, limit=format_integer(MAX_FILES)
             )
         )
-    documents = _documents(folder, files)
+    documents = _make_documents(folder, files)
     if not documents:
-        raise _no_text(folder)
-    beside = (each for each in sorted(folder.parent.glob("[!.]*")) if each != folder and each.is_dir())
-    others = ((each.name, _documents(each, _some(_files(each)))) for each in beside)
+        raise _no_text_error(folder)
+    siblings = (path for path in sorted(folder.parent.glob("[!.]*")) if path != folder and path.is_dir())
+    others = (
+        (sibling.name, _make_documents(sibling, _sample_files(_list_files(sibling)))) for sibling in siblings
+    )
     return TrialCourse(
         folder,
         documents,
-        dict(islice((each for each in others if each[1]), OTHERS)),
-        tuple(path.relative_to(folder).as_posix() for path in files if not has_text(path.name)),
+        dict(islice((other for other in others if other[1]), MAX_SIBLING_COURSES)),
+        tuple(path.relative_to(folder).as_posix() for path in files if not is_indexable(path.name)),
     )
 
 
-def _no_text(folder: Path) -> TrialFailed:
-    return TrialFailed(
-        _("{folder} has no PDF, text or picture that the tutor can read.").format(folder=folder)
+def _no_text_error(folder: Path) -> TrialError:
+    return TrialError(
+        _("{folder} contains no PDFs, text files or images that the tutor can read.").format(folder=folder)
     )
 
 
-def _files(folder: Path) -> list[Path]:
-    """The files below a folder, hidden ones left out, at most one more than `FILES`."""
-    found = (
+def _list_files(folder: Path) -> list[Path]:
+    """List up to `MAX_FILES` + 1 files recursively, excluding hidden ones."""
+    paths = (
         path
         for path in folder.rglob("*")
         if path.is_file() and not any(part.startswith(".") for part in path.relative_to(folder).parts)
     )
-    return sorted(islice(found, FILES + 1))
+    return sorted(islice(paths, MAX_FILES + 1))
 
 
-def _some(files: Iterable[Path]) -> Iterator[Path]:
-    """The first documents, as many as `OTHER_BYTES` hold."""
-    room = OTHER_BYTES
+def _sample_files(files: Iterable[Path]) -> Iterator[Path]:
+    """Yield the first supported files that fit in `MAX_SIBLING_BYTES`."""
+    budget = MAX_SIBLING_BYTES
     for path in files:
         size = path.stat().st_size
-        if size <= room and has_text(path.name):
-            room -= size
+        if size <= budget and is_indexable(path.name):
+            budget -= size
             yield path
 
 
-def _documents(folder: Path, files: Iterable[Path]) -> tuple[Document, ...]:
-    """Each file as a material; those that are called assignment together as the one assignment."""
+def _make_documents(folder: Path, files: Iterable[Path]) -> tuple[Document, ...]:
+    """Make one assignment from the "assignment.*" files and a material from each of the others."""
     materials: list[Document] = []
-    assigned: list[DocumentFile] = []
+    assignment_files: list[DocumentFile] = []
     for path in files:
-        if not has_text(path.name):
+        if not is_indexable(path.name):
             continue
         with path.open("rb") as file:
             sha256 = hashlib.file_digest(file, "sha256").digest()
         if path.parent == folder and path.stem.casefold() == "assignment":
-            assigned.append(DocumentFile(len(assigned), str(path), sha256))
+            assignment_files.append(DocumentFile(len(assignment_files), str(path), sha256))
         else:
-            number = _ASSIGNMENT + 1 + len(materials)
-            read = DocumentFile(0, str(path), sha256)
-            materials.append(Document(number, "material", path.stem, "", (read,)))
-    if assigned:
-        materials.insert(0, Document(_ASSIGNMENT, "assignment", "", "", tuple(assigned)))
+            number = _ASSIGNMENT_ID + 1 + len(materials)
+            attachment = DocumentFile(0, str(path), sha256)
+            materials.append(Document(number, "material", path.stem, "", (attachment,)))
+    if assignment_files:
+        materials.insert(0, Document(_ASSIGNMENT_ID, "assignment", "", "", tuple(assignment_files)))
     return tuple(materials)
 
 
 class Trial:
-    """The tutor at work on a folder: `read` it, then `ask`; `close` ends it."""
+    """An in-process tutor for one folder. Call `build_index`, then `ask`, then `close`."""
 
     def __init__(self, course: TrialCourse, scratch: Path, model: Path | None) -> None:
-        """`scratch` is an empty folder for the index, `model` the folder of a language model.
+        """Load the encoder and create the worker threads.
 
-        Raises EncoderError.
+        Args:
+            course: The documents to answer from.
+            scratch: An empty directory for the index.
+            model: The path of a language model, or None for extractive answers.
+
+        Raises:
+            EncoderError: The encoder is missing or corrupt.
         """
         self._course = course
-        self._reports: queue.SimpleQueue[Report] = queue.SimpleQueue()
+        self._reports: queue.SimpleQueue[WorkerReport] = queue.SimpleQueue()
         encoder = load_encoder(prefer_addon=has_gpu())
         self._safety = SafetyClassifier(encoder)
-        writer = None if model is None else Writer(model, self._reports.put)
-        self._indexer = Indexer(scratch, encoder, self._reports.put)
-        self._asker = Asker(self._indexer, writer, self._reports.put)
-        self._threads = [each for each in (self._indexer, self._asker, writer) if each is not None]
-        self._loading = writer is not None
+        generation = None if model is None else GenerationThread(model, self._reports.put)
+        self._indexer = IndexerThread(scratch, encoder, self._reports.put)
+        self._retrieval = RetrievalThread(self._indexer, generation, self._reports.put)
+        self._threads = [
+            thread for thread in (self._indexer, self._retrieval, generation) if thread is not None
+        ]
+        self._is_model_loading = generation is not None
         self.model = ""
-        """The language model that answers."""
-        self.problems = tuple(f"{name}: {Extracted({}, 0, 'no_text').words}" for name in course.left_out)
-        """What cannot be read, or used, and why."""
+        """The name of the loaded language model, if any."""
+        self.problems = tuple(
+            f"{name}: {ExtractedText({}, 0, 'no_text').problem_message}" for name in course.skipped
+        )
+        """Warnings about unreadable files or an unusable model."""
 
-    def read(self, progress: Callable[[int, int], None]) -> None:
-        """Read everything; `progress` is told how many documents of all are read. Raises TrialFailed."""
+    def build_index(self, progress: Callable[[int, int], None]) -> None:
+        """Index the documents and wait for the model to load.
+
+        Args:
+            progress: Called with the numbers of indexed and total documents.
+
+        Raises:
+            TrialError: Indexing failed or found no text.
+        """
         for thread in self._threads:
             thread.start()
-        # The folder comes last: the relevance check is calibrated by the courses that were read before.
-        courses = (*enumerate(self._course.others.values(), _COURSE + 1), (_COURSE, self._course.documents))
+        # Index the main course last, so that all courses are ready when it is.
+        courses = (
+            *enumerate(self._course.others.values(), _COURSE_ID + 1),
+            (_COURSE_ID, self._course.documents),
+        )
         for number, documents in courses:
-            self._indexer.open(Open(number, 1, documents, more=False))
+            self._indexer.submit(IndexCourse(number, 1, documents, more=False))
         done: dict[int, int] = {}
         total = sum(len(documents) for _number, documents in courses)
-        reading = True
-        while reading or self._loading:
-            report = self._next()
+        is_indexing = True
+        while is_indexing or self._is_model_loading:
+            report = self._next_report()
             if isinstance(report, Ready):
-                self._loading, self.model = False, report.model
-                self.problems += (overheard(report.notes),) if report.notes else ()
-            elif isinstance(report, Indexed):
-                notes = {number: overheard(words) for number, words in report.notes}
-                if 0 in notes:  # it is not about a document, but about the index
-                    raise TrialFailed(notes[0])
+                self._is_model_loading, self.model = False, report.model
+                self.problems += (str(report.notes),) if report.notes else ()
+            elif isinstance(report, IndexProgress):
+                notes = {number: str(message) for number, message in report.notes}
+                if 0 in notes:  # document 0 means the index itself
+                    raise TrialError(notes[0])
                 done[report.course] = report.done
                 progress(sum(done.values()), total)
-                if (report.course, report.state) == (_COURSE, "ready"):
-                    reading = False
+                if (report.course, report.state) == (_COURSE_ID, "ready"):
+                    is_indexing = False
                     self.problems += tuple(
-                        f"{self._file(number)}: {words}" for number, words in notes.items()
+                        f"{self._relative_path(number)}: {message}" for number, message in notes.items()
                     )
-        read = self._indexer.course(_COURSE)
-        if read is None or not any(passage.page for passage in read.index.passages):
-            raise _no_text(self._course.folder)
+        indexed = self._indexer.get_snapshot(_COURSE_ID)
+        if indexed is None or not any(passage.page for passage in indexed.index.passages):
+            raise _no_text_error(self._course.folder)
 
     def ask(self, question: TrialQuestion) -> TrialResult:
-        """Return what the tutor says to it. Raises TrialFailed."""
-        detected = contains_risk_phrase(question.question) or self._safety.detects(question.question)
-        assignment = _ASSIGNMENT if self._course.documents[0].document == _ASSIGNMENT else 0
+        """Answer one question, blocking until it is done. Raises `TrialError` if a thread has crashed."""
+        detected = contains_risk_phrase(question.question) or self._safety.is_at_risk(question.question)
+        assignment = _ASSIGNMENT_ID if self._course.documents[0].document == _ASSIGNMENT_ID else 0
         history = ((question.previous, ""),) if question.previous else ()
-        self._asker.ask(
-            PermittedAsk(
-                bytes(ID_BYTES),
+        self._retrieval.submit(
+            AuthorisedQuestion(
+                bytes(QUESTION_ID_BYTES),
                 1,
-                _COURSE,
+                _COURSE_ID,
                 assignment,
                 question.question,
                 history,
@@ -236,47 +270,54 @@ class Trial:
                 DEADLINE_MS,
             )
         )
-        judged, sources = Judged(Verdict.UNFINISHED, 0, 0, "", None), tuple[QuotedPassage, ...]()
-        end: Finished | Failed | Busy | None = None
+        decision, sources = (
+            RelevanceChecked(AnswerStatus.UNFINISHED, 0, 0, "", None),
+            tuple[QuotedPassage, ...](),
+        )
+        end: AnswerFinished | AnswerFailed | WorkerBusy | None = None
         while end is None:
-            report = self._next()
-            match report.update if isinstance(report, AskUpdate) else None:
-                case Judged() as judged:
-                    if judged.nearest is not None and judged.verdict is not Verdict.ANSWERED:
-                        sources = (judged.nearest,)
-                case Quoted(sources=sources):
+            report = self._next_report()
+            match report.update if isinstance(report, QuestionUpdate) else None:
+                case RelevanceChecked() as decision:
+                    if decision.nearest is not None and decision.verdict is not AnswerStatus.ANSWERED:
+                        sources = (decision.nearest,)
+                case SourcesRetrieved(sources=sources):
                     pass
-                case Finished() | Failed() | Busy() as end:
+                case AnswerFinished() | AnswerFailed() | WorkerBusy() as end:
                     pass
         return TrialResult(
             question=question.question,
             previous=question.previous,
-            verdict=VERDICTS[judged.verdict if isinstance(end, Finished) else Verdict.UNFINISHED],
-            reason=judged.reason,
-            score=judged.score,
-            threshold=judged.threshold,
+            verdict=VERDICT_LABELS[
+                decision.verdict if isinstance(end, AnswerFinished) else AnswerStatus.UNFINISHED
+            ],
+            reason=decision.reason,
+            score=decision.score,
+            threshold=decision.threshold,
             quotes=tuple(
-                Quote(self._file(each.document, each.file), each.page, each.quote) for each in sources
+                Quote(self._relative_path(source.document, source.file), source.page, source.quote)
+                for source in sources
             ),
-            answer=end.text if isinstance(end, Finished) and end.engine == "generative" else "",
-            problem=overheard(end.words) if isinstance(end, Failed) else "",
+            answer=end.text if isinstance(end, AnswerFinished) and end.engine == "generative" else "",
+            problem=str(end.message) if isinstance(end, AnswerFailed) else "",
             safety_message=detected,
         )
 
     def close(self) -> None:
-        """End, and forget what was read: `scratch` may be removed."""
+        """Stop indexing and close the index, after which `scratch` can be deleted."""
         if self._indexer.is_alive():
             self._indexer.close()
 
-    def _file(self, document: int, number: int = 0) -> str:
-        (found,) = (each for each in self._course.documents if each.document == document)
-        return Path(found.files[number].path).relative_to(self._course.folder).as_posix()
+    def _relative_path(self, document: int, number: int = 0) -> str:
+        (entry,) = (candidate for candidate in self._course.documents if candidate.document == document)
+        return Path(entry.files[number].path).relative_to(self._course.folder).as_posix()
 
-    def _next(self) -> Report:
-        """The next thing that a thread says. Raises TrialFailed where one of them died."""
+    def _next_report(self) -> WorkerReport:
+        """Wait for the next report. Raises `TrialError` if a thread has crashed."""
         while True:
             try:
-                return self._reports.get(timeout=_LOOK_S)  # and not for ever: Ctrl+C would wait on Windows
+                # on Windows, an unbounded wait blocks Ctrl+C
+                return self._reports.get(timeout=_POLL_INTERVAL_S)
             except queue.Empty:
                 if not all(thread.is_alive() for thread in self._threads):
-                    raise TrialFailed(_("The tutor stopped at an error, which is told above.")) from None
+                    raise TrialError(_("The tutor stopped unexpectedly. See the error above.")) from None

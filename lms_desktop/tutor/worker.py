@@ -1,13 +1,12 @@
-"""The tutor's worker: a child of the node that reads the courses, judges questions and answers them.
+"""The tutor worker: a subprocess of the node that indexes courses and answers questions.
 
-    Worker    the main thread: speaks with the node, and does nothing that takes long, so that it always
-              gives a sign of life
-    Indexer   reads documents, at low priority
-    Screener  runs safety checks, which wait for no course and no question
-    Asker     judges questions and finds their passages
-    Writer    drives the language model, where there is one
+    Worker             main thread; talks to the node and never blocks, so it always answers pings
+    IndexerThread      indexes documents at low priority
+    SafetyThread       runs safety checks, independently of indexing and answering
+    RetrievalThread    classifies questions and retrieves passages
+    GenerationThread   runs the language model, if there is one
 
-Nothing of a question is written to disk or to standard error.
+The text of a question is never written to disk or to stderr.
 """
 
 import os
@@ -27,82 +26,104 @@ import psutil
 import zmq
 from msgspec.structs import replace
 
-from lms_desktop.processes import end_with_parent
+from lms_desktop.errors import Text, as_text, translatable
 from lms_desktop.protocol.tutor import (
-    FAULT,
-    MAX_FRAME,
-    RECORDS,
+    FAULT_PREFIX,
+    MAX_FRAME_BYTES,
+    RECORD_LOOKUP_REASONS,
     SAMPLE_COURSE,
-    Accepted,
-    AskUpdate,
+    AnswerFailed,
+    AnswerFinished,
+    AuthorisedQuestion,
     Cancel,
     Document,
-    Failed,
-    Finished,
-    Indexed,
-    Judged,
-    Open,
-    Order,
-    PermittedAsk,
+    IndexCourse,
+    IndexProgress,
     Ping,
     Pong,
-    Quoted,
+    QuestionQueued,
+    QuestionUpdate,
     Ready,
+    RelevanceChecked,
     RelevanceReason,
-    Report,
     SafetyCheck,
     SafetyResult,
-    WorkerLink,
+    SourcesRetrieved,
+    WorkerCommand,
+    WorkerConfig,
+    WorkerReport,
 )
 from lms_desktop.resources import resource
-from lms_desktop.translation import N_
-from lms_desktop.trust.asks import QuotedPassage, Verdict
+from lms_desktop.system.subprocesses import exit_with_parent
+from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.trust.wire import decode, encode
-from lms_desktop.tutor import loading
-from lms_desktop.tutor.documents import TextCache
-from lms_desktop.tutor.encoder import Encoder, EncoderError, has_gpu, load_encoder
-from lms_desktop.tutor.endpoint import Endpoint, open_endpoint
-from lms_desktop.tutor.evidence import Evidence
-from lms_desktop.tutor.generation import Generator
-from lms_desktop.tutor.index import BuildProgress, CourseIndex, Index, IndexDamaged, IndexFailed
-from lms_desktop.tutor.models import ENDPOINT, ModelError, active
-from lms_desktop.tutor.relevance import Background, Classifier, Judgement, judge
-from lms_desktop.tutor.retrieval import extractive_answer, in_view, quoted, retrieve, sentences_of
-from lms_desktop.tutor.safety import SafetyClassifier
-from lms_desktop.tutor.shown import explained_line, untouched
-from lms_desktop.tutor.steps import BY_TEXT, STEPS, TaskHelp, in_its_place, quote_of
-from lms_desktop.tutor.tasks import Task
-from lms_desktop.tutor.tasks import tasks as tasks_of
+from lms_desktop.tutor.ingest.assignment_tasks import Task, parse_tasks
+from lms_desktop.tutor.ingest.extraction import TextCache
+from lms_desktop.tutor.llm import loader
+from lms_desktop.tutor.llm.generation import AnswerGenerator
+from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.llm.model_store import ENDPOINT_FILE, ModelError, active_model_path
+from lms_desktop.tutor.llm.remote import RemoteGenerator, open_endpoint
+from lms_desktop.tutor.relevance.classifier import (
+    BackgroundSet,
+    Classification,
+    RelevanceClassifier,
+    classify_questions,
+)
+from lms_desktop.tutor.relevance.safety import SafetyClassifier
+from lms_desktop.tutor.retrieval.encoder import Encoder, EncoderError, has_gpu, load_encoder
+from lms_desktop.tutor.retrieval.index import (
+    BuildProgress,
+    CourseIndex,
+    IndexCorruptError,
+    IndexStore,
+    IndexUnavailableError,
+)
+from lms_desktop.tutor.retrieval.search import (
+    extractive_answer,
+    follow_up_prior,
+    retrieve,
+    select_quotes,
+    source_sentence_vectors,
+)
+from lms_desktop.tutor.task_hints import (
+    HINT_LEVELS,
+    TOPICALITY_REASONS,
+    TaskHelp,
+    apply_assignment_context,
+    quote_task,
+)
+from lms_desktop.tutor.work_review import find_unaddressed_tasks, most_relevant_line
 
-QUEUE = 4_096
-REPORTS = "inproc://reports"
+HIGH_WATER_MARK = 4_096
+REPORTS_ENDPOINT = "inproc://reports"
 
 
 class Worker:
-    """Everything that runs in this process."""
+    """Owns the worker's threads and relays messages between them and the node."""
 
-    def __init__(self, link: WorkerLink) -> None:
-        folder = Path(link.folder)
+    def __init__(self, config: WorkerConfig) -> None:
+        folder = Path(config.folder)
         context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
-        self._node = _dial(context, link)
+        self._node = _connect(context, config)
         self._reports = context.socket(zmq.PULL)
-        self._reports.bind(REPORTS)
+        self._reports.bind(REPORTS_ENDPOINT)
         report = Reporter(context)
         self._process = psutil.Process()
-        model = None if link.light else active(folder)
-        encoder = load_encoder(prefer_addon=not link.light and has_gpu())
-        self._writer = Writer(model, report) if model is not None else None
-        self._indexer = Indexer(folder, encoder, report, lambda: self._asker.index_changed())
-        self._asker = Asker(self._indexer, self._writer, report)
-        self._screener = Screener(SafetyClassifier(encoder), report)
+        model = None if config.light else active_model_path(folder)
+        encoder = load_encoder(prefer_addon=not config.light and has_gpu())
+        self._generation = GenerationThread(model, report) if model is not None else None
+        self._indexer = IndexerThread(folder, encoder, report, lambda: self._retrieval.on_snapshot())
+        self._retrieval = RetrievalThread(self._indexer, self._generation, report)
+        self._safety = SafetyThread(SafetyClassifier(encoder), report)
         if model is None:
             report(Ready("extractive", "", ""))
         else:
             report(Ready("loading", model.name, ""))
 
     def run(self) -> None:
-        """Serve until the process ends."""
-        for thread in (self._screener, self._indexer, self._asker, self._writer):
+        """Start the threads and serve the node until the process exits."""
+        for thread in (self._safety, self._indexer, self._retrieval, self._generation):
             if thread is not None:
                 thread.start()
         poller = zmq.Poller()
@@ -111,57 +132,66 @@ class Worker:
         while True:
             for socket, _ in poller.poll():
                 if socket is self._node:
-                    self._hear(self._node.recv())
+                    self._dispatch(self._node.recv())
                 else:
                     self._node.send(self._reports.recv())
 
-    def _hear(self, frame: bytes) -> None:
-        match decode(Order, frame, limit=MAX_FRAME):
+    def _dispatch(self, frame: bytes) -> None:
+        match decode(WorkerCommand, frame, limit=MAX_FRAME_BYTES):
             case Ping(number=number):
-                self._node.send(encode(self._sign_of_life(number)))
-            case PermittedAsk() as ask:
-                if ask.course == SAMPLE_COURSE:
+                self._node.send(encode(self._make_pong(number)))
+            case AuthorisedQuestion() as request:
+                if request.course == SAMPLE_COURSE:
                     text = resource("tutor", "sample.txt").read_text("utf-8")
-                    self._indexer.open(Open(SAMPLE_COURSE, 0, (Document(1, "material", "", text),), False))
-                self._asker.ask(ask)
+                    self._indexer.submit(
+                        IndexCourse(SAMPLE_COURSE, 0, (Document(1, "material", "", text),), False)
+                    )
+                self._retrieval.submit(request)
             case SafetyCheck() as check:
-                self._screener.checks.put(check)
-            case Cancel(id=ask_id):
-                self._asker.cancel(ask_id)
-            case Open() as course:
-                self._indexer.open(course)
+                self._safety.checks.put(check)
+            case Cancel(id=request_id):
+                self._retrieval.cancel(request_id)
+            case IndexCourse() as course:
+                self._indexer.submit(course)
 
-    def _sign_of_life(self, number: int) -> Pong:
-        began = [each.step_began for each in (self._asker, self._writer) if each is not None]
-        longest = max((time.monotonic() - each for each in began if each is not None), default=0.0)
-        queued, writing, speed = 0, 0, 0
-        if self._writer is not None:
-            (queued, writing), speed = self._writer.load, self._writer.speed
-        waiting, judging = self._asker.load
+    def _make_pong(self, number: int) -> Pong:
+        start_times = [
+            thread.step_started_at for thread in (self._retrieval, self._generation) if thread is not None
+        ]
+        longest = max(
+            (time.monotonic() - started_at for started_at in start_times if started_at is not None),
+            default=0.0,
+        )
+        queued, generating, speed = 0, 0, 0
+        if self._generation is not None:
+            (queued, generating), speed = self._generation.load, self._generation.tokens_per_second
+        unclassified, classifying = self._retrieval.load
         memory = self._process.memory_info().rss
-        return Pong(number, queued + waiting, writing + judging, memory, int(longest * 1000), speed)
+        return Pong(
+            number, queued + unclassified, generating + classifying, memory, int(longest * 1000), speed
+        )
 
 
 class Reporter:
-    """Tells the node something by way of the main thread: from any thread, in each thread's order."""
+    """Sends reports from any thread to the node through the main thread, preserving each thread's order."""
 
     def __init__(self, context: "zmq.Context[zmq.Socket[bytes]]") -> None:
         self._context = context
-        self._mine = threading.local()
+        self._local = threading.local()
 
-    def __call__(self, report: Report) -> None:
-        sender: zmq.Socket[bytes] | None = getattr(self._mine, "sender", None)
-        if sender is None:  # ZeroMQ's sockets belong to one thread each
-            sender = self._mine.sender = self._context.socket(zmq.PUSH)
-            sender.connect(REPORTS)
+    def __call__(self, report: WorkerReport) -> None:
+        sender: zmq.Socket[bytes] | None = getattr(self._local, "sender", None)
+        if sender is None:  # ZeroMQ sockets are not thread-safe
+            sender = self._local.sender = self._context.socket(zmq.PUSH)
+            sender.connect(REPORTS_ENDPOINT)
         sender.send(encode(report))
 
 
-class Screener(threading.Thread):
-    """Runs the safety checks that other threads put into `checks`. The node bounds their number."""
+class SafetyThread(threading.Thread):
+    """Runs the safety checks that other threads put into `checks`. The node limits the queue's length."""
 
     def __init__(self, classifier: SafetyClassifier, report: Callable[[SafetyResult], None]) -> None:
-        super().__init__(name="screener", daemon=True)
+        super().__init__(name="safety", daemon=True)
         self._classifier = classifier
         self._report = report
         self.checks: queue.SimpleQueue[SafetyCheck] = queue.SimpleQueue()
@@ -169,535 +199,601 @@ class Screener(threading.Thread):
     def run(self) -> None:
         while True:
             check = self.checks.get()
-            self._report(SafetyResult(check.number, self._classifier.detects(check.text)))
+            self._report(SafetyResult(check.number, self._classifier.is_at_risk(check.text)))
 
 
-# --- reading ---
+# --- indexing ---
 
-NICE = 10
+INDEXER_NICENESS = 10
 NICE_AFTER_S = 0.5
-"""What takes longer lets everything else on this computer go first."""
-TELL_S = 0.25
-PART_S = 4.0
-"""After this time a course read for the first time is handed out in part, and again after twice as long."""
-MEMORY = 512 << 20
-"""What the vectors and words of all courses may take, in bytes."""
-AGAIN_S = 30.0
-"""After a disk that took nothing."""
+"""Indexing that takes longer than this continues at low priority."""
+PROGRESS_INTERVAL_S = 0.25
+PARTIAL_SNAPSHOT_S = 4.0
+"""A new course gets a partial snapshot after this long, and again each time the elapsed time doubles."""
+MAX_SNAPSHOT_BYTES = 512 << 20
+"""The memory budget for the snapshots of all courses."""
+RETRY_DELAY_S = 30.0
+"""The delay after a disk error."""
 
 
 @dataclass(frozen=True, slots=True)
 class IndexedCourse:
-    """A course that was read: its passages, and the classifier calibrated to them; `whole`, or so far;
-    `complete` where each document was at hand and read to its end; the tasks of each assignment."""
+    """An immutable snapshot of a course, ready to answer questions.
+
+    Attributes:
+        classifier: The relevance classifier, calibrated for `index`.
+        is_text_indexed: All available text is indexed, although OCR may still be pending.
+        is_complete: Every document was available and has been indexed in full.
+        tasks: The tasks of each assignment, by document ID.
+    """
 
     index: CourseIndex
-    classifier: Classifier
-    whole: bool
-    complete: bool
+    classifier: RelevanceClassifier
+    is_text_indexed: bool
+    is_complete: bool
     tasks: Mapping[int, tuple[Task, ...]]
 
     @property
-    def size(self) -> int:
-        """Bytes of its vectors and words."""
-        return self.index.passage_vectors.nbytes + self.index.sentence_vectors.nbytes + self.index.words.size
+    def nbytes(self) -> int:
+        """The memory used by the embeddings and the lexical index."""
+        return (
+            self.index.passage_vectors.nbytes + self.index.sentence_vectors.nbytes + self.index.lexical.nbytes
+        )
 
 
-class Indexer(threading.Thread):
-    """Reads courses: documents to passages to vectors.
+class IndexerThread(threading.Thread):
+    """Indexes courses and publishes `IndexedCourse` snapshots. Its public methods are thread-safe.
 
-    Create, then `start`; its methods are for other threads. What it has read it hands out as
-    `IndexedCourse`s, which never change: while a course is read anew, its earlier state answers. A course
-    for which a question waits is read before the others, and handed out in part if it takes long. Pages that
-    are pictures take longest: they are read once all else is. Those that were asked about longest ago leave
-    the memory, and are taken from the index when they are asked about again.
+    The previous snapshot serves questions during a reindex. A course with a waiting question moves to the
+    front of the queue, and a slow first build publishes partial snapshots. OCR runs only when no other work
+    remains. The least recently used snapshots are evicted and reloaded from disk on demand.
     """
 
     def __init__(
         self,
         folder: Path,
         encoder: Encoder,
-        report: Callable[[Report], None],
-        on_read: Callable[[], None] = lambda: None,
+        report: Callable[[WorkerReport], None],
+        on_snapshot: Callable[[], None] = lambda: None,
     ) -> None:
-        """`on_read` is called when something of a course was read."""
+        """Create the thread. `on_snapshot` is called on it whenever a snapshot is published."""
         super().__init__(name="indexer", daemon=True)
         self._folder = folder
         self.encoder: Final = encoder
         self._report = report
-        self._on_read = on_read
-        self._news: queue.SimpleQueue[Open | int | None] = queue.SimpleQueue()
-        self._arriving: dict[int, Open] = {}  # without the rest
-        self._contents: dict[int, Open] = {}  # whole
-        self._unread: dict[int, None] = {}  # courses to read, the next one first
-        self._pictures: dict[int, None] = {}  # courses of which nothing else is left to read
-        self._courses: dict[int, IndexedCourse] = {}
-        self._used: dict[int, float] = {}
+        self._on_snapshot = on_snapshot
+        self._inbox: queue.SimpleQueue[IndexCourse | int | None] = queue.SimpleQueue()
+        self._partial_contents: dict[int, IndexCourse] = {}  # document lists with parts still to come
+        self._contents: dict[int, IndexCourse] = {}  # complete document lists
+        self._text_queue: dict[int, None] = {}  # ordered set of courses to index
+        self._ocr_queue: dict[int, None] = {}  # courses with only OCR left
+        self._snapshots: dict[int, IndexedCourse] = {}
+        self._last_used: dict[int, float] = {}
         self._closing = threading.Event()
 
     def close(self) -> None:
-        """Read no more, and let go of the index: its folder may be removed afterwards."""
+        """Stop the thread and close the database, after which its directory can be deleted."""
         self._closing.set()
-        self._news.put(None)
+        self._inbox.put(None)
         self.join()
 
-    def open(self, course: Open) -> None:
-        """Read this course, or read it anew."""
-        self._news.put(course)
+    def submit(self, course: IndexCourse) -> None:
+        """Queue a course for indexing or reindexing."""
+        self._inbox.put(course)
 
-    def hurry(self, course: int) -> None:
-        """A question waits for this course."""
-        self._news.put(course)
+    def prioritize(self, course: int) -> None:
+        """Move a course to the front of the queue because a question is waiting for it."""
+        self._inbox.put(course)
 
-    def course(self, course: int) -> IndexedCourse | None:
-        """What was read of a course, None while it is not in memory."""
-        self._used[course] = time.monotonic()
-        return self._courses.get(course)
+    def get_snapshot(self, course: int) -> IndexedCourse | None:
+        """Return a course's snapshot and mark it as recently used, or return None if it is not in memory."""
+        self._last_used[course] = time.monotonic()
+        return self._snapshots.get(course)
 
     def run(self) -> None:
-        background = Background(self.encoder)
-        index: Index | None = None
+        background = BackgroundSet(self.encoder)
+        index: IndexStore | None = None
         while not self._closing.is_set():
-            self._hear(wait=self._next is None)
-            course = self._next
+            self._drain_inbox(wait=self._next_course is None)
+            course = self._next_course
             if course is None:
                 continue
             try:
-                index = index or Index(
+                index = index or IndexStore(
                     self._folder / "index.db", self.encoder, TextCache(self._folder / "text")
                 )
-                if self._read(index, self._contents[course], background):
-                    self._unread.pop(course, None)
-                    self._pictures.pop(course, None)
-            except IndexDamaged:  # an empty one is in use now
-                self._unread = dict.fromkeys(self._contents)
-            except IndexFailed as error:
-                if index is not None:  # it may have failed to begin anew: it is opened again
+                if self._index_course(index, self._contents[course], background):
+                    self._text_queue.pop(course, None)
+                    self._ocr_queue.pop(course, None)
+            except IndexCorruptError:  # the index has been reset
+                self._text_queue = dict.fromkeys(self._contents)
+            except IndexUnavailableError as error:
+                if index is not None:  # a reset may have failed, so reopen it on the next attempt
                     index.close()
                     index = None
                 total = len(self._contents[course].documents)
-                self._tell(self._contents[course], "building", BuildProgress(0, total, ((0, str(error)),)))
-                self._closing.wait(AGAIN_S)
+                self._report_progress(
+                    self._contents[course], "building", BuildProgress(0, total, ((0, as_text(error)),))
+                )
+                self._closing.wait(RETRY_DELAY_S)
         if index is not None:
             index.close()
 
     @property
-    def _next(self) -> int | None:
-        """The course to read now."""
-        return next(iter(self._unread or self._pictures), None)
+    def _next_course(self) -> int | None:
+        return next(iter(self._text_queue or self._ocr_queue), None)
 
-    def _hear(self, *, wait: bool) -> None:
-        """Take what other threads said."""
+    def _drain_inbox(self, *, wait: bool) -> None:
         try:
             while True:
-                match self._news.get(block=wait):
+                match self._inbox.get(block=wait):
                     case int(course):
-                        if course in self._unread or (
-                            course in self._contents and course not in self._courses
+                        if course in self._text_queue or (
+                            course in self._contents and course not in self._snapshots
                         ):
-                            self._unread = {course: None, **self._unread}
-                    case Open() as part:
-                        self._arrive(part)
+                            self._text_queue = {course: None, **self._text_queue}
+                    case IndexCourse() as part:
+                        self._receive_part(part)
                 wait = False
         except queue.Empty:
             return
 
-    def _arrive(self, part: Open) -> None:
-        """A part of a course; what lacks its rest is void once another edition comes."""
-        before = self._arriving.pop(part.course, part)
+    def _receive_part(self, part: IndexCourse) -> None:
+        """Reassemble a multipart document list. A different revision discards an incomplete one."""
+        previous = self._partial_contents.pop(part.course, part)
         documents = part.documents
-        if before is not part and before.edition == part.edition:
-            documents = before.documents + documents
+        if previous is not part and previous.revision == part.revision:
+            documents = previous.documents + documents
         if part.more:
-            self._arriving[part.course] = Open(part.course, part.edition, documents, True)
+            self._partial_contents[part.course] = IndexCourse(part.course, part.revision, documents, True)
         else:
-            self._contents[part.course] = Open(part.course, part.edition, documents, False)
-            self._unread[part.course] = None
+            self._contents[part.course] = IndexCourse(part.course, part.revision, documents, False)
+            self._text_queue[part.course] = None
 
-    def _read(self, index: Index, contents: Open, background: Background) -> bool:
-        """Read a course; False where something more urgent came."""
-        course, began, told = contents.course, time.monotonic(), 0.0
-        progress, part = BuildProgress(0, 0, ()), began + PART_S
+    def _index_course(self, index: IndexStore, contents: IndexCourse, background: BackgroundSet) -> bool:
+        """Index a course. Return False if it was preempted."""
+        course, started_at, reported_at = contents.course, time.monotonic(), 0.0
+        progress, next_snapshot_at = BuildProgress(0, 0, ()), started_at + PARTIAL_SNAPSHOT_S
         steps = index.build(course, contents.documents)
         try:
             for progress in steps:
-                self._hear(wait=False)
-                if self._closing.is_set() or self._contents[course] is not contents or self._next != course:
+                self._drain_inbox(wait=False)
+                if (
+                    self._closing.is_set()
+                    or self._contents[course] is not contents
+                    or self._next_course != course
+                ):
                     return False
                 now = time.monotonic()
-                if now - began > NICE_AFTER_S:
-                    _be_nice()
-                known = self._courses.get(course)
-                is_text_read = progress.only_pictures and course in self._unread
-                if is_text_read or (now > part and (known is None or not known.whole)):
-                    part = began + 2 * (now - began)
-                    self._hand_out(index, course, background, whole=progress.only_pictures, complete=False)
-                if is_text_read:
-                    del self._unread[course]
-                    self._pictures[course] = None
-                if now - told > TELL_S:
-                    told = now
-                    self._tell(contents, "building", progress)
+                if now - started_at > NICE_AFTER_S:
+                    _lower_thread_priority()
+                snapshot = self._snapshots.get(course)
+                is_text_done = progress.only_ocr_left and course in self._text_queue
+                if is_text_done or (
+                    now > next_snapshot_at and (snapshot is None or not snapshot.is_text_indexed)
+                ):
+                    next_snapshot_at = started_at + 2 * (now - started_at)
+                    self._publish_snapshot(
+                        index, course, background, is_text_indexed=progress.only_ocr_left, is_complete=False
+                    )
+                if is_text_done:
+                    del self._text_queue[course]
+                    self._ocr_queue[course] = None
+                if now - reported_at > PROGRESS_INTERVAL_S:
+                    reported_at = now
+                    self._report_progress(contents, "building", progress)
         finally:
             steps.close()
-        complete = progress.done == progress.total
-        self._hand_out(index, course, background, whole=True, complete=complete)
-        self._tell(contents, "ready", progress)
+        is_complete = progress.done == progress.total
+        self._publish_snapshot(index, course, background, is_text_indexed=True, is_complete=is_complete)
+        self._report_progress(contents, "ready", progress)
         return True
 
-    def _tell(self, contents: Open, state: str, progress: BuildProgress) -> None:
-        self._report(Indexed(contents.course, contents.edition, state, *progress[:3]))
+    def _report_progress(self, contents: IndexCourse, state: str, progress: BuildProgress) -> None:
+        self._report(IndexProgress(contents.course, contents.revision, state, *progress[:3]))
 
-    def _hand_out(
-        self, index: Index, course: int, background: Background, *, whole: bool, complete: bool
+    def _publish_snapshot(
+        self,
+        index: IndexStore,
+        course: int,
+        background: BackgroundSet,
+        *,
+        is_text_indexed: bool,
+        is_complete: bool,
     ) -> None:
-        """Let a course be asked about, and others leave the memory where it is full."""
-        found = index.course(course)
+        """Publish a snapshot and evict others as needed to stay within the memory budget."""
+        course_index = index.load_course(course)
         documents = self._contents[course].documents
         tasks = {
-            each.document: tasks_of(part for part in found.passages if part.document == each.document)
-            for each in documents
-            if each.kind == "assignment"
+            document.document: parse_tasks(
+                passage for passage in course_index.passages if passage.document == document.document
+            )
+            for document in documents
+            if document.kind == "assignment"
         }
-        classifier = Classifier(found, background)
-        self._courses[course] = IndexedCourse(found, classifier, whole, complete, tasks)
-        size = sum(each.size for each in self._courses.values())
-        for number in sorted(self._courses, key=lambda each: self._used.get(each, 0.0)):
-            if size > MEMORY and number != course:
-                size -= self._courses.pop(number).size
-        self._on_read()
+        classifier = RelevanceClassifier(course_index, background)
+        self._snapshots[course] = IndexedCourse(course_index, classifier, is_text_indexed, is_complete, tasks)
+        size = sum(snapshot.nbytes for snapshot in self._snapshots.values())
+        for number in sorted(self._snapshots, key=lambda key: self._last_used.get(key, 0.0)):
+            if size > MAX_SNAPSHOT_BYTES and number != course:
+                size -= self._snapshots.pop(number).nbytes
+        self._on_snapshot()
 
 
-def _be_nice() -> None:
-    """On Linux each thread has a priority of its own; elsewhere the encoder's bounded threads must do."""
+def _lower_thread_priority() -> None:
+    """Lower this thread's priority on Linux. Other platforms rely on the encoder's thread limit."""
     if sys.platform == "linux":
-        os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), NICE)
+        os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), INDEXER_NICENESS)
 
 
-# --- judging ---
+# --- retrieval ---
 
-PASSAGES = 8
-PATIENCE_S = 30.0
-"""How long a question waits for its course to be read."""
-LOOK_S = 0.5
+RETRIEVAL_DEPTH = 8
+INDEX_WAIT_S = 30.0
+"""How long a question waits for its course to be indexed."""
+POLL_INTERVAL_S = 0.5
 
 
 @dataclass(slots=True, eq=False)
-class _Waiting:
-    """A question; `read` is what there was of its course when it was judged in vain: more may answer it."""
+class _PendingQuestion:
+    """A queued question. If it has been tried against `tried_snapshot`, it is waiting for a newer one."""
 
-    ask: PermittedAsk
-    since: float
+    request: AuthorisedQuestion
+    queued_at: float
     deadline: float
-    cancelled: bool = False
-    read: IndexedCourse | None = None
+    is_cancelled: bool = False
+    tried_snapshot: IndexedCourse | None = None
 
 
-class Asker(threading.Thread):
-    """Judges questions in the order in which they came, together those that wait together.
+class RetrievalThread(threading.Thread):
+    """Classifies questions in batches, in arrival order, and retrieves their sources.
 
-    A question on a course whose index is not there yet waits for it, but not for long. Create, then `start`;
-    its methods are for other threads.
+    A question waits up to `INDEX_WAIT_S` for its course to be indexed. The public methods are thread-safe.
     """
 
     def __init__(
         self,
-        indexer: Indexer,
-        writer: "Writer | None",
-        report: Callable[[AskUpdate], None],
-        poll_interval_s: float = LOOK_S,
+        indexer: IndexerThread,
+        generation: "GenerationThread | None",
+        report: Callable[[QuestionUpdate], None],
+        poll_interval_s: float = POLL_INTERVAL_S,
     ) -> None:
-        super().__init__(name="asker", daemon=True)
+        super().__init__(name="retrieval", daemon=True)
         self._poll_interval_s = poll_interval_s
         self._indexer = indexer
-        self._writer = writer
+        self._generation = generation
         self._report = report
-        self._news: queue.SimpleQueue[_Waiting | bytes | None] = queue.SimpleQueue()
-        self._waiting: list[_Waiting] = []
-        self._judging = 0
-        self.step_began: float | None = None
-        """Since when the present question is judged (monotonic seconds)."""
+        self._inbox: queue.SimpleQueue[_PendingQuestion | bytes | None] = queue.SimpleQueue()
+        self._pending: list[_PendingQuestion] = []
+        self._batch_size = 0
+        self.step_started_at: float | None = None
+        """The monotonic time at which the current batch started, or None when idle."""
 
     @property
     def load(self) -> tuple[int, int]:
-        """How many questions wait to be judged, and how many are."""
-        return self._news.qsize() + len(self._waiting), self._judging
+        """The numbers of queued and running relevance checks."""
+        return self._inbox.qsize() + len(self._pending), self._batch_size
 
-    def ask(self, ask: PermittedAsk) -> None:
-        """Answer this."""
+    def submit(self, request: AuthorisedQuestion) -> None:
+        """Queue a question. Its updates are delivered through `report`."""
         now = time.monotonic()
-        self._news.put(_Waiting(ask, now, now + ask.deadline_ms / 1000))
+        self._inbox.put(_PendingQuestion(request, now, now + request.deadline_ms / 1000))
 
-    def cancel(self, ask_id: bytes) -> None:
-        """Nobody waits for this answer any more."""
-        self._news.put(ask_id)
+    def cancel(self, request_id: bytes) -> None:
+        """Cancel a question, whether it is queued here or already being generated."""
+        self._inbox.put(request_id)
 
-    def index_changed(self) -> None:
-        """A course was read: questions may wait for it."""
-        self._news.put(None)
+    def on_snapshot(self) -> None:
+        """Wake the thread to retry the questions that are waiting for an index."""
+        self._inbox.put(None)
 
     def run(self) -> None:
         while True:
-            self._hear()
-            ready = [(each, course) for each in tuple(self._waiting) if (course := self._course(each))]
+            self._drain_inbox()
+            ready = [
+                (pending, course)
+                for pending in tuple(self._pending)
+                if (course := self._ready_snapshot(pending))
+            ]
             if ready:
-                self.step_began, self._judging = time.monotonic(), len(ready)
-                self._answer(ready)
-                self.step_began, self._judging = None, 0
+                self.step_started_at, self._batch_size = time.monotonic(), len(ready)
+                self._process_batch(ready)
+                self.step_started_at, self._batch_size = None, 0
 
-    def _hear(self) -> None:
-        """Wait for something new, or to look again at what waits; take all that is there."""
+    def _drain_inbox(self) -> None:
+        """Wait for input, with a timeout if questions are pending, and then process all of it."""
         try:
-            news = self._news.get(timeout=self._poll_interval_s if self._waiting else None)
+            item = self._inbox.get(timeout=self._poll_interval_s if self._pending else None)
             while True:
-                if isinstance(news, _Waiting):
-                    self._waiting.append(news)
-                elif news is not None:
-                    for waiting in self._waiting:
-                        waiting.cancelled |= waiting.ask.id == news
-                    if self._writer is not None:
-                        self._writer.cancel(news)
-                news = self._news.get_nowait()
+                if isinstance(item, _PendingQuestion):
+                    self._pending.append(item)
+                elif item is not None:
+                    for pending in self._pending:
+                        pending.is_cancelled |= pending.request.id == item
+                    if self._generation is not None:
+                        self._generation.cancel(item)
+                item = self._inbox.get_nowait()
         except queue.Empty:
             return
 
-    def _course(self, waiting: _Waiting) -> IndexedCourse | None:
-        """What to judge a question by, if its turn has come: not while its course is being read."""
-        course, now = self._indexer.course(waiting.ask.course), time.monotonic()
-        if waiting.cancelled:
-            self._fail(waiting, "cancelled", N_("The question was stopped."))
-        elif now > waiting.deadline:
-            self._fail(waiting, "deadline", N_("The answer took too long. Ask again later."))
-        elif course is not None and course is not waiting.read:
+    def _ready_snapshot(self, pending: _PendingQuestion) -> IndexedCourse | None:
+        """Return the snapshot to answer from, or None if the question must wait or has just been failed."""
+        course, now = self._indexer.get_snapshot(pending.request.course), time.monotonic()
+        if pending.is_cancelled:
+            self._fail(pending, "cancelled", translatable("The question was cancelled."))
+        elif now > pending.deadline:
+            self._fail(
+                pending, "deadline", translatable("The tutor took too long to answer. Try again later.")
+            )
+        elif course is not None and course is not pending.tried_snapshot:
             return course
-        elif now - waiting.since > PATIENCE_S:
-            words = N_("The tutor is still reading the course's documents. Ask again in a few minutes.")
-            self._fail(waiting, "no_text", words)
+        elif now - pending.queued_at > INDEX_WAIT_S:
+            message = translatable(
+                "The tutor is still reading the course materials. Try again in a few minutes."
+            )
+            self._fail(pending, "no_text", message)
         else:
-            self._indexer.hurry(waiting.ask.course)
+            self._indexer.prioritize(pending.request.course)
         return None
 
-    def _answer(self, ready: Sequence[tuple[_Waiting, IndexedCourse]]) -> None:
-        """Judge several questions at once: their texts are encoded together."""
-        for waiting, _ in ready:
-            if waiting.read is None:
-                self._report(AskUpdate(waiting.ask.id, Accepted(0, 0)))
+    def _process_batch(self, ready: Sequence[tuple[_PendingQuestion, IndexedCourse]]) -> None:
+        for pending, _ in ready:
+            if pending.tried_snapshot is None:
+                self._report(QuestionUpdate(pending.request.id, QuestionQueued(0, 0)))
         try:
-            judgements = judge([(course.classifier, waiting.ask) for waiting, course in ready])
-            for (waiting, course), judgement in zip(ready, judgements, strict=True):
-                self._find(waiting, course, judgement)
+            classifications = classify_questions(
+                [(course.classifier, pending.request) for pending, course in ready]
+            )
+            for (pending, course), classification in zip(ready, classifications, strict=True):
+                self._respond(pending, course, classification)
         except MemoryError:
-            for waiting, _ in ready:
-                if waiting in self._waiting:
-                    self._fail(waiting, "out_of_memory", N_("The tutor ran out of memory. Ask again later."))
+            for pending, _ in ready:
+                if pending in self._pending:
+                    self._fail(
+                        pending,
+                        "out_of_memory",
+                        translatable("The tutor ran out of memory. Try again later."),
+                    )
 
-    def _find(self, waiting: _Waiting, course: IndexedCourse, judgement: Judgement) -> None:
-        """Find the passages of a judged question, and answer it or hand it to the language model."""
-        ask = waiting.ask
-        judgement = in_its_place(ask, course.tasks.get(ask.assignment, ()), judgement)
-        if ask.shown and judgement.judged.verdict is not Verdict.ANSWERED:
-            judgement = _by_what_is_shown(ask, course, judgement)
-        judged = judgement.judged
-        is_answered = judged.verdict is Verdict.ANSWERED
-        if not is_answered and not course.whole:
-            waiting.read = course  # what is not read yet may well say it
+    def _respond(
+        self, pending: _PendingQuestion, course: IndexedCourse, classification: Classification
+    ) -> None:
+        """Retrieve sources for a classified question, then answer it or pass it to the language model."""
+        request = pending.request
+        classification = apply_assignment_context(
+            request, course.tasks.get(request.assignment, ()), classification
+        )
+        if request.attached_text and classification.decision.verdict is not AnswerStatus.ANSWERED:
+            classification = _classify_by_student_work(request, course, classification)
+        decision = classification.decision
+        is_answered = decision.verdict is AnswerStatus.ANSWERED
+        if not is_answered and not course.is_text_indexed:
+            pending.tried_snapshot = course  # the rest of the course may still answer it
             return
-        if not is_answered or judged.reason in RECORDS:
-            self._report(AskUpdate(ask.id, judged))
-            self._end(waiting, Finished("records" if is_answered else "", "", ()))
+        if not is_answered or decision.reason in RECORD_LOOKUP_REASONS:
+            self._report(QuestionUpdate(request.id, decision))
+            self._finish(pending, AnswerFinished("records" if is_answered else "", "", ()))
             return
-        writer = None if ask.hints_only else self._writer
-        judged, sources = sources_of(ask, course, judgement, writes=writer is not None)
-        only_asks = {each.document for each in sources} <= {*course.tasks}
-        if judged.reason in BY_TEXT and only_asks and not course.complete:
-            waiting.read = course  # its assignments are at hand alone, which answer nothing
+        generation = None if request.hints_only else self._generation
+        decision, sources = select_sources(
+            request, course, classification, will_generate=generation is not None
+        )
+        has_only_assignments = {source.document for source in sources} <= {*course.tasks}
+        if decision.reason in TOPICALITY_REASONS and has_only_assignments and not course.is_complete:
+            pending.tried_snapshot = course  # wait for the materials, as assignments contain no answers
             return
-        self._report(AskUpdate(ask.id, judged))
+        self._report(QuestionUpdate(request.id, decision))
         if not sources:
-            words = N_("The course's documents have no text that the tutor could quote.")
-            self._fail(waiting, "no_text", words, retryable=False)
+            message = translatable("The course materials contain no text that the tutor can quote.")
+            self._fail(pending, "no_text", message, retryable=False)
             return
-        self._report(AskUpdate(ask.id, Quoted(sources)))
-        if writer is not None and judged.reason not in STEPS:
-            evidence = Evidence(sources, course.classifier.encoder, sentences_of(course.index, sources))
-            writer.write(ask, evidence, waiting.deadline)
-            self._waiting.remove(waiting)
+        self._report(QuestionUpdate(request.id, SourcesRetrieved(sources)))
+        if generation is not None and decision.reason not in HINT_LEVELS:
+            grounding = GroundingChecker(
+                sources, course.classifier.encoder, source_sentence_vectors(course.index, sources)
+            )
+            generation.submit(request, grounding, pending.deadline)
+            self._pending.remove(pending)
         else:
-            self._end(waiting, Finished("extractive", extractive_answer(sources), ()))
+            self._finish(pending, AnswerFinished("extractive", extractive_answer(sources), ()))
 
-    def _fail(self, waiting: _Waiting, code: str, words: str, *, retryable: bool = True) -> None:
-        self._end(waiting, Failed(code, words, retryable))
+    def _fail(self, pending: _PendingQuestion, code: str, message: Text, *, retryable: bool = True) -> None:
+        self._finish(pending, AnswerFailed(code, message, retryable))
 
-    def _end(self, waiting: _Waiting, terminal: Finished | Failed) -> None:
-        self._waiting.remove(waiting)
-        self._report(AskUpdate(waiting.ask.id, terminal))
-
-
-def sources_of(
-    ask: PermittedAsk, course: IndexedCourse, judgement: Judgement, *, writes: bool
-) -> tuple[Judged, tuple[QuotedPassage, ...]]:
-    """What answers a question, and its judgement, which tells the step of help that this is.
-    `writes`: whether a language model will answer from them."""
-    judged, query, vector, follows = judgement
-    encoder, closed = course.classifier.encoder, {*ask.closed, *ask.solutions}
-    no_answer = {*closed, *course.tasks}  # an assignment asks
-    if ask.shown and judged.reason != RelevanceReason.HINT:
-        among = course.tasks.get(ask.assignment, ())
-        if not writes and (lacking := untouched(ask.shown, among, encoder)):
-            return replace(judged, reason=RelevanceReason.DRAFT), tuple(map(quote_of, lacking[:PASSAGES]))
-        if line := explained_line(ask.shown, course.index, no_answer, encoder):
-            query, vector = f"{ask.text} {line[0]}", line[1]
-            return judged, quoted(retrieve(course.index, query, vector, PASSAGES, no_answer))
-    if judged.reason not in (RelevanceReason.TASK, RelevanceReason.HINT):
-        prior = in_view(course.index, ask.history[-1][1], follows) if ask.history else 0.0
-        found = retrieve(course.index, query, vector, PASSAGES, no_answer, prior)
-        return judged, quoted(found or retrieve(course.index, query, vector, PASSAGES, closed))
-    task = TaskHelp(course.index, encoder, ask, judgement, course.tasks)
-    if judged.reason == RelevanceReason.TASK:
-        return judged, task.explained()
-    reason, sources = task.step(_hints(course.classifier, ask), ask.steps)
-    return replace(judged, reason=reason), sources
+    def _finish(self, pending: _PendingQuestion, terminal: AnswerFinished | AnswerFailed) -> None:
+        self._pending.remove(pending)
+        self._report(QuestionUpdate(pending.request.id, terminal))
 
 
-def _by_what_is_shown(ask: PermittedAsk, course: IndexedCourse, judgement: Judgement) -> Judgement:
-    """The judgement of "is this right?", which is about what they show."""
-    if judgement.judged.reason not in BY_TEXT:
-        return judgement
-    (of_shown,) = judge([(course.classifier, replace(ask, text=ask.shown, history=()))])
-    judged = of_shown.judged
-    is_on_course = judged.verdict is Verdict.ANSWERED and judged.reason in BY_TEXT
-    return in_its_place(ask, (), of_shown) if is_on_course else judgement
+def select_sources(
+    request: AuthorisedQuestion, course: IndexedCourse, classification: Classification, *, will_generate: bool
+) -> tuple[RelevanceChecked, tuple[QuotedPassage, ...]]:
+    """Choose the passages that answer an accepted question.
+
+    Args:
+        request: The question, with its history and any attached work.
+        course: The snapshot to search.
+        classification: The result of the relevance check.
+        will_generate: Whether a language model will write the answer from the sources.
+
+    Returns:
+        The decision, with its reason updated for a hint or a draft review, and the sources.
+    """
+    decision, query, vector, follow_up_prob = classification
+    encoder, closed = course.classifier.encoder, {*request.closed, *request.solutions}
+    excluded = {*closed, *course.tasks}  # assignments contain questions, not answers
+    if request.attached_text and decision.reason != RelevanceReason.HINT:
+        tasks = course.tasks.get(request.assignment, ())
+        if not will_generate and (
+            unaddressed := find_unaddressed_tasks(request.attached_text, tasks, encoder)
+        ):
+            return replace(decision, reason=RelevanceReason.DRAFT), tuple(
+                map(quote_task, unaddressed[:RETRIEVAL_DEPTH])
+            )
+        if line := most_relevant_line(request.attached_text, course.index, excluded, encoder):
+            query, vector = f"{request.text} {line[0]}", line[1]
+            return decision, select_quotes(retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded))
+    if decision.reason not in (RelevanceReason.TASK, RelevanceReason.HINT):
+        prior = (
+            follow_up_prior(course.index, request.history[-1][1], follow_up_prob) if request.history else 0.0
+        )
+        hits = retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded, prior)
+        return decision, select_quotes(hits or retrieve(course.index, query, vector, RETRIEVAL_DEPTH, closed))
+    task_help = TaskHelp(course.index, encoder, request, classification, course.tasks)
+    if decision.reason == RelevanceReason.TASK:
+        return decision, task_help.explain()
+    reason, sources = task_help.next_hint(_count_previous_hints(course.classifier, request), request.steps)
+    return replace(decision, reason=reason), sources
 
 
-def _hints(classifier: Classifier, ask: PermittedAsk) -> int:
-    """How often the work was to be done for them in this conversation before."""
+def _classify_by_student_work(
+    request: AuthorisedQuestion, course: IndexedCourse, classification: Classification
+) -> Classification:
+    """Reclassify a question such as "is this right?" by the work attached to it."""
+    if classification.decision.reason not in TOPICALITY_REASONS:
+        return classification
+    (work_result,) = classify_questions(
+        [(course.classifier, replace(request, text=request.attached_text, history=()))]
+    )
+    decision = work_result.decision
+    is_on_topic = decision.verdict is AnswerStatus.ANSWERED and decision.reason in TOPICALITY_REASONS
+    return apply_assignment_context(request, (), work_result) if is_on_topic else classification
+
+
+def _count_previous_hints(classifier: RelevanceClassifier, request: AuthorisedQuestion) -> int:
+    """Count the earlier questions in the conversation that asked for a solution."""
     earlier = [
-        (classifier, replace(ask, text=text, history=ask.history[:place], confirmed=False))
-        for place, (text, _) in enumerate(ask.history)
+        (classifier, replace(request, text=text, history=request.history[:index], confirmed=False))
+        for index, (text, _) in enumerate(request.history)
     ]
-    return sum(each.judged.reason == RelevanceReason.HINT for each in judge(earlier))
+    return sum(result.decision.reason == RelevanceReason.HINT for result in classify_questions(earlier))
 
 
-# --- writing ---
+# --- generation ---
 
-_Order = tuple[PermittedAsk, Evidence, float]
-"""A question, its sources, until when (monotonic seconds)."""
+_GenerationJob = tuple[AuthorisedQuestion, GroundingChecker, float]
+"""A question, its sources and its deadline in monotonic seconds."""
 
 
-class Writer(threading.Thread):
-    """Loads the language model, gives it each question's turn, and tells its words as they come.
+class GenerationThread(threading.Thread):
+    """Loads the language model and streams its answers. Its public methods are thread-safe.
 
-    While the model is loaded questions wait here; where it cannot be loaded they are answered with their
-    passages. Create, then `start`; its methods are for other threads.
+    Questions queue here while the model loads. If loading fails, they get extractive answers.
     """
 
-    def __init__(self, folder: Path, report: Callable[[Report], None]) -> None:
-        super().__init__(name="writer", daemon=True)
+    def __init__(self, folder: Path, report: Callable[[WorkerReport], None]) -> None:
+        super().__init__(name="generation", daemon=True)
         self._folder = folder
         self._report = report
-        self._orders: queue.SimpleQueue[_Order | bytes] = queue.SimpleQueue()
-        self._generator: Generator | Endpoint | None = None
-        self.step_began: float | None = None
-        """Since when a prompt is built or the model makes a step (monotonic seconds); None while it waits."""
+        self._inbox: queue.SimpleQueue[_GenerationJob | bytes] = queue.SimpleQueue()
+        self._generator: AnswerGenerator | RemoteGenerator | None = None
+        self.step_started_at: float | None = None
+        """The monotonic time at which the current prompt or forward pass started, or None when idle."""
 
     @property
     def load(self) -> tuple[int, int]:
-        """How many questions wait for the model, and how many it answers."""
-        waiting, running = self._generator.load if self._generator is not None else (0, 0)
-        return self._orders.qsize() + waiting, running
+        """The numbers of queued and running generation requests."""
+        pending, running = self._generator.load if self._generator is not None else (0, 0)
+        return self._inbox.qsize() + pending, running
 
     @property
-    def speed(self) -> int:
-        """How many tokens a second the model has written; 0 where that is not known."""
-        return self._generator.speed if self._generator is not None else 0
+    def tokens_per_second(self) -> int:
+        """The model's measured throughput, or 0 if it is unknown."""
+        return self._generator.tokens_per_second if self._generator is not None else 0
 
-    def write(self, ask: PermittedAsk, evidence: Evidence, deadline: float) -> None:
-        """Answer this from these sources, until `deadline` (monotonic seconds)."""
-        self._orders.put((ask, evidence, deadline))
+    def submit(self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float) -> None:
+        """Queue a question and its sources, to be answered before `deadline` (monotonic seconds)."""
+        self._inbox.put((request, grounding, deadline))
 
-    def cancel(self, ask_id: bytes) -> None:
-        """Nobody waits for this answer any more."""
-        self._orders.put(ask_id)
+    def cancel(self, request_id: bytes) -> None:
+        """Cancel a queued or running generation request."""
+        self._inbox.put(request_id)
 
     def run(self) -> None:
         try:
-            load = open_endpoint if self._folder.name == ENDPOINT else loading.load
+            load = open_endpoint if self._folder.name == ENDPOINT_FILE else loader.load_model
             self._generator = model = load(self._folder)
             self._report(Ready("generative", model.name, ""))
         except (ModelError, MemoryError) as error:
-            self._report(Ready("extractive", "", str(error)))
+            self._report(Ready("extractive", "", as_text(error)))
         while True:
-            self.step_began = None
-            self._take_orders()
-            if self._generator is not None and not self._generator.idle:
-                self.step_began = time.monotonic()
+            self.step_started_at = None
+            self._drain_inbox()
+            if self._generator is not None and not self._generator.is_idle:
+                self.step_started_at = time.monotonic()
                 for report in self._generator.step():
                     self._report(report)
 
-    def _take_orders(self) -> None:
-        """Everything that was ordered; waits for an order while there is nothing else to do."""
-        idle = self._generator is None or self._generator.idle
+    def _drain_inbox(self) -> None:
+        """Process all queued jobs and cancellations, blocking for the first one if the model is idle."""
+        idle = self._generator is None or self._generator.is_idle
         try:
             while True:
-                order = self._orders.get(block=idle)
-                idle, self.step_began = False, time.monotonic()
-                if isinstance(order, bytes):
+                item = self._inbox.get(block=idle)
+                idle, self.step_started_at = False, time.monotonic()
+                if isinstance(item, bytes):
                     if self._generator is not None:
-                        self._generator.cancel(order)
+                        self._generator.cancel(item)
                 elif self._generator is not None:
-                    self._generator.submit(*order)
+                    self._generator.submit(*item)
                 else:
-                    ask, evidence, _ = order
-                    done = Finished("extractive", extractive_answer(evidence.sources), ())
-                    self._report(AskUpdate(ask.id, done))
+                    request, grounding, _ = item
+                    finished = AnswerFinished("extractive", extractive_answer(grounding.sources), ())
+                    self._report(QuestionUpdate(request.id, finished))
         except queue.Empty:
             return
 
 
-# --- the process ---
+# --- entry point ---
 
 
-def _dial(context: "zmq.Context[zmq.Socket[bytes]]", link: WorkerLink) -> "zmq.Socket[bytes]":
+def _connect(context: "zmq.Context[zmq.Socket[bytes]]", config: WorkerConfig) -> "zmq.Socket[bytes]":
     socket = context.socket(zmq.DEALER)
     for option, value in (
         (zmq.LINGER, 0),
-        (zmq.SNDHWM, QUEUE),
-        (zmq.RCVHWM, QUEUE),
-        (zmq.CURVE_SERVERKEY, link.server),
-        (zmq.CURVE_PUBLICKEY, link.public),
-        (zmq.CURVE_SECRETKEY, link.secret),
+        (zmq.SNDHWM, HIGH_WATER_MARK),
+        (zmq.RCVHWM, HIGH_WATER_MARK),
+        (zmq.CURVE_SERVERKEY, config.server),
+        (zmq.CURVE_PUBLICKEY, config.public),
+        (zmq.CURVE_SECRETKEY, config.secret),
     ):
         socket.setsockopt(option, value)
-    socket.connect(f"tcp://127.0.0.1:{link.port}")
+    socket.connect(f"tcp://127.0.0.1:{config.port}")
     return socket
 
 
-def _die(kind: type[BaseException], error: BaseException | None, trace: TracebackType | None) -> None:
-    """What nobody foresaw ends the worker: the node starts another. Where it was is told, not what it said,
-    which could quote a question."""
-    places = traceback.extract_tb(trace)[-3:]
-    where = " < ".join(f"{Path(place.filename).name}:{place.lineno}" for place in reversed(places))
-    print(f"{FAULT}{kind.__name__} at {where}", file=sys.stderr, flush=True)
+def _exit_on_exception(
+    exc_type: type[BaseException], error: BaseException | None, trace: TracebackType | None
+) -> None:
+    """Exit on an uncaught exception so that the node restarts the worker.
+
+    Prints only the type and the location, because the message could quote a question.
+    """
+    frames = traceback.extract_tb(trace)[-3:]
+    location = " < ".join(f"{Path(frame.filename).name}:{frame.lineno}" for frame in reversed(frames))
+    print(f"{FAULT_PREFIX}{exc_type.__name__} at {location}", file=sys.stderr, flush=True)
     os._exit(70)
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Serve the node that started this process; `arguments` are none."""
-    sys.excepthook = _die
-    threading.excepthook = lambda failure: _die(failure.exc_type, failure.exc_value, failure.exc_traceback)
-    link = msgspec.json.decode(_first_line(), type=WorkerLink)
-    end_with_parent(0)
+    """Read the worker's configuration from stdin and serve the parent node. `arguments` is unused."""
+    sys.excepthook = _exit_on_exception
+    threading.excepthook = lambda failure: _exit_on_exception(
+        failure.exc_type, failure.exc_value, failure.exc_traceback
+    )
+    config = msgspec.json.decode(_read_config_line(), type=WorkerConfig)
+    exit_with_parent(0)
     try:
-        worker = Worker(link)
+        worker = Worker(config)
     except EncoderError as error:
-        print(f"{FAULT}{error}", file=sys.stderr, flush=True)
+        print(f"{FAULT_PREFIX}{error}", file=sys.stderr, flush=True)
         return 1
     worker.run()
     return 0
 
 
-def _first_line() -> bytes:
-    """Read byte by byte: what follows is for `end_with_parent`."""
+def _read_config_line() -> bytes:
+    """Read one line without buffering, leaving the rest of stdin to `exit_with_parent`."""
     line = b""
     while not line.endswith(b"\n") and (byte := os.read(0, 1)):
         line += byte

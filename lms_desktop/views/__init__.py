@@ -1,16 +1,15 @@
-"""The windows: what people see and press. Knows `client` and `school`; holds no keys and opens no sockets."""
+"""The Qt Widgets user interface. It uses `client` and `school`, holds no keys and opens no sockets."""
 
 import builtins
 
 
 def load_qt() -> None:
-    """Import Qt, and keep Python's own `import`.
+    """Import Qt without letting PySide replace `builtins.__import__`.
 
-    PySide 6.11 puts one in its place that looks into the source of every later module, for its optional names
-    (`__feature__`), which nothing here uses. The frozen program has no source, and on Windows the search
-    for it took long.
+    PySide 6.11 installs a hook that scans the source of every later import for `__feature__`, which this app
+    does not use. A frozen build has no source, and searching for it is slow on Windows.
     """
-    own = builtins.__import__
+    original_import = builtins.__import__
     import PySide6.QtCore  # noqa: F401
 
-    builtins.__import__ = own
+    builtins.__import__ = original_import

@@ -1,4 +1,4 @@
-"""The drawings of the demo courses, by name: each takes the width it may fill, in points."""
+"""Figures for the demo courses. Each function takes the available width in points."""
 
 import math
 from collections.abc import Callable, Sequence
@@ -41,8 +41,8 @@ def curve(points: Sequence[Point], fill: object, dashes: object = None) -> PolyL
 def cells(x: float, y: float, size: float, values: Sequence[int], fills: Sequence[object]) -> Group:
     """A row of numbered boxes; white text on the dark ones."""
     row = Group()
-    for place, (value, fill) in enumerate(zip(values, fills, strict=True)):
-        left = x + place * size
+    for index, (value, fill) in enumerate(zip(values, fills, strict=True)):
+        left = x + index * size
         row.add(Rect(left, y, size, size, fillColor=fill, strokeColor=GREY, strokeWidth=0.6))
         row.add(
             label(left + size / 2, y + size / 2 - 3, str(value), fill=WHITE if fill in (BLUE, RED) else INK)
@@ -67,14 +67,14 @@ def binary_search(width: float) -> Drawing:
 
 def growth(width: float) -> Drawing:
     drawing, height = Drawing(width, 200), 155
-    left, bottom, across = 40, 28, width - 130
+    left, bottom, plot_width = 40, 28, width - 130
     top = 100.0
-    drawing.add(line((left, bottom), (left + across, bottom), INK))
+    drawing.add(line((left, bottom), (left + plot_width, bottom), INK))
     drawing.add(line((left, bottom), (left, bottom + height), INK))
-    drawing.add(label(left + across / 2, 4, "size of the input, n"))
+    drawing.add(label(left + plot_width / 2, 4, "size of the input, n"))
     drawing.add(label(left, bottom + height + 8, "steps"))
     for tick in (5, 10, 15, 20):
-        drawing.add(label(left + across * tick / 20, bottom - 10, str(tick), 7))
+        drawing.add(label(left + plot_width * tick / 20, bottom - 10, str(tick), 7))
     for tick in (25, 50, 75, 100):
         drawing.add(label(left - 5, bottom + height * tick / top - 2, str(tick), 7, "end"))
     curves: list[tuple[str, Callable[[float], float], object]] = [
@@ -85,7 +85,7 @@ def growth(width: float) -> Drawing:
     ]
     for name, steps, fill in curves:
         sizes = [n / 4 for n in range(4, 81) if steps(n / 4) <= top]
-        points = [(left + across * n / 20, bottom + height * steps(n) / top) for n in sizes]
+        points = [(left + plot_width * n / 20, bottom + height * steps(n) / top) for n in sizes]
         drawing.add(curve(points, fill))
         drawing.add(label(points[-1][0] + 5, points[-1][1] - 2, name, anchor="start"))
     return drawing
@@ -102,12 +102,12 @@ def merge_sort(width: float) -> Drawing:
         [[1, 2, 3, 4, 5, 7, 8, 9]],
     ]
     for level, groups in enumerate(levels):
-        y, share = 182 - level * 34, (width - 60) / len(groups)
+        y, column_width = 182 - level * 34, (width - 60) / len(groups)
         drawing.add(
             label(2, y + 7, "halve" if level in (1, 2) else "merge" if level > 2 else "", 7.5, "start", GREY)
         )
-        for place, group in enumerate(groups):
-            x = 50 + share * (place + 0.5) - size * len(group) / 2
+        for index, group in enumerate(groups):
+            x = 50 + column_width * (index + 0.5) - size * len(group) / 2
             drawing.add(cells(x, y, size, group, [PALE if level > 2 else WHITE] * len(group)))
     return drawing
 
@@ -133,10 +133,10 @@ def zones(width: float) -> Drawing:
         ("Abyss", "to 6,000 m", "#123a66"),
         ("Trenches", "to 10,900 m", "#0a1f3b"),
     ]
-    for place, (name, depth, fill) in enumerate(names):
-        y = 184 - place * 44
+    for index, (name, depth, fill) in enumerate(names):
+        y = 184 - index * 44
         drawing.add(Rect(60, y, width - 60, 44, fillColor=colors.HexColor(fill), strokeColor=None))
-        text = INK if place < 2 else WHITE
+        text = INK if index < 2 else WHITE
         drawing.add(label(320, y + 18, name, 10, "start", text))
         drawing.add(label(52, y + 2, depth, 7.5, "end"))
     floor = [
@@ -169,9 +169,9 @@ def pyramid(width: float) -> Drawing:
         ("tuna, 1 kg", RED),
     ]
     middle = width * 0.36
-    for place, (name, fill) in enumerate(levels):
-        low, high = 130 - place * 32, 130 - (place + 1) * 32
-        y = 6 + place * 33
+    for index, (name, fill) in enumerate(levels):
+        low, high = 130 - index * 32, 130 - (index + 1) * 32
+        y = 6 + index * 33
         corners = [middle - low, y, middle + low, y, middle + high, y + 31, middle - high, y + 31]
         drawing.add(Polygon(corners, fillColor=fill, strokeColor=None))
         drawing.add(line((middle + (low + high) / 2, y + 15), (width * 0.69, y + 15)))
@@ -216,17 +216,19 @@ def polyp(width: float) -> Drawing:
 
 
 def reef(width: float) -> Drawing:
-    drawing, share = Drawing(width, 112), width / 3
+    drawing, column_width = Drawing(width, 112), width / 3
     stages = [("fringing reef", 46, 62), ("barrier reef", 24, 62), ("atoll", -6, 62)]
-    for place, (name, top, base) in enumerate(stages):
-        x = share * (place + 0.5)
-        drawing.add(Rect(share * place + 4, 18, share - 8, 40, fillColor=PALE, strokeColor=None))
+    for index, (name, top, base) in enumerate(stages):
+        x = column_width * (index + 0.5)
+        drawing.add(
+            Rect(column_width * index + 4, 18, column_width - 8, 40, fillColor=PALE, strokeColor=None)
+        )
         peak = 50 + top
         drawing.add(Polygon([x - base, 18, x, max(peak, 30), x + base, 18], fillColor=GREY, strokeColor=None))
-        if place == 2:
+        if index == 2:
             drawing.add(Rect(x - 50, 18, 100, 22, fillColor=SAND, strokeColor=None))
         for side in (-1, 1):
-            near, far = ((28, 44), (36, 56), (40, 60))[place]
+            near, far = ((28, 44), (36, 56), (40, 60))[index]
             corners = [
                 x + side * near,
                 58,
@@ -237,7 +239,7 @@ def reef(width: float) -> Drawing:
                 x + side * (near + 4),
                 18,
             ]
-            drawing.add(Polygon(corners, fillColor=RED if place < 2 else SAND, strokeColor=None))
+            drawing.add(Polygon(corners, fillColor=RED if index < 2 else SAND, strokeColor=None))
             drawing.add(
                 Rect(min(x + side * near, x + side * far), 55, far - near, 4, fillColor=RED, strokeColor=None)
             )
@@ -248,23 +250,27 @@ def reef(width: float) -> Drawing:
 def profile(width: float) -> Drawing:
     drawing = Drawing(width, 230)
     depths = [0, 25, 50, 100, 150, 200, 400, 800, 1500, 3000]
-    warmth = [26.4, 26.3, 24.1, 20.2, 18.6, 17.5, 13.9, 8.2, 4.4, 2.9]
+    temperatures = [26.4, 26.3, 24.1, 20.2, 18.6, 17.5, 13.9, 8.2, 4.4, 2.9]
     oxygen = [205, 206, 214, 208, 196, 190, 168, 142, 222, 248]
-    left, across, top = 50, width - 150, 205
+    left, plot_width, top = 50, width - 150, 205
 
     def down(depth: float) -> float:
         return top - (depth / 200 * 110 if depth <= 200 else 110 + (depth - 200) / 2800 * 85)
 
-    drawing.add(Rect(left, 10, across, 195, fillColor=None, strokeColor=INK, strokeWidth=0.8))
+    drawing.add(Rect(left, 10, plot_width, 195, fillColor=None, strokeColor=INK, strokeWidth=0.8))
     for depth in (0, 50, 100, 150, 200, 1000, 2000, 3000):
         drawing.add(label(left - 5, down(depth) - 3, f"{depth:,} m", 7, "end"))
-        drawing.add(line((left, down(depth)), (left + across, down(depth)), PALE))
-    by_warmth = [(left + across * t / 30, down(d)) for d, t in zip(depths, warmth, strict=True)]
-    by_oxygen = [(left + across * (o - 120) / 140, down(d)) for d, o in zip(depths, oxygen, strict=True)]
-    drawing.add(curve(by_warmth, RED))
-    drawing.add(curve(by_oxygen, BLUE, [4, 3]))
+        drawing.add(line((left, down(depth)), (left + plot_width, down(depth)), PALE))
+    temperature_points = [
+        (left + plot_width * t / 30, down(d)) for d, t in zip(depths, temperatures, strict=True)
+    ]
+    oxygen_points = [
+        (left + plot_width * (o - 120) / 140, down(d)) for d, o in zip(depths, oxygen, strict=True)
+    ]
+    drawing.add(curve(temperature_points, RED))
+    drawing.add(curve(oxygen_points, BLUE, [4, 3]))
     drawing.add(label(left, 215, "0 to 30 °C", 7.5, "start", RED))
-    drawing.add(label(left + across, 215, "120 to 260 µmol/kg oxygen", 7.5, "end", BLUE))
+    drawing.add(label(left + plot_width, 215, "120 to 260 µmol/kg oxygen", 7.5, "end", BLUE))
     return drawing
 
 

@@ -1,10 +1,10 @@
-"""Make the demo courses' PDFs in `resources/courses/` from the texts beside this script.
+"""Generate the demo course PDFs in `resources/courses/` from the sources in `text/`.
 
     .venv/bin/python packaging/courses/make.py [FOLDER]
 
-The same texts give the same bytes. A text file is a few of Markdown's marks: `#` title, `@` line under it,
-`##` and `###` headings, `- ` and `1. ` items, `> ` remarks, ``` code, `| ` table rows (the first is the
-heading, the line after the last is the caption), `!figure NAME caption`, **bold**, *italic*, `code`.
+The output is reproducible. Sources use a subset of Markdown: headings, lists, block quotes, fenced code,
+tables (followed by a caption line), bold, italic and inline code. In addition, `@` starts the subtitle and
+`!figure NAME caption` inserts a figure.
 """
 
 import re
@@ -80,22 +80,24 @@ def inline(text: str) -> str:
 
 
 def flowables(lines: list[str]) -> Iterator[Flowable]:
-    """Yield what the lines of a text show, in order."""
-    at = 0
-    while at < len(lines):
-        line = lines[at]
-        at += 1
+    """Convert source lines to ReportLab flowables."""
+    index = 0
+    while index < len(lines):
+        line = lines[index]
+        index += 1
         if line.startswith("```"):
-            end = lines.index("```", at)
-            yield KeepTogether([Preformatted("\n".join(lines[at:end]), STYLES["code"]), Spacer(0, 8)])
-            at = end + 1
+            end = lines.index("```", index)
+            yield KeepTogether([Preformatted("\n".join(lines[index:end]), STYLES["code"]), Spacer(0, 8)])
+            index = end + 1
         elif line.startswith("| "):
             rows = [line]
-            while lines[at].startswith("| "):
-                rows.append(lines[at])
-                at += 1
-            yield KeepTogether([table(rows), Spacer(0, 3), Paragraph(inline(lines[at]), STYLES["caption"])])
-            at += 1
+            while lines[index].startswith("| "):
+                rows.append(lines[index])
+                index += 1
+            yield KeepTogether(
+                [table(rows), Spacer(0, 3), Paragraph(inline(lines[index]), STYLES["caption"])]
+            )
+            index += 1
         elif line.startswith("!figure "):
             _, name, caption = line.split(" ", 2)
             yield KeepTogether([figures.FIGURES[name](WIDTH), Paragraph(inline(caption), STYLES["caption"])])
@@ -132,11 +134,11 @@ def table(rows: list[str]) -> Table:
     )
 
 
-def footer(under: str) -> Callable[[Canvas, BaseDocTemplate], None]:
+def footer(subtitle: str) -> Callable[[Canvas, BaseDocTemplate], None]:
     def draw(canvas: Canvas, document: BaseDocTemplate) -> None:
         canvas.setFont("Sans", 8)
         canvas.setFillColor(MUTED)
-        canvas.drawString(2.2 * cm, 1.3 * cm, under)
+        canvas.drawString(2.2 * cm, 1.3 * cm, subtitle)
         canvas.drawRightString(A4[0] - 2.2 * cm, 1.3 * cm, str(document.page))
 
     return draw
@@ -145,14 +147,14 @@ def footer(under: str) -> Callable[[Canvas, BaseDocTemplate], None]:
 def build(text: Path, target: Path) -> None:
     """Write the PDF of one text file."""
     lines = text.read_text("utf-8").splitlines()
-    title, under = lines[0].removeprefix("# "), lines[1].removeprefix("@ ")
+    title, subtitle = lines[0].removeprefix("# "), lines[1].removeprefix("@ ")
     document = BaseDocTemplate(
-        str(target), pagesize=A4, invariant=1, title=title, subject=under, author="LMS Desktop", lang="en"
+        str(target), pagesize=A4, invariant=1, title=title, subject=subtitle, author="LMS Desktop", lang="en"
     )
     frame = Frame(
         2.2 * cm, 2 * cm, WIDTH, A4[1] - 4 * cm, id="page", showBoundary=0, leftPadding=0, rightPadding=0
     )
-    document.addPageTemplates([PageTemplate("page", [frame], onPage=footer(under))])
+    document.addPageTemplates([PageTemplate("page", [frame], onPage=footer(subtitle))])
     document.build(list(flowables(lines)))
 
 

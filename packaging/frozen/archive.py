@@ -1,35 +1,34 @@
-"""Keep the frozen program's modules at hand.
+"""PyInstaller runtime hook: memory-map the module archive once.
 
-PyInstaller opens its archive anew for each of several hundred modules. On Windows that takes a part of the
-start; and once an upgrade has replaced the file, a window that is still open cannot load another page. So the
-archive is mapped once.
+By default it is reopened for each of several hundred imports. That slows start-up on Windows, and breaks lazy
+imports in a running app after an upgrade has replaced the file.
 """
 
 import mmap
 from functools import cache
 from pathlib import Path
 
-import pyimod01_archive  # type: ignore[import-not-found]  # PyInstaller's reader of it
+import pyimod01_archive  # type: ignore[import-not-found]  # PyInstaller's archive reader
 
 
 class Archive:
-    """A file that was mapped, as a reader sees it that opens, seeks, reads and closes."""
+    """A minimal file object backed by a memory map."""
 
     def __init__(self, mapped: mmap.mmap) -> None:
         self._mapped = mapped
-        self._at = 0
+        self._offset = 0
 
     def __enter__(self) -> "Archive":
         return self
 
     def __exit__(self, *_: object) -> None:
-        """It stays mapped."""
+        """Keep the mapping open."""
 
-    def seek(self, at: int) -> None:
-        self._at = at
+    def seek(self, offset: int) -> None:
+        self._offset = offset
 
     def read(self, size: int) -> bytes:
-        return self._mapped[self._at : self._at + size]
+        return self._mapped[self._offset : self._offset + size]
 
 
 @cache

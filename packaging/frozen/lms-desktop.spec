@@ -1,9 +1,9 @@
-# PyInstaller's recipe (https://pyinstaller.org/en/stable/spec-files.html), run by packaging/build.py.
-# One folder with the program and its libraries; `../contents.py` says what is in it.
+# PyInstaller spec (https://pyinstaller.org/en/stable/spec-files.html), run by packaging/build.py.
+# Builds a one-folder bundle. `../contents.py` selects its contents.
 #
 # Linux needs one executable. Windows needs two that share the folder: `lms-desktop.exe` for terminals,
 # `LMS Desktop.exe` without a console for the Start menu. macOS adds a bundle around it.
-# The part for macOS has not been run.
+# The macOS build is untested.
 
 import pathlib
 import re
@@ -17,37 +17,37 @@ from PyInstaller.utils.hooks import collect_submodules
 
 sys.path.insert(0, str(contents.ROOT))
 from lms_desktop import __version__ as version
-from lms_desktop.tutor.published import MINILM_FOLDER  # below `sys.prefix`, here as in the frozen program
+from lms_desktop.tutor.model_catalog import MINILM_FOLDER  # under `sys.prefix`, also when frozen
 
 
-def is_of_this_system(module):
-    return sys.platform == "win32" or not module.startswith(("lms_desktop.windows", "lms_desktop.setup"))
+def is_supported_here(module):
+    return sys.platform == "win32" or not module.startswith(("lms_desktop.system.windows", "lms_desktop.cli.windows_"))
 
 
 analysis = Analysis(
     [str(contents.ROOT / "lms_desktop" / "__main__.py")],
     pathex=[str(contents.ROOT)],
     datas=[*contents.resources(), (str(MINILM_FOLDER), str(MINILM_FOLDER.relative_to(sys.prefix)))],
-    hiddenimports=collect_submodules("lms_desktop", is_of_this_system),  # screens are imported when they are opened
-    excludes=contents.left_out_packages(),
+    hiddenimports=collect_submodules("lms_desktop", is_supported_here),  # pages are imported lazily
+    excludes=contents.excluded_modules(),
     runtime_hooks=[str(pathlib.Path(SPECPATH, name)) for name in ("archive.py", "environment.py")],
 )
 
 
 def linked(source):
-    """The file names of the libraries that a binary was linked with."""
-    if sys.platform == "linux":  # PyInstaller asks ldd, which tells those of the libraries as well
+    """Return the file names of the libraries that a binary links directly."""
+    if sys.platform == "linux":  # PyInstaller uses ldd, which includes transitive dependencies
         return elf.libraries(pathlib.Path(source)) if elf.is_elf(pathlib.Path(source)) else ()
     return {pathlib.PurePath(name).name for name, _ in get_imports(source)}
 
 
-analysis.scripts = [each for each in analysis.scripts if each[0] not in contents.HOOKS_LEFT_OUT]
+analysis.scripts = [hook for hook in analysis.scripts if hook[0] not in contents.EXCLUDED_HOOKS]
 files = contents.without_orphans([*analysis.binaries, *analysis.datas], linked)
 modules = PYZ(analysis.pure)
 
 
-def program(name, *, console, **more):
-    return EXE(modules, analysis.scripts, name=name, console=console, exclude_binaries=True, upx=False, **more)
+def program(name, *, console, **options):
+    return EXE(modules, analysis.scripts, name=name, console=console, exclude_binaries=True, upx=False, **options)
 
 
 if sys.platform == "win32":
@@ -62,7 +62,7 @@ if sys.platform == "win32":
     )
 
     numbers = (*map(int, re.findall(r"\d+", version)[:3]), 0)
-    facts = {
+    fields = {
         "ProductName": "LMS Desktop",
         "FileDescription": "LMS Desktop",
         "FileVersion": version,
@@ -72,15 +72,15 @@ if sys.platform == "win32":
     resource = VSVersionInfo(
         ffi=FixedFileInfo(filevers=numbers, prodvers=numbers),
         kids=[
-            StringFileInfo([StringTable("040904B0", [StringStruct(*fact) for fact in facts.items()])]),
+            StringFileInfo([StringTable("040904B0", [StringStruct(*field) for field in fields.items()])]),
             VarFileInfo([VarStruct("Translation", [0x0409, 1200])]),
         ],
     )
     icon = str(contents.ROOT / "packaging" / "windows" / "lms-desktop.ico")
-    more = {"version": resource, "icon": icon, "append_pkg": False}  # the installer carries one .pkg for both
+    options = {"version": resource, "icon": icon, "append_pkg": False}  # the installer ships one .pkg for both
     programs = [
-        program("lms-desktop", console=True, **more),
-        program("LMS Desktop", console=False, **more),
+        program("lms-desktop", console=True, **options),
+        program("LMS Desktop", console=False, **options),
     ]
 else:
     programs = [program("lms-desktop", console=True)]

@@ -1,14 +1,13 @@
-/* A custom action of the installer (packaging/msi.py): runs `lms-desktop.exe setup ...`, whose command line is in
-   CustomActionData, and says in the installer's log what that says. Where it fails, its last line is the
-   installer's own error, on the screen too if there is one, and all is taken back.
+/* MSI custom action (see packaging/msi.py). Runs the `lms-desktop.exe setup` command in CustomActionData and
+   copies its output to the installer log. On failure, reports the last line as the error and triggers a rollback.
    https://learn.microsoft.com/windows/win32/msi/sending-messages-to-windows-installer-using-msiprocessmessage */
 #include <windows.h>
 #include <msi.h>
 #include <msiquery.h>
 
-#define LONGEST 4096
+#define MAX_LINE 4096
 
-static void say(MSIHANDLE session, INSTALLMESSAGE kind, const wchar_t *text) {
+static void report(MSIHANDLE session, INSTALLMESSAGE kind, const wchar_t *text) {
     MSIHANDLE record = MsiCreateRecord(1);
     MsiRecordSetStringW(record, 0, L"[1]");
     MsiRecordSetStringW(record, 1, text);
@@ -16,17 +15,17 @@ static void say(MSIHANDLE session, INSTALLMESSAGE kind, const wchar_t *text) {
     MsiCloseHandle(record);
 }
 
-static void say_line(MSIHANDLE session, char *line, DWORD length, wchar_t *last) {
+static void log_line(MSIHANDLE session, char *line, DWORD length, wchar_t *last) {
     while (length && (line[length - 1] == '\r' || line[length - 1] == '\n')) length--;
     if (!length) return;
-    last[MultiByteToWideChar(CP_UTF8, 0, line, length, last, LONGEST - 1)] = 0;
-    say(session, INSTALLMESSAGE_INFO, last);
+    last[MultiByteToWideChar(CP_UTF8, 0, line, length, last, MAX_LINE - 1)] = 0;
+    report(session, INSTALLMESSAGE_INFO, last);
 }
 
 __declspec(dllexport) UINT WINAPI Step(MSIHANDLE session) {
-    static wchar_t command[LONGEST], last[LONGEST];
-    static char line[LONGEST];
-    DWORD size = LONGEST, length = 0, got, status = 1;
+    static wchar_t command[MAX_LINE], last[MAX_LINE];
+    static char line[MAX_LINE];
+    DWORD size = MAX_LINE, length = 0, got, status = 1;
     char byte;
     SECURITY_ATTRIBUTES inherited = {sizeof inherited, NULL, TRUE};
     STARTUPINFOW start = {.cb = sizeof start, .dwFlags = STARTF_USESTDHANDLES};
@@ -34,20 +33,20 @@ __declspec(dllexport) UINT WINAPI Step(MSIHANDLE session) {
     HANDLE output;
 
     MsiGetPropertyW(session, L"CustomActionData", command, &size);
-    lstrcpyW(last, L"LMS Desktop could not be set up: its program cannot be started.");
+    lstrcpyW(last, L"Setup failed because lms-desktop.exe could not be started.");
     if (!CreatePipe(&output, &start.hStdError, &inherited, 0)) return ERROR_INSTALL_FAILURE;
     SetHandleInformation(output, HANDLE_FLAG_INHERIT, 0);
     start.hStdOutput = start.hStdError;
     if (CreateProcessW(NULL, command, NULL, NULL, TRUE, CREATE_NO_WINDOW, NULL, NULL, &start, &child)) {
         CloseHandle(start.hStdError);
         while (ReadFile(output, &byte, 1, &got, NULL) && got) {
-            if (length < LONGEST) line[length++] = byte;
+            if (length < MAX_LINE) line[length++] = byte;
             if (byte == '\n') {
-                say_line(session, line, length, last);
+                log_line(session, line, length, last);
                 length = 0;
             }
         }
-        say_line(session, line, length, last);
+        log_line(session, line, length, last);
         WaitForSingleObject(child.hProcess, INFINITE);
         GetExitCodeProcess(child.hProcess, &status);
         CloseHandle(child.hProcess);
@@ -55,6 +54,6 @@ __declspec(dllexport) UINT WINAPI Step(MSIHANDLE session) {
     }
     CloseHandle(output);
     if (status == 0) return ERROR_SUCCESS;
-    say(session, INSTALLMESSAGE_ERROR, last);
+    report(session, INSTALLMESSAGE_ERROR, last);
     return ERROR_INSTALL_FAILURE;
 }

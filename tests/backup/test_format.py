@@ -1,4 +1,4 @@
-"""The list and the parts of a backup: round trips, and damage wherever it falls."""
+"""The backup index and part formats: round trips and corruption at every offset."""
 
 from typing import Any
 
@@ -8,122 +8,122 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from lms_desktop.backup import format as layout
-from lms_desktop.backup.errors import BackupError, Damaged, OtherFormat
-from lms_desktop.backup.format import BackedUpEntries, BackedUpEntry, BackupList, BackupPart, PartKind
-from lms_desktop.trust.primitives import SealingKey
+from lms_desktop.backup.errors import BackupError, CorruptBackupError, UnsupportedBackupFormatError
+from lms_desktop.backup.format import BackedUpEntries, BackedUpEntry, BackupIndex, BackupPart, PartKind
+from lms_desktop.trust.primitives import EncryptionKey
 from lms_desktop.trust.wire import encode
-from tests.backup.school import CLUSTER, RECOVERY, School, filled
+from tests.backup.fake_source import CLUSTER, RECOVERY, FakeSource, source_with_files
 
 PARTS = [BackupPart(PartKind.CHUNK, bytes([n]) * 32, bytes([n + 1]) * 32, 200 + n) for n in range(5)]
 
 
-def listed(school: School | None = None) -> bytes:
-    made = school or filled()
-    return layout.encode_list(made.header, PARTS, made.key)
+def encoded_index(school: FakeSource | None = None) -> bytes:
+    source = school or source_with_files()
+    return layout.encode_index(source.header, PARTS, source.key)
 
 
-def test_a_list_says_what_was_put_into_it() -> None:
-    found = layout.decode_list(listed())
-    assert found.header == filled().header
-    assert list(found.parts) == PARTS
+def test_index_round_trips() -> None:
+    decoded = layout.decode_index(encoded_index())
+    assert decoded.header == source_with_files().header
+    assert list(decoded.parts) == PARTS
 
 
-def test_damage_of_any_byte_of_a_list_is_seen() -> None:
-    raw = listed()
-    for place in range(len(raw)):
+def test_corruption_of_any_index_byte_is_detected() -> None:
+    raw = encoded_index()
+    for offset in range(len(raw)):
         altered = bytearray(raw)
-        altered[place] ^= 0x40
+        altered[offset] ^= 0x40
         with pytest.raises(BackupError):
-            layout.decode_list(bytes(altered))
+            layout.decode_index(bytes(altered))
 
 
-def test_a_list_cut_off_anywhere_is_seen() -> None:
-    raw = listed()
+def test_truncated_index_is_detected() -> None:
+    raw = encoded_index()
     for end in range(len(raw)):
         with pytest.raises(BackupError):
-            layout.decode_list(raw[:end])
+            layout.decode_index(raw[:end])
 
 
 @pytest.mark.parametrize(
     "change",
     [
         {"created": 1 << 62},
-        {"stamp": 1 << 62},
+        {"timestamp": 1 << 62},
         {"school": "Hill\x1b[2JSchool"},
         {"school": "x" * 201},
         {"program": "1\n0"},
     ],
 )
-def test_a_list_that_could_not_be_shown_is_refused_whoever_signed_it(change: dict[str, Any]) -> None:
-    school = filled()
-    said = encode(BackupList(replace(school.header, **change), tuple(PARTS)))
-    for said_so in (said, encode(BackupList(school.header, tuple(PARTS)))):
-        signed = b"LMS backup 1\n" + school.key.sign(BackupList.TAG + said_so) + said_so
-        if said_so == said:
-            with pytest.raises(Damaged):
-                layout.decode_list(signed)
+def test_signed_index_with_undisplayable_header_is_rejected(change: dict[str, Any]) -> None:
+    school = source_with_files()
+    invalid = encode(BackupIndex(replace(school.header, **change), tuple(PARTS)))
+    for body in (invalid, encode(BackupIndex(school.header, tuple(PARTS)))):
+        signed = b"LMS backup 1\n" + school.key.sign(BackupIndex.TAG + body) + body
+        if body == invalid:
+            with pytest.raises(CorruptBackupError):
+                layout.decode_index(signed)
         else:
-            assert layout.decode_list(signed)
+            assert layout.decode_index(signed)
 
 
-def test_a_schools_name_may_have_all_that_scripts_need() -> None:
-    school = filled()
+def test_school_name_may_contain_joiners_and_no_break_spaces() -> None:
+    school = source_with_files()
     header = replace(school.header, school="École\u00a0नि\u200dः")
-    assert layout.decode_list(layout.encode_list(header, PARTS, school.key)).header == header
+    assert layout.decode_index(layout.encode_index(header, PARTS, school.key)).header == header
 
 
-def test_a_list_with_something_after_it_is_refused() -> None:
-    with pytest.raises(Damaged):
-        layout.decode_list(listed() + b"\0")
+def test_trailing_bytes_are_rejected() -> None:
+    with pytest.raises(CorruptBackupError):
+        layout.decode_index(encoded_index() + b"\0")
 
 
 @pytest.mark.parametrize(("version", "word"), [(b"2", "newer"), (b"0", "older"), (b"17", "newer")])
-def test_a_list_of_another_format_says_which(version: bytes, word: str) -> None:
-    with pytest.raises(OtherFormat, match=word):
-        layout.decode_list(listed().replace(b"LMS backup 1", b"LMS backup " + version, 1))
+def test_other_format_version_is_reported(version: bytes, word: str) -> None:
+    with pytest.raises(UnsupportedBackupFormatError, match=word):
+        layout.decode_index(encoded_index().replace(b"LMS backup 1", b"LMS backup " + version, 1))
 
 
 @given(st.binary(max_size=300))
-def test_bytes_that_are_no_list_are_refused(raw: bytes) -> None:
+def test_arbitrary_bytes_are_rejected(raw: bytes) -> None:
     for start in (b"", b"LMS backup 1\n"):
         with pytest.raises(BackupError):
-            layout.decode_list(start + raw)
+            layout.decode_index(start + raw)
 
 
-def test_a_part_opens_with_the_recovery_key_alone_and_in_its_own_place() -> None:
+def test_part_decrypts_only_with_its_key_and_context() -> None:
     name = bytes(32)
-    sealed = layout.seal_part(RECOVERY.public, CLUSTER, PartKind.CHUNK, name, b"content")
-    part = BackupPart(PartKind.CHUNK, name, layout.part_hash(sealed), len(sealed))
-    assert layout.open_part(RECOVERY, CLUSTER, part, sealed) == b"content"
+    encrypted = layout.encrypt_part(RECOVERY.public, CLUSTER, PartKind.CHUNK, name, b"content")
+    part = BackupPart(PartKind.CHUNK, name, layout.part_hash(encrypted), len(encrypted))
+    assert layout.decrypt_part(RECOVERY, CLUSTER, part, encrypted) == b"content"
     others = [
-        (SealingKey.generate(), CLUSTER, part),
+        (EncryptionKey.generate(), CLUSTER, part),
         (RECOVERY, bytes(32), part),
         (RECOVERY, CLUSTER, BackupPart(PartKind.ENTRIES, name, part.hash, part.size)),
         (RECOVERY, CLUSTER, BackupPart(PartKind.CHUNK, bytes([1]) * 32, part.hash, part.size)),
     ]
     for key, cluster_id, claimed in others:
-        with pytest.raises(Damaged):
-            layout.open_part(key, cluster_id, claimed, sealed)
+        with pytest.raises(CorruptBackupError):
+            layout.decrypt_part(key, cluster_id, claimed, encrypted)
 
 
-def test_damage_of_any_byte_of_a_part_is_seen_with_and_without_the_key() -> None:
+def test_corruption_of_any_part_byte_is_detected() -> None:
     name = bytes(32)
-    sealed = layout.seal_part(RECOVERY.public, CLUSTER, PartKind.CHUNK, name, b"content")
-    part = BackupPart(PartKind.CHUNK, name, layout.part_hash(sealed), len(sealed))
-    for place in range(len(sealed)):
-        altered = bytearray(sealed)
-        altered[place] ^= 1
+    encrypted = layout.encrypt_part(RECOVERY.public, CLUSTER, PartKind.CHUNK, name, b"content")
+    part = BackupPart(PartKind.CHUNK, name, layout.part_hash(encrypted), len(encrypted))
+    for offset in range(len(encrypted)):
+        altered = bytearray(encrypted)
+        altered[offset] ^= 1
         assert layout.part_hash(bytes(altered)) != part.hash
-        with pytest.raises(Damaged):
-            layout.open_part(RECOVERY, CLUSTER, part, bytes(altered))
+        with pytest.raises(CorruptBackupError):
+            layout.decrypt_part(RECOVERY, CLUSTER, part, bytes(altered))
 
 
-def test_entries_and_manifests_come_back_and_nothing_else_passes_for_them() -> None:
+def test_entries_and_manifests_round_trip_and_reject_other_data() -> None:
     entries = BackedUpEntries(7, (BackedUpEntry(1, 3, 0, b"genesis"), BackedUpEntry(1, 1, 5, b"command")))
     assert layout.decode_entries(encode(entries)) == entries
     assert layout.decode_manifests(layout.encode_manifests([b"a", b"b"])) == (b"a", b"b")
     for content in (b"", b"\x90", layout.encode_manifests([b"a"]), b"\xc0" * 20):
-        with pytest.raises(Damaged):
+        with pytest.raises(CorruptBackupError):
             layout.decode_entries(content)
-    with pytest.raises(Damaged):
+    with pytest.raises(CorruptBackupError):
         layout.decode_manifests(encode(entries))

@@ -1,10 +1,9 @@
-"""The app's own figures, on a real node and school.
+"""App start-up time and memory against a real node, as medians of several launches.
 
-`first_window_s`: from the start of the process to the painted sign-in. `today_s`: from the start of the
-process, the passphrase entered at once, to the painted Today, the key derivation included. `sign_in_s`: from
-Enter on the passphrase, which takes a while to type, to the painted Today, less the time of Argon2.
-`app_rss_mb`: the app's memory once it is quiet there; `app_peak_mb`: the most that it ever took. Medians of
-several starts.
+- `first_window_s`: process start to the painted sign-in screen.
+- `today_s`: process start to the painted dashboard, signing in at once, including key derivation.
+- `sign_in_s`: Enter on an idle sign-in screen to the painted dashboard, excluding Argon2.
+- `app_rss_mb`, `app_peak_mb`: idle and peak memory.
 """
 
 from __future__ import annotations
@@ -21,55 +20,58 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from lms_desktop.client.machines import setup
-from lms_desktop.demo.seats import Seat, make_seats
-from lms_desktop.processes import child_environment
+from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
+from lms_desktop.system.subprocesses import subprocess_environment
 
 STARTS, STARTS_QUICK = 9, 5
 DEADLINE_S = 30.0
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """Start the app several times; the first one only warms the disk's cache."""
+    """Launch the app several times, discarding the first launch, which warms the disk cache."""
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
-        (seat,) = make_seats(Path(folder), ("A",))
-        seat.start()
+        (machine,) = create_demo_nodes(Path(folder), ("A",))
+        machine.start()
         try:
-            passphrase = asyncio.run(_found(seat, Path(folder)))
-            _start(seat, passphrase)
+            passphrase = asyncio.run(_create_school(machine, Path(folder)))
+            _launch(machine, passphrase)
             runs = [
-                {**_start(seat, passphrase), "sign_in_s": _start(seat, passphrase, typing=True)["sign_in_s"]}
+                {
+                    **_launch(machine, passphrase),
+                    "sign_in_s": _launch(machine, passphrase, typing=True)["sign_in_s"],
+                }
                 for _ in range(STARTS_QUICK if quick else STARTS)
             ]
         finally:
-            seat.close()
+            machine.close()
     return {name: statistics.median(run[name] for run in runs) for name in runs[0]}
 
 
-async def _found(seat: Seat, folder: Path) -> str:
-    await seat.ready()
-    founded = await setup.create_school(
-        seat.link,
+async def _create_school(machine: DemoNode, folder: Path) -> str:
+    await machine.wait_until_ready()
+    created = await setup.create_school(
+        machine.link,
         school="Bench School",
         zone="Europe/Oslo",
         administrator_name="Ines Dahl",
-        administrator_login="ines",
+        administrator_username="ines",
         kit=folder / "kit.pdf",
-        user_data=seat.user_data,
+        user_data=machine.user_data,
     )
-    founded.session.sign_out()
-    return founded.passphrase
+    created.session.sign_out()
+    return created.passphrase
 
 
-def _start(seat: Seat, passphrase: str, *, typing: bool = False) -> dict[str, float]:
-    """One start; `typing`: the passphrase is there once the app has nothing more to prepare."""
+def _launch(machine: DemoNode, passphrase: str, *, typing: bool = False) -> dict[str, float]:
+    """Measure one launch. With `typing`, sign in only once the app is idle."""
     environment = {
-        **child_environment(),
+        **subprocess_environment(),
         "QT_QPA_PLATFORM": os.environ.get("QT_QPA_PLATFORM", "offscreen"),
-        "LMS_DESKTOP_USER_DATA": str(seat.user_data),
+        "LMS_DESKTOP_USER_DATA": str(machine.user_data),
     }
-    command = [sys.executable, "-m", "tests.bench.app_started", "--data", str(seat.data), "--attach"]
+    command = [sys.executable, "-m", "tests.bench.app_started", "--data", str(machine.data), "--attach"]
     started = time.time()
-    done = subprocess.run(
+    process = subprocess.run(
         command,
         input=f"ines\n{passphrase}\n{'typing' if typing else ''}\n",
         env=environment,
@@ -78,11 +80,11 @@ def _start(seat: Seat, passphrase: str, *, typing: bool = False) -> dict[str, fl
         timeout=DEADLINE_S,
         check=True,
     )
-    seen = json.loads(done.stdout.splitlines()[-1])
+    report = json.loads(process.stdout.splitlines()[-1])
     return {
-        "first_window_s": seen["first_window"] - started,
-        "today_s": seen["today"] - started,
-        "sign_in_s": seen["today"] - seen["enter"] - seen["argon2"],
-        "app_rss_mb": seen["rss"] / 2**20,
-        "app_peak_mb": seen["peak"] / 2**20,
+        "first_window_s": report["first_window"] - started,
+        "today_s": report["today"] - started,
+        "sign_in_s": report["today"] - report["enter"] - report["argon2"],
+        "app_rss_mb": report["rss"] / 2**20,
+        "app_peak_mb": report["peak"] / 2**20,
     }

@@ -1,7 +1,7 @@
-"""The app as `python -m lms_desktop` starts it, watched: says when its screens were painted, and its memory.
+"""Launches the app with instrumentation that reports paint times and memory.
 
-Reads login and passphrase from standard input, and enters them as soon as the sign-in is painted; where a
-line "typing" follows, once the app is quiet.
+Reads a username and passphrase from stdin and enters them as soon as the sign-in screen is painted or, if a
+third line says "typing", once the app is idle.
 """
 
 from __future__ import annotations
@@ -16,78 +16,82 @@ import psutil
 from PySide6.QtCore import QEvent, QObject, QTimer
 
 import lms_desktop.app as app
-from lms_desktop.views.frame.window import AppWindow
+from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.preferences import Preferences
 
-LOOK_MS = 5
-STEADY_MS = 1500
+POLL_INTERVAL_MS = 5
+SETTLE_MS = 1500
 
 
-class Watched(AppWindow):
-    """The app's window, with a note of when it painted what."""
+class InstrumentedWindow(AppWindow):
+    """The main window, recording when each screen is first painted."""
 
-    def __init__(self, user_data: Path, preferences: Preferences, *, known: bool) -> None:
-        super().__init__(user_data, preferences, known=known)
-        self._seen: dict[str, float] = {}
+    def __init__(self, user_data: Path, preferences: Preferences, *, has_school: bool) -> None:
+        super().__init__(user_data, preferences, has_school=has_school)
+        self._timings: dict[str, float] = {}
         self._typing = False
         self._painted: set[QObject] = set()
         self.sign_in_view.installEventFilter(self)
-        self._look = QTimer(self, interval=LOOK_MS)
-        self._look.timeout.connect(self._on_look)
-        self._look.start()
+        self._poll_timer = QTimer(self, interval=POLL_INTERVAL_MS)
+        self._poll_timer.timeout.connect(self._on_poll)
+        self._poll_timer.start()
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:  # noqa: N802, Qt's name
         if event.type() == QEvent.Type.Paint:
             QTimer.singleShot(0, self, lambda: self._painted.add(watched))
         return super().eventFilter(watched, event)
 
-    def _on_look(self) -> None:
-        if "first_window" not in self._seen and self.sign_in_view in self._painted:
-            self._seen["first_window"] = time.time()
-            self.sign_in_view.login.setText(sys.stdin.readline().strip())
+    def _on_poll(self) -> None:
+        if "first_window" not in self._timings and self.sign_in_view in self._painted:
+            self._timings["first_window"] = time.time()
+            self.sign_in_view.username.setText(sys.stdin.readline().strip())
             self.sign_in_view.passphrase.setText(sys.stdin.readline().strip())
             self._typing = bool(sys.stdin.readline().strip())
-        if "first_window" in self._seen and "enter" not in self._seen and not (self._typing and self._busy()):
-            _time_argon2(self._seen)
-            self._seen["enter"] = time.time()
-            self.sign_in_view.enter.click()
+        if (
+            "first_window" in self._timings
+            and "enter" not in self._timings
+            and not (self._typing and self._is_starting())
+        ):
+            _time_argon2(self._timings)
+            self._timings["enter"] = time.time()
+            self.sign_in_view.sign_in_button.click()
         page = self.shell.page if self.shell is not None else None
-        if page is not None and page.loaded and "today" not in self._seen:
+        if page is not None and page.is_loaded and "today" not in self._timings:
             if page not in self._painted:
                 page.installEventFilter(self)
                 page.update()
                 return
-            self._seen["today"] = time.time()
-            self._look.stop()
-            QTimer.singleShot(STEADY_MS, self, self._tell)
+            self._timings["today"] = time.time()
+            self._poll_timer.stop()
+            QTimer.singleShot(SETTLE_MS, self, self._print_report)
 
-    def _busy(self) -> bool:
+    def _is_starting(self) -> bool:
         return self.link is None or not self.link.connected or bool(self.tasks.running)
 
-    def _tell(self) -> None:
+    def _print_report(self) -> None:
         memory = psutil.Process().memory_info()
-        print(json.dumps({**self._seen, "rss": memory.rss, "peak": _peak(memory)}), flush=True)
+        print(json.dumps({**self._timings, "rss": memory.rss, "peak": _peak_rss(memory)}), flush=True)
         self.close()
 
 
-def _time_argon2(seen: dict[str, float]) -> None:
-    """Note how long it takes to unwrap the keys."""
-    from lms_desktop.client import passphrase  # not before the first window
+def _time_argon2(timings: dict[str, float]) -> None:
+    """Record how long unwrapping the keys takes."""
+    from lms_desktop.client import passphrase  # must not delay the first window
 
-    unwrap = vars(passphrase)["unwrap"]
+    unwrap = vars(passphrase)["unwrap_person_keys"]
 
-    def timed(*arguments: Any, **named: Any) -> Any:
+    def timed(*arguments: Any, **kwargs: Any) -> Any:
         started = time.time()
         try:
-            return unwrap(*arguments, **named)
+            return unwrap(*arguments, **kwargs)
         finally:
-            seen["argon2"] = time.time() - started
+            timings["argon2"] = time.time() - started
 
-    vars(passphrase)["unwrap"] = timed
+    vars(passphrase)["unwrap_person_keys"] = timed
 
 
-def _peak(memory: object) -> int:
-    """The most memory that this process ever held, in bytes, as the system counted it."""
+def _peak_rss(memory: object) -> int:
+    """Return this process's peak resident memory in bytes."""
     status = Path("/proc/self/status")
     if status.exists():
         for line in status.read_text("ascii").splitlines():
@@ -97,5 +101,5 @@ def _peak(memory: object) -> int:
 
 
 if __name__ == "__main__":
-    vars(app)["AppWindow"] = Watched
+    vars(app)["AppWindow"] = InstrumentedWindow
     sys.exit(app.main(sys.argv[1:]))

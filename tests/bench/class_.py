@@ -1,7 +1,7 @@
-"""A class asks at once: thirty students share one language model, against the same asks one at a time.
+"""Continuous batching of 30 simultaneous questions, compared with serving them sequentially.
 
-The model has GPT-2 small's configuration and random weights; prompts have 128 to 256 tokens, answers 16 to
-96. One at a time is transformers' own `generate`, which also tells what each answer must be.
+The model is GPT-2 small with random weights. Prompts have 128 to 256 tokens and answers 16 to 96. The
+baseline is transformers' `generate`, which also provides the reference outputs.
 """
 
 import random
@@ -12,30 +12,30 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from lms_desktop.tutor.loading import NO_GPU_ADDON, has_gpu_engine
-from lms_desktop.tutor.scheduler import NextToken, Scheduler
-from lms_desktop.tutor.torch_engine import ATTENTION, Batch, register
+from lms_desktop.tutor.llm.loader import NO_GPU_ADDON, has_gpu_engine
+from lms_desktop.tutor.llm.scheduler import NextToken, Scheduler
+from lms_desktop.tutor.llm.torch_engine import ATTENTION, TorchEngine, register_attention
 
 SEED = 1
 STUDENTS = 30
 QUICK_STUDENTS = 10
-WORDS = 50_257
+VOCABULARY_SIZE = 50_257
 
 
 @dataclass(frozen=True, slots=True)
-class Asked:
-    """A prompt, and how many tokens its answer has."""
+class BenchRequest:
+    """A prompt and the number of tokens to generate."""
 
     prompt: list[int]
-    most: int
+    max_tokens: int
 
 
 @dataclass(frozen=True, slots=True)
 class Run:
-    """Answers, when each one's first token came, and when all were done (seconds from the start)."""
+    """Generated tokens, each request's time to first token, and the total duration in seconds."""
 
     answers: list[list[int]]
-    first: list[float]
+    first_token_s: list[float]
     seconds: float
 
     @property
@@ -44,51 +44,60 @@ class Run:
 
     @property
     def first_p95(self) -> float:
-        return statistics.quantiles(self.first, n=20, method="inclusive")[-1]
+        return statistics.quantiles(self.first_token_s, n=20, method="inclusive")[-1]
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """`speedup` and `first_token_p95_ratio` are ratios of one at a time to all at once in float32;
-    `identical` is the share of answers equal to `generate`'s. The same in bfloat16 with `bf16_` before it.
+    """Compare batched with sequential generation in float32 and, prefixed with `bf16_`, bfloat16.
+
+    `identical` is the share of outputs that match `generate`.
     """
     if not has_gpu_engine():
-        sys.exit(f"The class cannot be measured: {NO_GPU_ADDON}")
-    asks = _asks(QUICK_STUDENTS if quick else STUDENTS)
-    figures: dict[str, float] = {"students": len(asks)}
-    figures |= _compare(asks, "float32", "")
+        sys.exit(f"Cannot run the class benchmark: {NO_GPU_ADDON}")
+    requests = _make_requests(QUICK_STUDENTS if quick else STUDENTS)
+    metrics: dict[str, float] = {"students": len(requests)}
+    metrics |= _compare(requests, "float32", "")
     if not quick:
-        figures |= _compare(asks, "bfloat16", "bf16_")
-    return figures
+        metrics |= _compare(requests, "bfloat16", "bf16_")
+    return metrics
 
 
-def _asks(students: int) -> list[Asked]:
-    chance = random.Random(SEED)
+def _make_requests(students: int) -> list[BenchRequest]:
+    rng = random.Random(SEED)
     return [
-        Asked([chance.randrange(WORDS) for _ in range(chance.randint(128, 256))], chance.randint(16, 96))
+        BenchRequest(
+            [rng.randrange(VOCABULARY_SIZE) for _ in range(rng.randint(128, 256))], rng.randint(16, 96)
+        )
         for _ in range(students)
     ]
 
 
-def _compare(asks: Sequence[Asked], dtype: str, prefix: str) -> dict[str, float]:
+def _compare(requests: Sequence[BenchRequest], dtype: str, prefix: str) -> dict[str, float]:
     model = _model(dtype)
-    alone = _measured(lambda: _one_at_a_time(model, asks), lambda: _one_at_a_time(model, asks[:1]))
-    register()
+    sequential = _run_after_warm_up(
+        lambda: _run_sequential(model, requests), lambda: _run_sequential(model, requests[:1])
+    )
+    register_attention()
     model.set_attn_implementation(ATTENTION)
-    together = _measured(lambda: _at_once(model, asks), lambda: _at_once(model, asks[:1]))
-    same = sum(one == other for one, other in zip(alone.answers, together.answers, strict=True))
-    figures = {
-        "speedup": together.tokens_per_s / alone.tokens_per_s,
-        "first_token_p95_ratio": alone.first_p95 / together.first_p95,
-        "identical": same / len(asks),
-        "tokens_per_s": together.tokens_per_s,
-        "first_token_p95_s": together.first_p95,
-        "alone_tokens_per_s": alone.tokens_per_s,
-        "alone_first_token_p95_s": alone.first_p95,
+    batched = _run_after_warm_up(
+        lambda: _run_batched(model, requests), lambda: _run_batched(model, requests[:1])
+    )
+    same = sum(
+        expected == actual for expected, actual in zip(sequential.answers, batched.answers, strict=True)
+    )
+    metrics = {
+        "speedup": batched.tokens_per_s / sequential.tokens_per_s,
+        "first_token_p95_ratio": sequential.first_p95 / batched.first_p95,
+        "identical": same / len(requests),
+        "tokens_per_s": batched.tokens_per_s,
+        "first_token_p95_s": batched.first_p95,
+        "alone_tokens_per_s": sequential.tokens_per_s,
+        "alone_first_token_p95_s": sequential.first_p95,
     }
-    return {prefix + name: round(value, 3) for name, value in figures.items()}
+    return {prefix + name: round(value, 3) for name, value in metrics.items()}
 
 
-def _measured(run: Callable[[], Run], warm_up: Callable[[], Run]) -> Run:
+def _run_after_warm_up(run: Callable[[], Run], warm_up: Callable[[], Run]) -> Run:
     warm_up()
     return run()
 
@@ -101,8 +110,8 @@ def _model(dtype: str) -> Any:
     return GPT2LMHeadModel(GPT2Config()).eval().to(getattr(torch, dtype))
 
 
-class _Listener:
-    """transformers' streamer: hears the prompt, then each token."""
+class _TimingStreamer:
+    """A transformers streamer that records when the prompt and each token arrive."""
 
     def __init__(self) -> None:
         self.times: list[float] = []
@@ -111,43 +120,43 @@ class _Listener:
         self.times.append(time.perf_counter())
 
     def end(self) -> None:
-        """Nothing is held back."""
+        """Do nothing, as there is no buffer to flush."""
 
 
-def _one_at_a_time(model: Any, asks: Sequence[Asked]) -> Run:
+def _run_sequential(model: Any, requests: Sequence[BenchRequest]) -> Run:
     import torch
 
-    answers, first = [], []
-    began = time.perf_counter()
-    for ask in asks:
-        listener, prompt = _Listener(), torch.tensor([ask.prompt])
+    answers, first_token_s = [], []
+    started_at = time.perf_counter()
+    for request in requests:
+        timer, prompt = _TimingStreamer(), torch.tensor([request.prompt])
         with torch.inference_mode():
             tokens = model.generate(
                 prompt,
                 attention_mask=torch.ones_like(prompt),
-                max_new_tokens=ask.most,
+                max_new_tokens=request.max_tokens,
                 do_sample=False,
                 eos_token_id=None,
                 pad_token_id=0,
-                streamer=listener,
+                streamer=timer,
             )
-        answers.append(tokens[0, len(ask.prompt) :].tolist())
-        first.append(listener.times[1] - began)
-    return Run(answers, first, time.perf_counter() - began)
+        answers.append(tokens[0, len(request.prompt) :].tolist())
+        first_token_s.append(timer.times[1] - started_at)
+    return Run(answers, first_token_s, time.perf_counter() - started_at)
 
 
-def _at_once(model: Any, asks: Sequence[Asked]) -> Run:
-    scheduler = Scheduler(Batch(model))
-    answers: list[list[int]] = [[] for _ in asks]
-    first = [0.0] * len(asks)
-    began = time.perf_counter()
-    for number, ask in enumerate(asks):
-        scheduler.submit(bytes([number]), number, ask.prompt, ask.most, float("inf"))
-    while not scheduler.idle:
+def _run_batched(model: Any, requests: Sequence[BenchRequest]) -> Run:
+    scheduler = Scheduler(TorchEngine(model))
+    answers: list[list[int]] = [[] for _ in requests]
+    first_token_s = [0.0] * len(requests)
+    started_at = time.perf_counter()
+    for number, request in enumerate(requests):
+        scheduler.submit(bytes([number]), number, request.prompt, request.max_tokens, float("inf"))
+    while not scheduler.is_idle:
         for event in scheduler.step():
             if isinstance(event, NextToken):
                 number = event.id[0]
                 if not answers[number]:
-                    first[number] = time.perf_counter() - began
+                    first_token_s[number] = time.perf_counter() - started_at
                 answers[number].append(event.token)
-    return Run(answers, first, time.perf_counter() - began)
+    return Run(answers, first_token_s, time.perf_counter() - started_at)

@@ -1,11 +1,9 @@
-"""One node process of the `cluster` benchmark: the product's links, host, storage and local link, three
-voters fixed.
+"""One node of the `cluster` benchmark: the real transport, Raft host and storage, with three fixed voters.
 
     python -m tests.bench.cluster_node PLAN.json NUMBER
 
-On its local link it answers `Propose`, after commit and apply, `GetLeader`, and `GetProgress`: the index
-applied, and how late (ms) the loop ever was since the last question.
-What is applied to is the opaque state machine or the ledger, as the plan says.
+It serves `Propose` (after commit and apply), `GetLeader` and `GetProgress` on the local link. The plan
+selects either the opaque state machine or the real ledger.
 """
 
 import asyncio
@@ -19,95 +17,99 @@ from typing import Any
 
 import zmq
 
-from lms_desktop.loop import selector_loop
-from lms_desktop.node.consensus.applying import Applied, Result
-from lms_desktop.node.consensus.host import Host
-from lms_desktop.node.errors import RequestRefused
-from lms_desktop.node.feed.upkeep import Upkeep
+from lms_desktop.node.consensus.apply_queue import ProposalApplied, ProposalResult
+from lms_desktop.node.consensus.host import RaftHost
+from lms_desktop.node.errors import RequestRejectedError
 from lms_desktop.node.ledger.ledger import EntryOutcome as LedgerOutcome
 from lms_desktop.node.ledger.ledger import Ledger
-from lms_desktop.node.links.admission import Admission, AllowList
-from lms_desktop.node.links.local import LocalServer
-from lms_desktop.node.links.transport import PeerLinks
 from lms_desktop.node.machine import identity as identities
-from lms_desktop.node.machine.folder import DataFolder
-from lms_desktop.node.machine.loop import SYSTEM
-from lms_desktop.node.storage.storage import Storage
+from lms_desktop.node.machine.data_dir import DataDirectory
+from lms_desktop.node.machine.runtime import SYSTEM_CLOCK
+from lms_desktop.node.replication.maintenance import LogMaintenance
+from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.node.transport.authenticator import AllowList, Authenticator
+from lms_desktop.node.transport.local_server import LocalServer
+from lms_desktop.node.transport.peer_transport import PeerTransport
 from lms_desktop.protocol.consensus import Server
 from lms_desktop.protocol.peers import Header, Peer
-from tests.bench.opaque import Opaque
-from tests.bench.plan import GetLeader, GetProgress, Machine, Plan, Propose
+from lms_desktop.system.zmq_loop import new_selector_loop
+from tests.bench.opaque import OpaqueStateMachine
+from tests.bench.plan import ClusterPlan, GetLeader, GetProgress, Machine, Propose
 
 
-async def serve(plan: Plan, me: Machine, storage: Storage, folder: Path) -> None:
+async def serve(plan: ClusterPlan, own: Machine, storage: LogStorage, folder: Path) -> None:
     """Run until SIGTERM."""
     loop = asyncio.get_running_loop()
     stop = asyncio.Event()
     loop.add_signal_handler(signal.SIGTERM, stop.set)
-    identity = identities.start(folder)
-    keys = {each.number: bytes.fromhex(each.curve_public) for each in plan.machines}
-    servers = [Server(each.number, bytes.fromhex(each.incarnation)) for each in plan.machines]
+    identity = identities.start_boot(folder)
+    keys = {member.number: bytes.fromhex(member.curve_public) for member in plan.machines}
+    servers = [Server(member.number, bytes.fromhex(member.incarnation)) for member in plan.machines]
     context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
-    admission = Admission(context, loop, SYSTEM.utc_ms)
-    admission.allow(AllowList(MappingProxyType({key: number for number, key in keys.items()})))
-    links = PeerLinks(context, admission, identity, SYSTEM.utc_ms)
-    links.listen(f"tcp://127.0.0.1:{me.port}", f"tcp://127.0.0.1:{me.files_port}")
-    links.introduce(Header(bytes(32), 1, me.number, identity.incarnation, identity.boot, identity.nonce))
-    links.set_peers(
+    authenticator = Authenticator(context, loop, SYSTEM_CLOCK.utc_ms)
+    authenticator.set_allow_list(AllowList(MappingProxyType({key: number for number, key in keys.items()})))
+    transport = PeerTransport(context, authenticator, identity, SYSTEM_CLOCK.utc_ms)
+    transport.listen(f"tcp://127.0.0.1:{own.port}", f"tcp://127.0.0.1:{own.files_port}")
+    transport.set_header(
+        Header(bytes(32), 1, own.number, identity.incarnation, identity.boot, identity.nonce)
+    )
+    transport.set_peers(
         {
-            each.number: Peer(keys[each.number], "127.0.0.1", each.port, each.files_port)
-            for each in plan.machines
-            if each is not me
+            member.number: Peer(keys[member.number], "127.0.0.1", member.port, member.files_port)
+            for member in plan.machines
+            if member is not own
         }
     )
     opaque = plan.mode == "raw"
-    machine = Opaque(storage.db, servers) if opaque else Ledger(storage.db, storage)
+    machine = OpaqueStateMachine(storage.db, servers) if opaque else Ledger(storage.db, storage)
     ledger: Any = machine
 
-    def failed(error: Exception) -> None:
+    def on_failure(error: Exception) -> None:
         stop.set()
 
-    host = Host(storage, ledger, Server(me.number, identity.incarnation), links, SYSTEM, failed)
+    host = RaftHost(
+        storage, ledger, Server(own.number, identity.incarnation), transport, SYSTEM_CLOCK, on_failure
+    )
     local = LocalServer(context, loop, identity.curve, folder)
 
-    def propose(asked: Propose) -> asyncio.Future[int]:
+    def propose(request: Propose) -> asyncio.Future[int]:
         future: asyncio.Future[int] = loop.create_future()
 
-        def done(result: Result) -> None:
-            if isinstance(result, Applied):
+        def on_result(result: ProposalResult) -> None:
+            if isinstance(result, ProposalApplied):
                 outcome = result.outcome
                 future.set_result(outcome.code if isinstance(outcome, LedgerOutcome) else 0)
             else:
-                future.set_exception(RequestRefused("not_accepted", result.reason))
+                future.set_exception(RequestRejectedError("not_accepted", result.reason))
 
-        host.propose(asked.payload, done)
+        host.propose(request.payload, on_result)
         return future
 
-    lag = _Lag(loop)
-    local.on(Propose, propose)
-    local.on(GetLeader, lambda _: host.leader)
-    local.on(GetProgress, lambda _: (machine.applied, lag.worst_ms()))
+    lag = _LoopLagMonitor(loop)
+    local.register(Propose, propose)
+    local.register(GetLeader, lambda _: host.leader)
+    local.register(GetProgress, lambda _: (machine.applied, lag.worst_ms()))
     host.start()
-    upkeep = None
-    if isinstance(machine, Ledger):  # the opaque entries have a chain of their own, which segments lack
-        upkeep = Upkeep(host, stop.set)
-        upkeep.start()
-    local.announce()
+    maintenance = None
+    if isinstance(machine, Ledger):  # segments do not support the opaque entries' hash chain
+        maintenance = LogMaintenance(host, stop.set)
+        maintenance.start()
+    local.write_link_file()
     gc.freeze()
     await stop.wait()
     await local.close()
     lag.close()
-    if upkeep is not None:
-        await upkeep.close()
-    await host.hand_over()
+    if maintenance is not None:
+        await maintenance.close()
+    await host.step_down()
     host.close()
-    await links.close()
-    admission.close()
+    await transport.close()
+    authenticator.close()
     context.destroy(linger=0)
 
 
-class _Lag:
-    """How late the loop calls what was to be called each 10 ms."""
+class _LoopLagMonitor:
+    """Measures event loop lag with a 10 ms timer."""
 
     PERIOD_S = 0.01
 
@@ -115,12 +117,12 @@ class _Lag:
         self._loop = loop
         self._worst = 0.0
         self._due = loop.time()
-        self._called()
+        self._on_timer()
 
-    def _called(self) -> None:
+    def _on_timer(self) -> None:
         self._worst = max(self._worst, self._loop.time() - self._due)
         self._due = self._loop.time() + self.PERIOD_S
-        self._timer = self._loop.call_at(self._due, self._called)
+        self._timer = self._loop.call_at(self._due, self._on_timer)
 
     def worst_ms(self) -> int:
         worst, self._worst = self._worst, 0.0
@@ -131,12 +133,12 @@ class _Lag:
 
 
 def main() -> None:
-    plan = Plan.from_json(json.loads(Path(sys.argv[1]).read_text(encoding="ascii")))
-    me = next(each for each in plan.machines if each.number == int(sys.argv[2]))
-    folder = DataFolder.open(Path(me.folder))
-    storage = Storage.open(folder.path)
-    with asyncio.Runner(loop_factory=selector_loop) as runner:
-        runner.run(serve(plan, me, storage, folder.path))
+    plan = ClusterPlan.from_json(json.loads(Path(sys.argv[1]).read_text(encoding="ascii")))
+    own = next(member for member in plan.machines if member.number == int(sys.argv[2]))
+    folder = DataDirectory.open(Path(own.folder))
+    storage = LogStorage.open(folder.path)
+    with asyncio.Runner(loop_factory=new_selector_loop) as runner:
+        runner.run(serve(plan, own, storage, folder.path))
     storage.close()
     folder.close()
 

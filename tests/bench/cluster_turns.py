@@ -1,8 +1,7 @@
-"""`cluster` in short turns, for `--against`: on a shared machine its figures differ by a third from one
-minute to the next.
+"""Runs `cluster` in short turns for `--against`, because results on a shared machine drift by a third.
 
-Each line that comes in asks for a turn, whose figures go out as a line of JSON. This file is run in both
-builds, with the `cluster` of each: it uses only what that has had since 8d435b5.
+Each input line requests a turn, whose metrics are printed as one line of JSON. This script runs against each
+build's own `cluster` module, so the names that it uses there must stay as they have been since 8d435b5.
 """
 
 import json
@@ -20,7 +19,7 @@ TURNS, TURN_S = 12, 0.5
 
 
 def turns(quick: bool) -> Iterator[dict[str, float]]:
-    """The figures of each turn; the first has none: both clusters are up then, and have worked."""
+    """Yield each turn's metrics. The first is empty and signals that both clusters are warmed up."""
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         raw = stack.enter_context(closing(cluster._raw(cluster._folder(folder, "raw"))))
@@ -35,12 +34,12 @@ def turns(quick: bool) -> Iterator[dict[str, float]]:
         yield {}
         for count in cluster.UNDER_WAY * (1 if quick else TURNS):
             for name, load in loads.items():
-                found: cluster.Figures = defaultdict(list)
-                cluster._note(found, name, count, load(count, TURN_S))
-                yield {figure: value for figure, (value,) in found.items()}
+                samples: cluster.Figures = defaultdict(list)
+                cluster._note(samples, name, count, load(count, TURN_S))
+                yield {metric: value for metric, (value,) in samples.items()}
         yield {"node_rss_mb": raw.memory_mb(), "signed_node_rss_mb": signed.memory_mb()}
 
 
 if __name__ == "__main__":
-    for _, figures in zip(sys.stdin, turns("--quick" in sys.argv), strict=False):
-        print(json.dumps(figures), flush=True)
+    for _, metrics in zip(sys.stdin, turns("--quick" in sys.argv), strict=False):
+        print(json.dumps(metrics), flush=True)

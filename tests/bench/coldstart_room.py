@@ -1,10 +1,12 @@
-"""For `coldstart`: power returns to a room of 90 machines at once, and one of its three keepers stays dead.
+"""Part of `coldstart`: power returns to 90 machines at once, and one of three storage nodes stays down.
 
-Ten are real nodes, seven of them without a vote. 80 are played (`learners.Peers`): they take places at the
-voters' feed and pass nothing on, so it takes longer than in a lab. The clocks of a keeper and of a pupil's
-machine are hours wrong, one ahead and one behind. Two pupils, there and at a machine whose clock is right,
-sign in and hand a PDF in as soon as they can. `room_told_s`: on a morning with one keeper alone, until each
-real node tells its screens which machines the school waits for.
+Ten are real nodes, seven of them learners. The other 80 are simulated: they occupy the voters' replication
+slots without relaying, so recovery is slower than in a real lab. One storage node and one student machine
+have clocks that are hours off, in opposite directions. Two students, one of them on that machine, sign in and
+submit a PDF as soon as they can.
+
+`room_told_s`: with only one storage node up, the time until every real node reports which machines are
+needed.
 """
 
 import asyncio
@@ -16,143 +18,167 @@ from pathlib import Path
 
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course
-from lms_desktop.client.files.roster import NewPerson
-from lms_desktop.client.link import Link
+from lms_desktop.client.files.roster_import import NewPerson
+from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Person, Role, School, Session
-from lms_desktop.client.work import receipts, submit
-from lms_desktop.client.work.assignment import assignment_page
-from lms_desktop.node.recovery.rollback_check import remembered
-from lms_desktop.protocol.local import Awaited, ItemState, JoinSchool
+from lms_desktop.client.submissions import receipts, submit
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.node.recovery.rollback_check import load_announcement
+from lms_desktop.protocol.local import ItemState, JoinSchool, QuorumShortfall
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.courses import Course
-from tests.bench.learners import Peers
+from tests.bench.learners import SimulatedLearners
 from tests.client import pdfs
-from tests.node.processes import Lab, Process, until
+from tests.node.processes import NodeProcess, ProcessCluster, until
 
-KEEPERS, OTHERS, PLAYED = "ABC", "DEFGHIJ", 80
-SEATS = "DJ"
+STORAGE_NODES, OTHERS, SIMULATED = "ABC", "DEFGHIJ", 80
+STUDENT_MACHINES = "DJ"
 HOUR_MS = 3_600_000
-WRONG_MS = 5 * HOUR_MS
-PATIENCE_S = 240.0
+CLOCK_SKEW_MS = 5 * HOUR_MS
+TIMEOUT_S = 240.0
 
 
 @dataclass(frozen=True, slots=True)
-class Pupil:
-    """Somebody with an account, and the machine where they sit."""
+class Student:
+    """A student's credentials and machine."""
 
-    login: str
+    username: str
     passphrase: str
-    machine: Process
-    link: Link
+    machine: NodeProcess
+    link: NodeClient
 
 
 def measure(folder: Path, times: int) -> Mapping[str, float]:
-    """The worst of so many mornings, in s from the start of the second keeper."""
-    school = Lab(folder, KEEPERS)
-    with ExitStack() as last:
-        last.callback(school.close)
+    """Return the worst of `times` cold starts, in seconds from the start of the second storage node."""
+    school = ProcessCluster(folder, STORAGE_NODES)
+    with ExitStack() as cleanup:
+        cleanup.callback(school.close)
         first = school.open().machines[0]
         file = school.provisioning(first)
         for name in OTHERS:
             school.add(name).start().call(JoinSchool(file))
-        links = {each.name: Link(each.data) for each in school.machines if each.name in f"A{SEATS}"}
+        links = {
+            item.name: NodeClient(item.data)
+            for item in school.machines
+            if item.name in f"A{STUDENT_MACHINES}"
+        }
         for link in links.values():
             link.start()
-            last.callback(link.close)
-        pupils, assignment = asyncio.run(_open(school, links, folder))
-        played = Peers(school, school.leader(), PLAYED)
-        last.callback(played.__exit__)
-        until(lambda: all(remembered(each.data) for each in school.machines[len(KEEPERS) :]))
-        mornings = [_morning(school, played, pupils, assignment, number) for number in range(times)]
-        told = _morning_of_one_keeper(school, played)
-    signed_in, handed_in = (max(spans) for spans in zip(*mornings, strict=True))
-    return {"room_sign_in_worst_s": signed_in, "room_receipt_worst_s": handed_in, "room_told_s": told}
+            cleanup.callback(link.close)
+        students, assignment = asyncio.run(_set_up(school, links, folder))
+        simulated = SimulatedLearners(school, school.leader(), SIMULATED)
+        cleanup.callback(simulated.__exit__)
+        until(lambda: all(load_announcement(item.data) for item in school.machines[len(STORAGE_NODES) :]))
+        runs = [_cold_start(school, simulated, students, assignment, number) for number in range(times)]
+        reported_s = _cold_start_without_quorum(school, simulated)
+    sign_in_s, receipt_s = (max(durations) for durations in zip(*runs, strict=True))
+    return {"room_sign_in_worst_s": sign_in_s, "room_receipt_worst_s": receipt_s, "room_told_s": reported_s}
 
 
-async def _open(school: Lab, links: Mapping[str, Link], folder: Path) -> tuple[list[Pupil], int]:
-    """Two pupils with passphrases, and an assignment for them."""
-    named = School(school.cluster_id, "Hill School", "Europe/Oslo")
+async def _set_up(
+    school: ProcessCluster, links: Mapping[str, NodeClient], folder: Path
+) -> tuple[list[Student], int]:
+    """Create two students and an assignment."""
+    school_info = School(school.cluster_id, "Hill School", "Europe/Oslo")
     admin = Session(
-        links["A"], named, Person(1, "ada", "Ada Admin", Role.ADMINISTRATOR, 1), school.keys, folder
+        links["A"], school_info, Person(1, "ada", "Ada Admin", Role.ADMINISTRATOR, 1), school.keys, folder
     )
-    slips = [
-        await people.add_person(admin, person=NewPerson(login, login, role))
-        for login, role in (("omar", Role.INSTRUCTOR), *((f"pupil{seat}", Role.STUDENT) for seat in SEATS))
+    invitations = [
+        await people.add_person(admin, person=NewPerson(username, username, role))
+        for username, role in (
+            ("omar", Role.INSTRUCTOR),
+            *((f"student{name}", Role.STUDENT) for name in STUDENT_MACHINES),
+        )
     ]
-    firsts = [await signin.open_invitation(links["A"], words=slip.words, user_data=folder) for slip in slips]
-    teacher, *students = [await first.publish() for first in firsts]
-    made = (await course.create_course(teacher, Course("Testing", "T-1", ""))).made
-    await course.enrol(teacher, course=made, students=tuple(each.person.number for each in students))
+    firsts = [
+        await signin.open_invitation(links["A"], code=invitation.code, user_data=folder)
+        for invitation in invitations
+    ]
+    instructor, *sessions = [await first.publish() for first in firsts]
+    course_id = (await course.create_course(instructor, Course("Testing", "T-1", ""))).record_id
+    await course.enrol(instructor, course=course_id, students=tuple(item.person.number for item in sessions))
     due = int(time.time() * 1000) + 24 * HOUR_MS
-    content = Assignment("Work", "Hand in a PDF.", None, due, teacher.zone, 2000)
-    assignment = (await course.add_assignment(teacher, course=made, content=content)).made
-    machines = {each.name: each for each in school.machines}
-    pupils = [
-        Pupil(first.login, first.passphrase, machines[seat], links[seat])
-        for first, seat in zip(firsts[1:], SEATS, strict=True)
+    content = Assignment("Work", "Hand in a PDF.", None, due, instructor.zone, 2000)
+    assignment = (await course.add_assignment(instructor, course=course_id, content=content)).record_id
+    machines = {item.name: item for item in school.machines}
+    students = [
+        Student(first.username, first.passphrase, machines[name], links[name])
+        for first, name in zip(firsts[1:], STUDENT_MACHINES, strict=True)
     ]
-    return pupils, assignment
+    return students, assignment
 
 
-def _cut_power(school: Lab, played: Peers) -> None:
-    """Of all; those that are played have it back at once."""
-    school.agree()
-    said = remembered(school.machines[-1].data)
-    assert said is not None
-    played.stop()
+def _cut_power(school: ProcessCluster, simulated: SimulatedLearners) -> None:
+    """Kill all machines. The simulated ones restart immediately."""
+    school.wait_for_convergence()
+    announcement = load_announcement(school.machines[-1].data)
+    assert announcement is not None
+    simulated.stop()
     for machine in school.machines:
         machine.kill()
-    played.start(said.raw)
+    simulated.start(announcement.raw)
 
 
-def _morning_of_one_keeper(school: Lab, played: Peers) -> float:
-    """Seconds from the power's return until all that are on name the two keepers that are not."""
-    _cut_power(school, played)
-    began = time.monotonic()
+def _cold_start_without_quorum(school: ProcessCluster, simulated: SimulatedLearners) -> float:
+    """Return the seconds until all running nodes report the two missing storage nodes."""
+    _cut_power(school, simulated)
+    started_at = time.monotonic()
     on = [machine.start() for machine in school.machines[2:]]
-    until(lambda: all(machine.status.awaits == Awaited(1, tuple(KEEPERS[:2])) for machine in on))
-    return time.monotonic() - began
+    until(
+        lambda: all(
+            machine.status.quorum_shortfall == QuorumShortfall(1, tuple(STORAGE_NODES[:2])) for machine in on
+        )
+    )
+    return time.monotonic() - started_at
 
 
-def _morning(
-    school: Lab, played: Peers, pupils: Sequence[Pupil], assignment: int, number: int
+def _cold_start(
+    school: ProcessCluster,
+    simulated: SimulatedLearners,
+    students: Sequence[Student],
+    assignment: int,
+    number: int,
 ) -> tuple[float, float]:
-    """Cut the power of all and give it back; seconds until both pupils are signed in, and have a receipt."""
-    _cut_power(school, played)
-    dead = school.machines[number % len(KEEPERS)]
-    wrong = school.machines[(number + 1) % len(KEEPERS)]
-    ahead_ms = WRONG_MS if number % 2 else -WRONG_MS
-    clocks = {wrong: ahead_ms, pupils[-1].machine: -ahead_ms}
-    for machine in reversed(school.machines):  # the keepers last
+    """Power-cycle the lab, and return the seconds until both students have signed in and have receipts."""
+    _cut_power(school, simulated)
+    dead = school.machines[number % len(STORAGE_NODES)]
+    wrong = school.machines[(number + 1) % len(STORAGE_NODES)]
+    ahead_ms = CLOCK_SKEW_MS if number % 2 else -CLOCK_SKEW_MS
+    clocks = {wrong: ahead_ms, students[-1].machine: -ahead_ms}
+    for machine in reversed(school.machines):  # Storage nodes last.
         if machine is not dead:
-            began = time.monotonic()
+            started_at = time.monotonic()
             machine.start(ahead_ms=clocks.get(machine, 0))
 
-    async def class_() -> list[tuple[float, float]]:
-        return await asyncio.gather(*(_work(pupil, assignment, number, began) for pupil in pupils))
+    async def all_students() -> list[tuple[float, float]]:
+        return await asyncio.gather(
+            *(_sign_in_and_submit(student, assignment, number, started_at) for student in students)
+        )
 
-    spans = asyncio.run(class_())
+    durations = asyncio.run(all_students())
     dead.start()
-    signed_in, handed_in = (max(each) for each in zip(*spans, strict=True))
-    return signed_in, handed_in
+    sign_in_s, receipt_s = (max(item) for item in zip(*durations, strict=True))
+    return sign_in_s, receipt_s
 
 
-async def _work(pupil: Pupil, assignment: int, number: int, began: float) -> tuple[float, float]:
-    """Sign in and hand in as soon as it can be done; seconds from `began` to each."""
-    folder = pupil.machine.data.parent
-    path = pdfs.unlike_any_other(folder, f"{number}.pdf", number)
-    await pupil.link.hello(timeout_s=PATIENCE_S)
+async def _sign_in_and_submit(
+    student: Student, assignment: int, number: int, started_at: float
+) -> tuple[float, float]:
+    """Return the seconds from `started_at` to sign-in and to the receipt."""
+    folder = student.machine.data.parent
+    path = pdfs.unique(folder, f"{number}.pdf", number)
+    await student.link.hello(timeout_s=TIMEOUT_S)
     session = await signin.sign_in(
-        pupil.link, login=pupil.login, passphrase=pupil.passphrase, user_data=folder
+        student.link, username=student.username, passphrase=student.passphrase, user_data=folder
     )
-    signed_in = time.monotonic() - began
-    checked = await submit.check(session, assignment=assignment, paths=[path])
-    item = await submit.submit(session, assignment=assignment, checked=checked)
-    item = await submit.follow(session, item=item, until=ItemState.ACCEPTED, timeout_s=PATIENCE_S)
-    versions = (await assignment_page(session, assignment=assignment)).versions
-    version = next(each for each in versions if each.lane == item.lane)
-    await receipts.receipt(session, version=version, timeout_s=PATIENCE_S)
-    handed_in = time.monotonic() - began
+    sign_in_s = time.monotonic() - started_at
+    prepared = await submit.prepare_submission(session, assignment=assignment, paths=[path])
+    item = await submit.submit_files(session, assignment=assignment, prepared=prepared)
+    item = await submit.wait_for_submission(session, item=item, until=ItemState.ACCEPTED, timeout_s=TIMEOUT_S)
+    versions = (await load_assignment_details(session, assignment=assignment)).versions
+    version = next(candidate for candidate in versions if candidate.client_session == item.client_session)
+    await receipts.load_receipt(session, version=version, timeout_s=TIMEOUT_S)
+    receipt_s = time.monotonic() - started_at
     session.sign_out()
-    return signed_in, handed_in
+    return sign_in_s, receipt_s

@@ -1,8 +1,8 @@
-"""How long `lms-desktop demo` lets people wait, on a set-up machine, from the command.
+"""Startup times of `lms-desktop demo` on an installed machine, as medians of several runs.
 
-`first_window_s`: to its painted window. `first_sign_in_s`: to the painted sign-in at the first seat, where
-somebody whom the window names signs in at once. `first_today_s`: to their painted Today. `whole_school_s`:
-until everything is there that the demo shows. Medians of several starts.
+Measured from the command to: the painted launcher (`first_window_s`), the first machine's sign-in page
+(`first_sign_in_s`), the dashboard after signing in immediately (`first_today_s`), and the fully seeded school
+(`whole_school_s`).
 """
 
 import json
@@ -13,11 +13,11 @@ import sys
 import time
 from collections.abc import Mapping
 
-from lms_desktop.processes import child_environment
+from lms_desktop.system.subprocesses import subprocess_environment
 
 STARTS, STARTS_QUICK = 3, 1
 DEADLINE_S = 600.0
-MOMENTS = {
+MILESTONES = {
     "chooser": "first_window_s",
     "first_window": "first_sign_in_s",
     "today": "first_today_s",
@@ -26,27 +26,31 @@ MOMENTS = {
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """Start the demo anew each time, in a folder of its own."""
+    """Run the demo several times, each in a fresh folder."""
     runs = [_start() for _ in range(STARTS_QUICK if quick else STARTS)]
     return {name: statistics.median(run[name] for run in runs) for name in runs[0]}
 
 
 def _start() -> dict[str, float]:
-    environment = {**child_environment(), "QT_QPA_PLATFORM": os.environ.get("QT_QPA_PLATFORM", "offscreen")}
+    environment = {
+        **subprocess_environment(),
+        "QT_QPA_PLATFORM": os.environ.get("QT_QPA_PLATFORM", "offscreen"),
+    }
     started = time.time()
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-m", "tests.bench.demo_started", "--windowed"],
         env=environment,
         capture_output=True,
         text=True,
         timeout=DEADLINE_S,
     )
-    seen: dict[str, float] = {}
-    for line in done.stdout.splitlines():
+    timestamps: dict[str, float] = {}
+    for line in result.stdout.splitlines():
         if line.startswith("{"):
-            seen |= json.loads(line)
-    if not MOMENTS.keys() <= seen.keys():
+            timestamps |= json.loads(line)
+    if not MILESTONES.keys() <= timestamps.keys():
         raise RuntimeError(
-            f"the demo was not seen whole (status {done.returncode}):\n{done.stdout}{done.stderr}"
+            "the demo did not reach all milestones (status "
+            f"{result.returncode}):\n{result.stdout}{result.stderr}"
         )
-    return {name: seen[moment] - started for moment, name in MOMENTS.items()}
+    return {name: timestamps[moment] - started for moment, name in MILESTONES.items()}

@@ -1,7 +1,7 @@
-"""`lms-desktop demo`, watched: somebody signs in at the first seat as soon as its window lets them.
+"""An instrumented `lms-desktop demo` that signs in on the first machine as soon as possible.
 
-Prints lines of JSON with moments in s: `chooser` (the demo's window was painted), `whole` (the school is
-filled), and what `app_started` says of the first seat. Ends when it has all.
+Prints JSON lines with Unix times: `chooser` (launcher painted), `whole` (school seeded), and the milestones
+that the instrumented app reports. Exits after the last one.
 """
 
 from __future__ import annotations
@@ -11,45 +11,45 @@ import sys
 import time
 from typing import TYPE_CHECKING, Any
 
-from lms_desktop.demo import command
+from lms_desktop.cli import demo
 from lms_desktop.demo.school import DemoSchool
 
 if TYPE_CHECKING:
     from PySide6.QtWidgets import QWidget
 
-LOOK_MS = 5
+POLL_INTERVAL_MS = 5
 
 
-class Watched(DemoSchool):
-    """The demo's school, with a note of when it was whole."""
+class InstrumentedSchool(DemoSchool):
+    """A demo school that reports when it has been seeded."""
 
-    whole = False
+    is_seeded = False
 
     async def seed(self, *arguments: Any) -> None:
         await super().seed(*arguments)
-        self.whole = True
-        tell("whole")
+        self.is_seeded = True
+        report_milestone("whole")
 
 
-def tell(name: str) -> None:
-    """Print that this moment is now."""
+def report_milestone(name: str) -> None:
+    """Print a milestone with the current time."""
     print(json.dumps({name: time.time()}), flush=True)
 
 
-def windows(school: DemoSchool) -> int:
-    """Open the demo's window as `lms-desktop` does, and watch it."""
+def run_gui(school: DemoSchool) -> int:
+    """Open the demo launcher with instrumentation."""
     from lms_desktop.app import run_demo
-    from lms_desktop.views.machines import chooser
+    from lms_desktop.demo import launcher
 
-    original = chooser.ChooserWindow
+    original = launcher.DemoLauncherWindow
 
-    def opened(school: DemoSchool) -> QWidget:
+    def create_window(school: DemoSchool) -> QWidget:
         window = original(school)
         _watch(window)
         return window
 
-    vars(chooser)["ChooserWindow"] = opened
-    vars(chooser)["child_command"] = lambda *arguments: [
+    vars(launcher)["DemoLauncherWindow"] = create_window
+    vars(launcher)["subprocess_command"] = lambda *arguments: [
         sys.executable,
         "-m",
         "tests.bench.app_started",
@@ -61,38 +61,41 @@ def windows(school: DemoSchool) -> int:
 def _watch(window: Any) -> None:
     from PySide6.QtCore import QEvent, QObject, QTimer
 
-    seat = window.seats[0]
+    machine = window.cards[0]
 
     class Painted(QObject):
         def eventFilter(self, watched: QObject, event: QEvent) -> bool:  # noqa: N802, Qt's name
             if event.type() == QEvent.Type.Paint:
                 window.removeEventFilter(self)
-                QTimer.singleShot(0, self, begin)
+                QTimer.singleShot(0, self, on_painted)
             return False
 
-    def begin() -> None:
-        tell("chooser")
-        look.start()
+    def on_painted() -> None:
+        report_milestone("chooser")
+        poll_timer.start()
 
-    def on_look() -> None:
-        if seat.open_button.isEnabled() and window.school.people:
-            look.stop()
+    def on_poll() -> None:
+        if machine.open_button.isEnabled() and window.school.people:
+            poll_timer.stop()
             person = window.school.people[0]
-            seat.open_button.click()
-            seat.window_process.write(f"{person.login}\n{person.passphrase}\n\n".encode())
-            seat.window_process.finished.connect(end.start)
+            machine.open_button.click()
+            machine.window_process.write(f"{person.username}\n{person.passphrase}\n\n".encode())
+            machine.window_process.finished.connect(exit_timer.start)
 
     def on_end() -> None:
-        if window.school.whole:
-            end.stop()
+        if window.school.is_seeded:
+            exit_timer.stop()
             window.close()
 
-    look, end = QTimer(window, interval=LOOK_MS), QTimer(window, interval=LOOK_MS)
-    look.timeout.connect(on_look)
-    end.timeout.connect(on_end)
+    poll_timer, exit_timer = (
+        QTimer(window, interval=POLL_INTERVAL_MS),
+        QTimer(window, interval=POLL_INTERVAL_MS),
+    )
+    poll_timer.timeout.connect(on_poll)
+    exit_timer.timeout.connect(on_end)
     window.installEventFilter(Painted(window))
 
 
 if __name__ == "__main__":
-    vars(command)["DemoSchool"] = Watched
-    sys.exit(command.main(sys.argv[1:], windows))
+    vars(demo)["DemoSchool"] = InstrumentedSchool
+    sys.exit(demo.main(sys.argv[1:], run_gui))

@@ -1,4 +1,4 @@
-"""Three etcd 3.4 members (Debian's etcd-server), each on a machine of its own, by its JSON gateway."""
+"""etcd 3.4 members (Debian's etcd-server) in network namespaces, accessed through the JSON gateway."""
 
 import asyncio
 import base64
@@ -16,27 +16,27 @@ from typing import Any, TypeVar
 from tests.campaign.network import Network
 
 CLIENT_PORT, PEER_PORT = 2379, 2380
-CALL_S = 10.0
+REQUEST_TIMEOUT_S = 10.0
 T = TypeVar("T")
 
 
-def missing() -> str:
-    """Why etcd cannot be measured here; empty where it can."""
+def skip_reason() -> str:
+    """Return why etcd cannot be measured here, or an empty string."""
     if shutil.which("etcd") is None:
         return "etcd is not installed (Debian: etcd-server)"
     version = subprocess.run(["etcd", "--version"], capture_output=True, text=True, check=True).stdout
     return "" if "Version: 3.4" in version else f"etcd is not 3.4: {version.splitlines()[0]}"
 
 
-class Inside:
-    """A thread with an asyncio loop on one machine of a network."""
+class NamespaceLoop:
+    """An asyncio loop on a thread inside one machine's network namespace."""
 
-    def __init__(self, network: Network, place: int) -> None:
+    def __init__(self, network: Network, index: int) -> None:
         self._loop = asyncio.new_event_loop()
         started = threading.Event()
 
         def run() -> None:
-            network.enter(place)
+            network.enter(index)
             asyncio.set_event_loop(self._loop)
             started.set()
             self._loop.run_forever()
@@ -46,9 +46,9 @@ class Inside:
         self._thread.start()
         started.wait()
 
-    async def do(self, work: "Coroutine[Any, Any, T]") -> T:
-        """Run it there."""
-        return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, self._loop))
+    async def run(self, coroutine: "Coroutine[Any, Any, T]") -> T:
+        """Run a coroutine on that loop."""
+        return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(coroutine, self._loop))
 
     def close(self) -> None:
         self._loop.call_soon_threadsafe(self._loop.stop)
@@ -58,25 +58,25 @@ class Inside:
 class Member:
     """One etcd process. Its ports are those of etcd: it needs a network namespace of its own."""
 
-    def __init__(self, folder: Path, network: Network, place: int, count: int) -> None:
+    def __init__(self, folder: Path, network: Network, index: int, count: int) -> None:
         self._folder = folder
         self._network = network
-        self._place = place
+        self._index = index
         self._count = count
-        self._inside = Inside(network, place)
+        self._namespace = NamespaceLoop(network, index)
         self._process: subprocess.Popen[bytes] | None = None
 
     @property
     def host(self) -> str:
-        return self._network.host(self._place)
+        return self._network.host(self._index)
 
     def start(self) -> None:
         """Start the process, with etcd's default timing: heartbeat 100 ms, election 1000 ms."""
-        peers = (f"m{each}=http://{self._network.host(each)}:{PEER_PORT}" for each in range(self._count))
+        peers = (f"m{peer}=http://{self._network.host(peer)}:{PEER_PORT}" for peer in range(self._count))
         self._process = subprocess.Popen(
             [
-                *self._network.command(self._place),
-                *("etcd", "--name", f"m{self._place}", "--data-dir", str(self._folder)),
+                *self._network.command_prefix(self._index),
+                *("etcd", "--name", f"m{self._index}", "--data-dir", str(self._folder)),
                 *("--listen-client-urls", f"http://{self.host}:{CLIENT_PORT}"),
                 *("--advertise-client-urls", f"http://{self.host}:{CLIENT_PORT}"),
                 *("--listen-peer-urls", f"http://{self.host}:{PEER_PORT}"),
@@ -87,9 +87,9 @@ class Member:
             stderr=subprocess.DEVNULL,
         )
 
-    def signal(self, which: signal.Signals) -> None:
+    def signal(self, signum: signal.Signals) -> None:
         assert self._process is not None
-        os.kill(self._process.pid, which)
+        os.kill(self._process.pid, signum)
 
     def kill(self) -> None:
         """SIGKILL, and wait until it is gone."""
@@ -98,22 +98,23 @@ class Member:
             self._process.wait()
             self._process = None
 
-    async def leads(self) -> bool:
+    async def is_leader(self) -> bool:
         """Whether this member leads."""
         with contextlib.suppress(OSError, ValueError, TimeoutError, asyncio.IncompleteReadError):
-            status = await self._inside.do(self._post("/v3/maintenance/status", {}))
-            return bool(status.get("leader") == status["header"]["member_id"])  # none: left out
+            status = await self._namespace.run(self._post("/v3/maintenance/status", {}))
+            # The field is omitted if there is no leader.
+            return bool(status.get("leader") == status["header"]["member_id"])
         return False
 
     async def write(self, value: bytes) -> bool:
-        """Put one value; whether it was accepted."""
+        """Put one value and return whether it was accepted."""
         body = {"key": base64.b64encode(b"key").decode(), "value": base64.b64encode(value).decode()}
         with contextlib.suppress(OSError, ValueError, TimeoutError, asyncio.IncompleteReadError):
-            return "error" not in await self._inside.do(self._post("/v3/kv/put", body))
+            return "error" not in await self._namespace.run(self._post("/v3/kv/put", body))
         return False
 
     async def _post(self, path: str, body: dict[str, str]) -> dict[str, Any]:
-        async with asyncio.timeout(CALL_S):
+        async with asyncio.timeout(REQUEST_TIMEOUT_S):
             reader, writer = await asyncio.open_connection(self.host, CLIENT_PORT)
             try:
                 content = json.dumps(body).encode()
@@ -123,8 +124,8 @@ class Member:
                     + content
                 )
                 _, _, answer = (await reader.read()).partition(b"\r\n\r\n")
-                found: dict[str, Any] = json.loads(answer)
-                return found
+                response: dict[str, Any] = json.loads(answer)
+                return response
             finally:
                 writer.close()
 
@@ -133,4 +134,4 @@ class Member:
             if self._process is not None:
                 self.signal(signal.SIGCONT)
         self.kill()
-        self._inside.close()
+        self._namespace.close()

@@ -1,12 +1,13 @@
-"""The leader is killed, stopped or cut off under load: how long until the others accept the next write.
+"""Failover time when the leader is killed, suspended or partitioned under load.
 
-Three real nodes with a school on them, and in the same run three etcd 3.4 members, each machine in a network
-namespace of its own on one bridge; one failover of each in turn. The load is a new write of 340 bytes every
-20 ms on each machine that is left; the time runs from the fault to the first acknowledgement of a write that
-was handed in after it. `handover_*`: the leader is stopped in good order; the longest time without an
-acknowledgement. `--long`: ten minutes with both cores busy; `false_elections` must stay 0.
+Three real nodes and three etcd 3.4 members fail over alternately, each in its own network namespace on one
+bridge. Every surviving machine starts a 340-byte write every 20 ms. The time runs from the fault to the first
+acknowledgement of a write started after it.
 
-Needs root, `ip`, `iptables` and `tc`; without etcd its figures are left out, and it says so.
+`handover_*` is the longest gap between acknowledgements during a graceful shutdown. `--long` runs for ten
+minutes with all cores busy; `false_elections` must stay 0.
+
+Needs root, `ip`, `iptables` and `tc`. Without etcd, its results are skipped with a notice.
 """
 
 import asyncio
@@ -23,20 +24,20 @@ from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from lms_desktop.client.errors import ClientError
-from lms_desktop.client.session import LanePlace, Session, sign_command
-from lms_desktop.protocol.local import GetDecision, Submit
+from lms_desktop.client.session import CommandRef, Session, sign_command
+from lms_desktop.protocol.local import GetCommandResult, Submit
 from lms_desktop.school.announcements import Announcement, AnnouncementPublish
 from lms_desktop.trust.primitives import random_bytes
 from tests.bench import etcd
 from tests.campaign.lab import FILES_PORT, PORT, Lab
 from tests.campaign.machines import Machine
-from tests.campaign.network import Namespaces, Network, namespaces_work, pairs
+from tests.campaign.network import NamespaceNetwork, Network, can_use_namespaces, pairs
 
 COUNT = 3
-EACH_S = 0.02
-OUTCOME_S = 0.005
-GIVE_UP_S = 30.0
-PEACE_S = 1.5
+WRITE_INTERVAL_S = 0.02
+POLL_INTERVAL_S = 0.005
+TIMEOUT_S = 30.0
+SETTLE_S = 1.5
 COMMAND_BYTES = 340
 LONG_S = 600.0
 FAULTS = ("kill", "stop", "cut", "handover")
@@ -48,46 +49,46 @@ class System(ABC):
 
     def __init__(self, network: Network) -> None:
         self.network = network
-        self._calm_at = 0.0
+        self._stable_at = 0.0
 
     @abstractmethod
-    async def leads(self, place: int) -> bool:
+    async def is_leader(self, index: int) -> bool:
         """Whether that machine leads."""
 
     @abstractmethod
-    async def write(self, place: int) -> bool:
-        """Hand one write in there and wait for its acknowledgement; False where it was refused."""
+    async def write(self, index: int) -> bool:
+        """Write through a machine and return whether the write was acknowledged."""
 
     @abstractmethod
-    def kill(self, place: int) -> None:
+    def kill(self, index: int) -> None:
         """SIGKILL."""
 
     @abstractmethod
-    def start(self, place: int) -> None:
-        """Switch it on again."""
+    def start(self, index: int) -> None:
+        """Restart a machine."""
 
     @abstractmethod
-    def signal(self, place: int, which: signal.Signals) -> None:
+    def signal(self, index: int, signum: signal.Signals) -> None:
         """SIGSTOP, SIGCONT, SIGTERM."""
 
     async def leader(self) -> int:
-        """The one machine that leads, once there is one."""
-        give_up = time.monotonic() + GIVE_UP_S
-        while time.monotonic() < give_up:
-            leading = [place for place in range(COUNT) if await self.leads(place)]
+        """Wait until there is exactly one leader, and return its index."""
+        deadline = time.monotonic() + TIMEOUT_S
+        while time.monotonic() < deadline:
+            leading = [index for index in range(COUNT) if await self.is_leader(index)]
             if len(leading) == 1:
                 return leading[0]
-            await asyncio.sleep(EACH_S)
+            await asyncio.sleep(WRITE_INTERVAL_S)
         raise RuntimeError("no leader was elected")
 
     async def failover(self, fault: str) -> float:
-        """Take the leader away; seconds until the others accept a write. Then bring it back."""
-        leader = await self._calm()
-        others = [place for place in range(COUNT) if place != leader]
+        """Fail the leader, measure the seconds until the others accept a write, then restore it."""
+        leader = await self._stable_leader()
+        others = [index for index in range(COUNT) if index != leader]
         links = pairs([leader], others)
         async with _load(self, others) as acknowledged:
             await asyncio.sleep(0.3)
-            began = time.monotonic()
+            started_at = time.monotonic()
             match fault:
                 case "kill":
                     self.kill(leader)
@@ -96,9 +97,9 @@ class System(ABC):
                 case "cut":
                     for receiver, sender in links:
                         self.network.cut(receiver, sender)
-                    began = time.monotonic()  # the last rule counts: it took a while to set them all
+                    started_at = time.monotonic()  # The partition starts with the last firewall rule.
             try:
-                took = await _first(acknowledged, began)
+                elapsed = await _time_to_first_ack(acknowledged, started_at)
             finally:
                 match fault:
                     case "kill":
@@ -106,46 +107,46 @@ class System(ABC):
                     case "stop":
                         self.signal(leader, signal.SIGCONT)
                     case "cut":
-                        self.network.mend()
-        await self._peace()
-        return took
+                        self.network.heal()
+        await self._wait_for_recovery()
+        return elapsed
 
     async def handover(self) -> float:
-        """Stop the leader in good order; the longest time without an acknowledgement, in s."""
-        leader = await self._calm()
-        others = [place for place in range(COUNT) if place != leader]
+        """Stop the leader gracefully and return the longest gap between acknowledgements, in seconds."""
+        leader = await self._stable_leader()
+        others = [index for index in range(COUNT) if index != leader]
         async with _load(self, others) as acknowledged:
             await asyncio.sleep(0.5)
-            began = time.monotonic()
+            started_at = time.monotonic()
             self.signal(leader, signal.SIGTERM)
             await asyncio.sleep(2.0)
         self.kill(leader)
         self.start(leader)
-        moments = sorted(ended for _, ended in acknowledged if ended >= began - 0.3)
-        await self._peace()
+        moments = sorted(ended for _, ended in acknowledged if ended >= started_at - 0.3)
+        await self._wait_for_recovery()
         return max(later - earlier for earlier, later in itertools.pairwise(moments))
 
-    async def _peace(self) -> None:
-        """All three are there again."""
+    async def _wait_for_recovery(self) -> None:
+        """Wait until all three machines accept writes."""
         await self.leader()
-        give_up = time.monotonic() + GIVE_UP_S
-        for place in range(COUNT):
-            while not await self.write(place):
-                if time.monotonic() > give_up:
+        deadline = time.monotonic() + TIMEOUT_S
+        for index in range(COUNT):
+            while not await self.write(index):
+                if time.monotonic() > deadline:
                     raise RuntimeError("a machine did not come back")
-        self._calm_at = time.monotonic() + PEACE_S
+        self._stable_at = time.monotonic() + SETTLE_S
 
-    async def _calm(self) -> int:
-        """The leader, once none is about to campaign."""
-        await asyncio.sleep(self._calm_at - time.monotonic())
+    async def _stable_leader(self) -> int:
+        """Wait for elections to settle and return the leader."""
+        await asyncio.sleep(self._stable_at - time.monotonic())
         return await self.leader()
 
-    async def suffer(self, fault: str) -> float:
-        """One of `FAULTS`; its time in s."""
+    async def inject(self, fault: str) -> float:
+        """Inject one of `FAULTS` and return the outage in seconds."""
         return await (self.handover() if fault == "handover" else self.failover(fault))
 
 
-class Ours(System):
+class LmsCluster(System):
     """Three nodes of the product."""
 
     def __init__(self, lab: Lab, admin: Session, network: Network) -> None:
@@ -153,36 +154,39 @@ class Ours(System):
         self.lab = lab
         self._admin = admin
 
-    def _machine(self, place: int) -> Machine:
-        return self.lab.machines[place]
+    def _machine(self, index: int) -> Machine:
+        return self.lab.machines[index]
 
-    async def leads(self, place: int) -> bool:
+    async def is_leader(self, index: int) -> bool:
         with contextlib.suppress(ClientError):
-            return (await self._machine(place).status(timeout_s=1.0)).role == "leader"
+            return (await self._machine(index).status(timeout_s=1.0)).role == "leader"
         return False
 
-    async def write(self, place: int) -> bool:
-        at = LanePlace(self._admin.person.number, random_bytes(16), 0)
+    async def write(self, index: int) -> bool:
+        command_id = CommandRef(self._admin.person.number, random_bytes(16), 0)
         command = AnnouncementPublish(None, Announcement("A write", "x" * (COMMAND_BYTES - 160)))
-        envelope = sign_command(self._admin.cluster_id, self._admin.keys, at, command)
-        link = self._machine(place).link
+        envelope = sign_command(self._admin.cluster_id, self._admin.keys, command_id, command)
+        link = self._machine(index).link
         with contextlib.suppress(ClientError):
-            await link.call(Submit(envelope.raw, None, ""), timeout_s=GIVE_UP_S)
+            await link.call(Submit(envelope.raw, None, ""), timeout_s=TIMEOUT_S)
             while True:
-                outcome = await link.call(GetDecision(at.author, at.lane, at.seq), timeout_s=GIVE_UP_S)
+                outcome = await link.call(
+                    GetCommandResult(command_id.author, command_id.client_session, command_id.seq),
+                    timeout_s=TIMEOUT_S,
+                )
                 if outcome is not None:
                     return True
-                await asyncio.sleep(OUTCOME_S)
+                await asyncio.sleep(POLL_INTERVAL_S)
         return False
 
-    def kill(self, place: int) -> None:
-        self._machine(place).kill()
+    def kill(self, index: int) -> None:
+        self._machine(index).kill()
 
-    def start(self, place: int) -> None:
-        self._machine(place).start()
+    def start(self, index: int) -> None:
+        self._machine(index).start()
 
-    def signal(self, place: int, which: signal.Signals) -> None:
-        self._machine(place).signal(which)
+    def signal(self, index: int, signum: signal.Signals) -> None:
+        self._machine(index).signal(signum)
 
 
 class Etcd(System):
@@ -192,70 +196,70 @@ class Etcd(System):
         super().__init__(network)
         self._members = members
 
-    async def leads(self, place: int) -> bool:
-        return await self._members[place].leads()
+    async def is_leader(self, index: int) -> bool:
+        return await self._members[index].is_leader()
 
-    async def write(self, place: int) -> bool:
-        return await self._members[place].write(os.urandom(COMMAND_BYTES))
+    async def write(self, index: int) -> bool:
+        return await self._members[index].write(os.urandom(COMMAND_BYTES))
 
-    def kill(self, place: int) -> None:
-        self._members[place].kill()
+    def kill(self, index: int) -> None:
+        self._members[index].kill()
 
-    def start(self, place: int) -> None:
-        self._members[place].start()
+    def start(self, index: int) -> None:
+        self._members[index].start()
 
-    def signal(self, place: int, which: signal.Signals) -> None:
-        self._members[place].signal(which)
+    def signal(self, index: int, signum: signal.Signals) -> None:
+        self._members[index].signal(signum)
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """`<fault>_median_s` and `_worst_s` of ours, `etcd_...` of etcd's, `kill_of_etcd` their ratio."""
+    """Return the median and worst time per fault for both systems, and the ratio `kill_of_etcd`."""
     return asyncio.run(_measure(QUICK_TIMES if quick else TIMES))
 
 
 def measure_long() -> Mapping[str, float]:
     """Ten minutes with every core busy and a light load."""
-    return asyncio.run(_endure(LONG_S))
+    return asyncio.run(_soak(LONG_S))
 
 
 async def _measure(times: int) -> Mapping[str, float]:
-    spans: dict[str, list[float]] = {}
-    reason = etcd.missing()
+    durations: dict[str, list[float]] = {}
+    reason = etcd.skip_reason()
     if reason:
-        print(f"etcd's figures are left out: {reason}")
-    async with _ours() as ours, _etcd() if not reason else contextlib.nullcontext() as theirs:
+        print(f"skipping etcd: {reason}")
+    async with _lms_cluster() as lms, _etcd() if not reason else contextlib.nullcontext() as baseline:
         for _ in range(times):
             for fault in FAULTS:
-                spans.setdefault(fault, []).append(await ours.suffer(fault))
-                if theirs is not None and fault != "handover":
-                    spans.setdefault(f"etcd_{fault}", []).append(await theirs.failover(fault))
-    figures = _figures(spans)
+                durations.setdefault(fault, []).append(await lms.inject(fault))
+                if baseline is not None and fault != "handover":
+                    durations.setdefault(f"etcd_{fault}", []).append(await baseline.failover(fault))
+    results = _summarize(durations)
     if not reason:
-        figures["kill_of_etcd"] = figures["kill_median_s"] / figures["etcd_kill_median_s"]
-    return figures
+        results["kill_of_etcd"] = results["kill_median_s"] / results["etcd_kill_median_s"]
+    return results
 
 
-def _figures(spans: Mapping[str, Sequence[float]]) -> dict[str, float]:
-    figures: dict[str, float] = {}
-    for name, values in spans.items():
-        figures |= {f"{name}_median_s": statistics.median(values), f"{name}_worst_s": max(values)}
-    return figures
+def _summarize(durations: Mapping[str, Sequence[float]]) -> dict[str, float]:
+    results: dict[str, float] = {}
+    for name, values in durations.items():
+        results |= {f"{name}_median_s": statistics.median(values), f"{name}_worst_s": max(values)}
+    return results
 
 
-async def _endure(seconds: float) -> Mapping[str, float]:
-    async with _ours() as ours:
-        leader = await ours.leader()
-        machines = ours.lab.machines
+async def _soak(seconds: float) -> Mapping[str, float]:
+    async with _lms_cluster() as lms:
+        leader = await lms.leader()
+        machines = lms.lab.machines
         term = (await machines[leader].status()).term
         slowest = 0.0
         with _busy_cores():
-            give_up = time.monotonic() + seconds
-            while time.monotonic() < give_up:
-                began = time.monotonic()
-                await ours.write(leader)
-                slowest = max(slowest, time.monotonic() - began)
+            deadline = time.monotonic() + seconds
+            while time.monotonic() < deadline:
+                started_at = time.monotonic()
+                await lms.write(leader)
+                slowest = max(slowest, time.monotonic() - started_at)
                 await asyncio.sleep(0.2)
-            ended = (await machines[leader].status(timeout_s=GIVE_UP_S)).term
+            ended = (await machines[leader].status(timeout_s=TIMEOUT_S)).term
     return {"minutes": seconds / 60, "false_elections": ended - term, "slowest_write_s": slowest}
 
 
@@ -281,16 +285,16 @@ def _burn() -> None:
 
 
 @contextlib.asynccontextmanager
-async def _ours() -> AsyncIterator[Ours]:
-    if not namespaces_work():
+async def _lms_cluster() -> AsyncIterator[LmsCluster]:
+    if not can_use_namespaces():
         raise RuntimeError("this benchmark needs root, ip, iptables and tc, to cut links")
-    network = Namespaces(COUNT)
+    network = NamespaceNetwork(COUNT)
     try:
         with tempfile.TemporaryDirectory(prefix="lms-bench-") as folder:
             lab = Lab(Path(folder), network, "ABC", [(PORT, FILES_PORT)] * COUNT, disks=False)
             try:
-                room = await lab.open(students=1)
-                yield Ours(lab, room.admin, network)
+                classroom = await lab.open(students=1)
+                yield LmsCluster(lab, classroom.admin, network)
             finally:
                 lab.close()
     finally:
@@ -299,10 +303,10 @@ async def _ours() -> AsyncIterator[Ours]:
 
 @contextlib.asynccontextmanager
 async def _etcd() -> AsyncIterator[Etcd]:
-    network = Namespaces(COUNT)
+    network = NamespaceNetwork(COUNT)
     try:
         with tempfile.TemporaryDirectory(prefix="etcd-bench-") as folder:
-            members = [etcd.Member(Path(folder, str(each)), network, each, COUNT) for each in range(COUNT)]
+            members = [etcd.Member(Path(folder, str(index)), network, index, COUNT) for index in range(COUNT)]
             try:
                 for member in members:
                     member.start()
@@ -315,40 +319,40 @@ async def _etcd() -> AsyncIterator[Etcd]:
 
 
 @contextlib.asynccontextmanager
-async def _load(system: System, places: Sequence[int]) -> AsyncIterator[list[tuple[float, float]]]:
-    """New writes all the time; gives the list of (began, ended) of those that were accepted."""
+async def _load(system: System, indexes: Sequence[int]) -> AsyncIterator[list[tuple[float, float]]]:
+    """Generate writes continuously, and yield a growing list of accepted writes' (start, end) times."""
     acknowledged: list[tuple[float, float]] = []
     writes: set[asyncio.Task[None]] = set()
 
-    async def one(place: int) -> None:
-        began = time.monotonic()
-        if await system.write(place):
-            acknowledged.append((began, time.monotonic()))
+    async def timed_write(index: int) -> None:
+        started_at = time.monotonic()
+        if await system.write(index):
+            acknowledged.append((started_at, time.monotonic()))
 
-    async def feed() -> None:
+    async def generate() -> None:
         while True:
-            for place in places:
-                task = asyncio.create_task(one(place))
+            for index in indexes:
+                task = asyncio.create_task(timed_write(index))
                 writes.add(task)
                 task.add_done_callback(writes.discard)
-            await asyncio.sleep(EACH_S)
+            await asyncio.sleep(WRITE_INTERVAL_S)
 
-    feeding = asyncio.create_task(feed())
+    generator = asyncio.create_task(generate())
     try:
         yield acknowledged
     finally:
-        feeding.cancel()
+        generator.cancel()
         for task in [*writes]:
             task.cancel()
-        await asyncio.gather(feeding, *writes, return_exceptions=True)
+        await asyncio.gather(generator, *writes, return_exceptions=True)
 
 
-async def _first(acknowledged: Sequence[tuple[float, float]], since: float) -> float:
-    """Seconds from `since` to the first acknowledgement of a write handed in after it."""
-    give_up = time.monotonic() + GIVE_UP_S
-    while time.monotonic() < give_up:
-        ended = [ended for began, ended in acknowledged if began >= since]
+async def _time_to_first_ack(acknowledged: Sequence[tuple[float, float]], since: float) -> float:
+    """Return the seconds from `since` to the first acknowledgement of a write started after it."""
+    deadline = time.monotonic() + TIMEOUT_S
+    while time.monotonic() < deadline:
+        ended = [ended for started_at, ended in acknowledged if started_at >= since]
         if ended:
             return min(ended) - since
-        await asyncio.sleep(OUTCOME_S)
-    raise RuntimeError("nobody took over")
+        await asyncio.sleep(POLL_INTERVAL_S)
+    raise RuntimeError("no new leader accepted a write")

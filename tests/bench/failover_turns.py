@@ -1,6 +1,6 @@
-"""`failover` in turns, for `--against`: the builds suffer each fault one after the other, without etcd.
+"""Step-by-step `failover` without etcd, so that `--against` can interleave two builds.
 
-Each line that comes in asks for a turn, whose figures go out as a line of JSON.
+Each line on stdin runs one step, whose results are printed as a line of JSON.
 """
 
 import asyncio
@@ -13,18 +13,18 @@ from tests.bench import failover
 
 
 def turns(quick: bool) -> Iterator[dict[str, float]]:
-    """The figures of each turn; only the last has any, which are of all."""
-    spans: dict[str, list[float]] = {fault: [] for fault in failover.FAULTS}
+    """Yield empty results for each fault, then the summary of all of them."""
+    durations: dict[str, list[float]] = {fault: [] for fault in failover.FAULTS}
     with asyncio.Runner() as runner:
         stack = AsyncExitStack()
         try:
-            ours = runner.run(stack.enter_async_context(failover._ours()))
+            lms = runner.run(stack.enter_async_context(failover._lms_cluster()))
             for fault in failover.FAULTS * (failover.QUICK_TIMES if quick else failover.TIMES):
                 yield {}
-                spans[fault].append(runner.run(ours.suffer(fault)))
+                durations[fault].append(runner.run(lms.inject(fault)))
         finally:
             runner.run(stack.aclose())
-    yield failover._figures(spans)
+    yield failover._summarize(durations)
 
 
 if __name__ == "__main__":

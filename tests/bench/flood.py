@@ -13,14 +13,14 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from lms_desktop.node.membership.joining import Pass
-from lms_desktop.protocol.peers import Forwarded
-from lms_desktop.school.school import Void
-from lms_desktop.trust.envelope import Envelope, make_payload
+from lms_desktop.node.membership.join import JoinCredentials
+from lms_desktop.protocol.peers import ForwardedCommands
+from lms_desktop.school.lifecycle import Void
+from lms_desktop.trust.envelope import Envelope, encode_payload
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from tests.bench.writes import measure_writes
-from tests.node.newcomer import guest_pass, newcomer
-from tests.node.processes import lab
+from tests.node.joined_peer import guest_credentials, joined_peer
+from tests.node.processes import process_cluster
 
 BATCH = 500
 DISTINCT_BATCHES = 120
@@ -39,31 +39,33 @@ def measure(quick: bool) -> Mapping[str, float]:
 def _run(rate: int, seconds: int, *, forged: bool) -> Mapping[str, float]:
     with (
         tempfile.TemporaryDirectory(prefix="lms-bench-") as folder,
-        lab(Path(folder), "ABC") as school,
+        process_cluster(Path(folder), "ABC") as school,
         ThreadPoolExecutor(1) as thread,
     ):
         key, body = SigningKey.generate() if forged else school.keys.signing, Void().body()
 
         def command() -> bytes:
-            return make_payload(
+            return encode_payload(
                 Envelope(1, random_bytes(16), 0, Void.KIND, body).sign(school.cluster_id, key).raw
             )
 
-        batches = [Forwarded(tuple(command() for _ in range(BATCH))) for _ in range(DISTINCT_BATCHES)]
+        batches = [ForwardedCommands(tuple(command() for _ in range(BATCH))) for _ in range(DISTINCT_BATCHES)]
         leader = school.leader()
         flooding = thread.submit(
-            asyncio.run, _flood(guest_pass(school), leader.number or 0, batches, rate, seconds)
+            asyncio.run, _flood(guest_credentials(school), leader.number or 0, batches, rate, seconds)
         )
         figures = measure_writes(school, flooding.done)
         return {"sent": flooding.result(), "named": int(NAME in leader.alarm), **figures}
 
 
-async def _flood(entry: Pass, leader: int, batches: Sequence[Forwarded], rate: int, seconds: int) -> int:
+async def _flood(
+    entry: JoinCredentials, leader: int, batches: Sequence[ForwardedCommands], rate: int, seconds: int
+) -> int:
     sent = 0
-    async with newcomer(entry, NAME) as station:
+    async with joined_peer(entry, NAME) as station:
         started = time.monotonic()
         for number in range(rate * seconds // BATCH):
-            station.links.set_peers(station.links.peers)  # dials again if it was refused
-            sent += BATCH * station.links.send(leader, batches[number % len(batches)])
+            station.transport.set_peers(station.transport.peers)  # Reconnects after a rejection.
+            sent += BATCH * station.transport.send(leader, batches[number % len(batches)])
             await asyncio.sleep(started + (number + 1) * BATCH / rate - time.monotonic())
     return sent

@@ -1,8 +1,8 @@
-"""How soon the frozen program is there: from the start of its process to its painted sign-in.
+"""Startup time of the frozen program, from process start to the painted sign-in page.
 
-The app speaks to its node as soon as the sign-in is painted, and not before. So a socket that stands for the
-node tells the moment from outside, without anything of the bench in the program. `first_start_s` is the first
-one after the build, `sign_in_s` the median of several, `version_s` that of `lms-desktop --version`.
+The app connects to its node just after painting that page, so a stub socket can time it without
+instrumentation. `first_start_s` is the first start after the build, `sign_in_s` the median of several, and
+`version_s` the median for `lms-desktop --version`.
 """
 
 from __future__ import annotations
@@ -25,13 +25,13 @@ BUILD = Path(__file__).resolve().parents[2] / "packaging" / "build.py"
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """Build the program where it is not built yet, and start it several times."""
+    """Build the program if necessary, and start it several times."""
     built = subprocess.run([sys.executable, BUILD, "frozen"], check=True, stdout=subprocess.PIPE, text=True)
     program = Path(built.stdout.splitlines()[-1]) / "lms-desktop"
     starts = STARTS_QUICK if quick else STARTS
-    first = _to_sign_in(program)
-    sign_in = [_to_sign_in(program) for _ in range(starts)]
-    version = [_to_end(program) for _ in range(starts)]
+    first = _time_sign_in(program)
+    sign_in = [_time_sign_in(program) for _ in range(starts)]
+    version = [_time_version(program) for _ in range(starts)]
     return {
         "first_start_s": first,
         "sign_in_s": statistics.median(sign_in),
@@ -39,19 +39,19 @@ def measure(quick: bool) -> Mapping[str, float]:
     }
 
 
-def _to_sign_in(program: Path) -> float:
-    with tempfile.TemporaryDirectory() as folder:  # a new one each time: one left by a kill has news to tell
-        return _to_sign_in_there(program, Path(folder))
+def _time_sign_in(program: Path) -> float:
+    with tempfile.TemporaryDirectory() as folder:  # Fresh each time, to avoid a crash notice.
+        return _time_sign_in_at(program, Path(folder))
 
 
-def _to_sign_in_there(program: Path, folder: Path) -> float:
+def _time_sign_in_at(program: Path, folder: Path) -> float:
     environment = {
         **os.environ,
         "QT_QPA_PLATFORM": os.environ.get("QT_QPA_PLATFORM", "offscreen"),
         "LMS_DESKTOP_USER_DATA": str(folder / "user"),
     }
     data = folder / "machine"
-    with attached(data) as node:
+    with stub_node(data) as node:
         started = time.perf_counter()
         with subprocess.Popen([program, "--data", data, "--attach"], env=environment) as app:
             try:
@@ -62,10 +62,10 @@ def _to_sign_in_there(program: Path, folder: Path) -> float:
 
 
 @contextmanager
-def attached(data: Path) -> Iterator[socket.socket]:
-    """A machine's data folder, and the socket that stands for its node."""
+def stub_node(data: Path) -> Iterator[socket.socket]:
+    """Create a data folder and yield the socket that stands in for its node."""
     data.mkdir()
-    (data / "ledger.db").touch()  # a machine of a school asks for the sign-in
+    (data / "ledger.db").touch()  # Makes the app show the sign-in page.
     with socket.create_server(("127.0.0.1", 0)) as node:
         node.settimeout(DEADLINE_S)
         link = {
@@ -78,7 +78,7 @@ def attached(data: Path) -> Iterator[socket.socket]:
         yield node
 
 
-def _to_end(program: Path) -> float:
+def _time_version(program: Path) -> float:
     started = time.perf_counter()
     subprocess.run([program, "--version"], check=True, stdout=subprocess.DEVNULL)
     return time.perf_counter() - started

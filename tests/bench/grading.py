@@ -1,7 +1,7 @@
-"""The grading room's next submission, once it was fetched ahead: from the key to its file on the screen.
+"""Time from a key press to the next prefetched submission appearing on the grading page.
 
-A real window (drawn off the screen), a real node, and files of every kind in turn. One counts as shown when
-its place looks as it does at last.
+Uses a real offscreen window, a real node and each file type in turn. A file counts as shown once the viewer's
+pixels stop changing.
 """
 
 import asyncio
@@ -26,31 +26,30 @@ from PySide6.QtTest import QTest
 from reportlab.lib.utils import ImageReader
 from reportlab.pdfgen.canvas import Canvas
 
-from lms_desktop.client.grading.grading import StudentRow
+from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.demo.school import INSTRUCTOR
-from lms_desktop.views.frame.loop import Loop
-from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.screen.intervals import Intervals
-from lms_desktop.views.screen.page import Place
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.event_loop import QtEventLoop
+from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.theme import make_application, theme
-from tests.bench.bulk import pupils
-from tests.e2e.lab import Classroom, classroom, hand_in
-from tests.views.barrier import rendered, shown_when
-from tests.views.school import open_window, page_of, person
+from tests.bench.bulk import enrol_students
+from tests.e2e.lab import Classroom, submit_file, temporary_classroom
+from tests.views.barrier import wait_for_render, wait_until_shown
+from tests.views.school import current_page, get_demo_person, open_window
 
 STUDENTS, QUICK = 200, 20
 TIMES = 5  # of each kind
 PIXELS = 577  # on a side, of noise: 1 MB
-STILL_S = 0.4
+STABLE_S = 0.4
 KINDS = ("pdf", "png", "py", "csv", "ipynb", "zip", "sb3")
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """`next_ms`, `next_worst_ms`: from J to the file, fetched ahead; each kind's median; `cold_ms`: a jump
-    to other work."""
+    """Return prefetched latencies (`next_ms`, `next_worst_ms`, per type) and the uncached `cold_ms`."""
     application = make_application()
     theme.apply("light")
-    loop = Loop(application)
+    loop = QtEventLoop(application)
     asyncio.set_event_loop(loop)
     with tempfile.TemporaryDirectory(prefix="lms-bench-") as folder, loop:
         figures: Mapping[str, float] = loop.run_until_complete(
@@ -60,78 +59,80 @@ def measure(quick: bool) -> Mapping[str, float]:
 
 
 async def _measure(folder: Path, count: int) -> dict[str, float]:
-    async with classroom(folder, ("A",)) as room:
-        for number, student in enumerate(await pupils(room, count)):
-            await hand_in(student, room.assignment, _work(folder, number))
-        window = open_window(room.school, "A", intervals=Intervals())
+    async with temporary_classroom(folder, ("A",)) as classroom:
+        for number, student in enumerate(await enrol_students(classroom, count)):
+            await submit_file(student, classroom.assignment, _sample_file(folder, number))
+        window = open_window(classroom.school, "A", intervals=Intervals())
         try:
-            return await _grade(room, window, count)
+            return await _grade(classroom, window, count)
         finally:
-            await window.finish()
+            await window.shutdown()
             window.close()
 
 
-async def _grade(room: Classroom, window: AppWindow, count: int) -> dict[str, float]:
+async def _grade(classroom: Classroom, window: AppWindow, count: int) -> dict[str, float]:
     view = window.sign_in_view
-    await shown_when(lambda: view.isVisible() and not window.tasks.running)
-    view.login.setText(INSTRUCTOR.login)
-    view.passphrase.setText(person(room.school, INSTRUCTOR.login).passphrase)
-    view.enter.click()
-    await rendered(window)
+    await wait_until_shown(lambda: view.isVisible() and not window.tasks.running)
+    view.username.setText(INSTRUCTOR.username)
+    view.passphrase.setText(get_demo_person(classroom.school, INSTRUCTOR.username).passphrase)
+    view.sign_in_button.click()
+    await wait_for_render(window)
     assert window.shell is not None
-    window.shell.go(Place("grading", room.assignment))
-    await rendered(window)
+    window.shell.navigate(Route("grading", classroom.assignment))
+    await wait_for_render(window)
     window.activateWindow()
-    await shown_when(window.isActiveWindow)
-    page: Any = page_of(window)
-    rows = [row for row in page.list.rows.rows if row.counting is not None]
-    taken: dict[str, list[float]] = {kind: [] for kind in KINDS}
+    await wait_until_shown(window.isActiveWindow)
+    page: Any = current_page(window)
+    rows = [row for row in page.list.rows.rows if row.current_version is not None]
+    latencies: dict[str, list[float]] = {kind: [] for kind in KINDS}
     page.list.select(rows[0].student)
-    await _shown(page, rows[0], 0)
+    await _time_until_shown(page, rows[0], 0)
     for row in rows[1 : min(count - 6, TIMES * len(KINDS) + 1)]:
-        await _fetched(page, row)
+        await _wait_for_prefetch(page, row)
         page.list.setFocus()
-        began = time.perf_counter()
+        started_at = time.perf_counter()
         QTest.keyClick(page.list, Qt.Key.Key_J)
-        taken[_kind(row)].append(await _shown(page, row, began))
+        latencies[_kind(row)].append(await _time_until_shown(page, row, started_at))
     last = rows[-1]
-    assert page._works.ready(last.counting) is None
-    began = time.perf_counter()
+    assert page._cache.peek(last.current_version) is None
+    started_at = time.perf_counter()
     page.list.select(last.student)
-    cold = await _shown(page, last, began)
-    every = [each for kind in taken.values() for each in kind]
+    cold = await _time_until_shown(page, last, started_at)
+    all_latencies = [sample for kind in latencies.values() for sample in kind]
     return {
         "submissions": count,
-        "next_ms": round(statistics.median(every), 1),
-        "next_worst_ms": round(max(every), 1),
+        "next_ms": round(statistics.median(all_latencies), 1),
+        "next_worst_ms": round(max(all_latencies), 1),
         "cold_ms": round(cold, 1),
-        **{f"{kind}_ms": round(statistics.median(each), 1) for kind, each in taken.items()},
+        **{f"{kind}_ms": round(statistics.median(sample), 1) for kind, sample in latencies.items()},
     }
 
 
-async def _fetched(page: Any, row: StudentRow) -> None:
+async def _wait_for_prefetch(page: Any, row: GradingRow) -> None:
     """Wait until a student's work is in memory."""
-    await shown_when(lambda: row.counting is not None and page._works.ready(row.counting) is not None)
+    await wait_until_shown(
+        lambda: row.current_version is not None and page._cache.peek(row.current_version) is not None
+    )
 
 
-def _kind(row: StudentRow) -> str:
-    return KINDS[int(row.login.removeprefix("pupil")) % len(KINDS)]
+def _kind(row: GradingRow) -> str:
+    return KINDS[int(row.username.removeprefix("student")) % len(KINDS)]
 
 
-async def _shown(page: Any, row: StudentRow, began: float) -> float:
-    """Wait until this student's file is there and nothing changes any more; ms from `began` to that."""
+async def _time_until_shown(page: Any, row: GradingRow, started_at: float) -> float:
+    """Return the milliseconds from `started_at` until the student's file is fully drawn."""
     changed, before = time.perf_counter(), QImage()
-    while time.perf_counter() - changed < STILL_S:
-        picture = page.file.grab().toImage()
+    while time.perf_counter() - changed < STABLE_S:
+        image = page.file.grab().toImage()
         now = time.perf_counter()
-        if picture != before or f"({row.login})" not in str(page.file.copy):
-            changed, before = now, picture
+        if image != before or f"({row.username})" not in str(page.file.export_name):
+            changed, before = now, image
         await asyncio.sleep(0.002)
-    return (changed - began) * 1000
+    return (changed - started_at) * 1000
 
 
-def _work(folder: Path, number: int) -> Path:
-    """A file of the kind whose turn it is, unlike any other; pictures and pages have 1 MB."""
+def _sample_file(folder: Path, number: int) -> Path:
+    """Write a unique file, cycling through the types. Images and PDFs are about 1 MB."""
     kind = KINDS[number % len(KINDS)]
     path = folder / f"work.{kind}"
     lines = [f"value_{line} = {number} * {line}  # what comes of it" for line in range(2_000)]

@@ -11,12 +11,12 @@ from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from lms_desktop.node.membership.joining import Pass
-from lms_desktop.protocol.peers import Forwarded
+from lms_desktop.node.membership.join import JoinCredentials
+from lms_desktop.protocol.peers import ForwardedCommands
 from lms_desktop.school.machines import MachineRow
 from tests.bench.writes import measure_writes
-from tests.node.newcomer import guest_pass, newcomer
-from tests.node.processes import lab
+from tests.node.joined_peer import guest_credentials, joined_peer
+from tests.node.processes import process_cluster
 
 INTERVAL_S = 0.5
 
@@ -25,10 +25,10 @@ def measure(quick: bool) -> Mapping[str, float]:
     reboots = 10 if quick else 30
     with (
         tempfile.TemporaryDirectory(prefix="lms-bench-") as folder,
-        lab(Path(folder), "ABC") as school,
+        process_cluster(Path(folder), "ABC") as school,
         ThreadPoolExecutor(1) as thread,
     ):
-        entry, quiet_until = guest_pass(school), time.monotonic() + reboots * INTERVAL_S
+        entry, quiet_until = guest_credentials(school), time.monotonic() + reboots * INTERVAL_S
         quiet = measure_writes(school, lambda: time.monotonic() > quiet_until)
         rebooting = thread.submit(asyncio.run, _reboot(entry, reboots))
         figures = measure_writes(school, rebooting.done)
@@ -41,12 +41,12 @@ def measure(quick: bool) -> Mapping[str, float]:
         }
 
 
-async def _reboot(entry: Pass, reboots: int) -> float:
+async def _reboot(entry: JoinCredentials, reboots: int) -> float:
     started = time.monotonic()
     for boot in range(reboots + 1):
-        async with newcomer(entry, "guest") as guest:
+        async with joined_peer(entry, "guest") as guest:
             while time.monotonic() < started + min(boot + 1, reboots) * INTERVAL_S:
-                for machine in guest.links.peers:
-                    guest.links.send(machine, Forwarded(()))
+                for machine in guest.transport.peers:
+                    guest.transport.send(machine, ForwardedCommands(()))
                 await asyncio.sleep(0.05)
     return time.monotonic() - started

@@ -1,8 +1,8 @@
-"""Three real node processes with a school, which nobody uses: what they cost a computer that is on all day.
+"""Resource use of an idle three-node cluster.
 
-`follower_core_percent` and `leader_core_percent`: CPU time over a minute in percent of a core, of the dearer
-of the two followers; `follower_wakes_per_s`: how often its main thread is woken; `follower_rss_mb`: its
-resident memory.
+`follower_core_percent` and `leader_core_percent` are CPU use over a minute, as a percentage of one core.
+`follower_wakes_per_s` counts main thread wakeups, and `follower_rss_mb` is resident memory. Follower results
+are the higher of the two.
 """
 
 import tempfile
@@ -12,19 +12,22 @@ from pathlib import Path
 
 import psutil
 
-from tests.node.processes import Process, lab
+from tests.node.processes import NodeProcess, process_cluster
 
 SETTLE_S, SPAN_S = 10.0, 60.0
 QUICK_SETTLE_S, QUICK_SPAN_S = 3.0, 15.0
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """All figures; `quick` looks for a quarter of a minute."""
+    """Measure for a minute, or for 15 seconds if `quick`."""
     settle, span = (QUICK_SETTLE_S, QUICK_SPAN_S) if quick else (SETTLE_S, SPAN_S)
-    with tempfile.TemporaryDirectory(prefix="lms-bench-") as folder, lab(Path(folder), "ABC") as school:
-        school.agree()
+    with (
+        tempfile.TemporaryDirectory(prefix="lms-bench-") as folder,
+        process_cluster(Path(folder), "ABC") as school,
+    ):
+        school.wait_for_convergence()
         leader = school.leader()
-        time.sleep(settle)  # joining ends: files, addresses, connections
+        time.sleep(settle)  # Let the activity after joining die down.
         before = {machine.name: _used(machine) for machine in school.machines}
         started = time.monotonic()
         time.sleep(span)
@@ -36,21 +39,21 @@ def measure(quick: bool) -> Mapping[str, float]:
             for machine in school.machines
         }
         followers = [machine for machine in school.machines if machine is not leader]
-        cores, wakes = zip(*(spent[each.name] for each in followers), strict=True)
+        cores, wakes = zip(*(spent[follower.name] for follower in followers), strict=True)
         return {
             "follower_core_percent": max(cores) / elapsed * 100,
             "follower_wakes_per_s": max(wakes) / elapsed,
             "leader_core_percent": spent[leader.name][0] / elapsed * 100,
-            "follower_rss_mb": max(_process(each).memory_info().rss for each in followers) / 1e6,
+            "follower_rss_mb": max(_process(follower).memory_info().rss for follower in followers) / 1e6,
         }
 
 
-def _process(machine: Process) -> psutil.Process:
+def _process(machine: NodeProcess) -> psutil.Process:
     return psutil.Process(machine.process.pid)
 
 
-def _used(machine: Process) -> tuple[float, float]:
-    """CPU seconds of all threads, and how often the main one gave its core up to wait for what wakes it."""
+def _used(machine: NodeProcess) -> tuple[float, float]:
+    """Return the process's CPU seconds and its main thread's voluntary context switches."""
     process = _process(machine)
     times = process.cpu_times()
     return times.user + times.system, float(process.num_ctx_switches().voluntary)

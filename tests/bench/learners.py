@@ -1,8 +1,8 @@
-"""What 200 machines without a vote cost the leader, and all three voters together, at 50 commits a second.
+"""The cost of 200 learners to the leader and to all three voters, at 50 commits per second.
 
-Three real nodes vote. The 200 are simulated by one helper process (`learners_peers`), which speaks the real
-protocol over CURVE: connections to all voters, gossip, and the feed as far as it concerns the voters (8
-machines at each that does not lead; who else asks is sent on to machines that are fed).
+The voters are real nodes. One helper process simulates the learners with the real protocol over CURVE:
+connections to all voters, gossip, and the voters' share of learner replication. Each follower serves eight
+learners and redirects the rest.
 """
 
 import json
@@ -17,17 +17,17 @@ from pathlib import Path
 
 import psutil
 
-from lms_desktop.demo.seats import free_ports, give_back
-from lms_desktop.protocol.local import GetDecision, ListMachines, Submit
+from lms_desktop.demo.nodes import release_ports, reserve_ports
+from lms_desktop.protocol.local import GetCommandResult, ListMachines, Submit
 from lms_desktop.school import machines
-from lms_desktop.school.machines import MachineFacts, MachineJoin, TokenAdd, TokenRow
+from lms_desktop.school.machines import MachineJoin, MachineRegistration, TokenAdd, TokenRow
 from lms_desktop.school.people import PersonAdd, Role
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.keyring import token_keys
+from lms_desktop.trust.keyring import derive_join_keys
 from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes
 from tests.bench.processes import ROOT
-from tests.node.processes import Lab, Process, lab, until
+from tests.node.processes import NodeProcess, ProcessCluster, process_cluster, until
 
 LEARNERS = 200
 RATE = 50
@@ -47,7 +47,7 @@ class Voter:
 
 @dataclass(frozen=True, slots=True)
 class Learner:
-    """A machine that is played: its secret CURVE key and its incarnation, in hex, and where it listens."""
+    """A simulated learner: its secret CURVE key and incarnation in hex, and its ports."""
 
     machine: int
     curve: str
@@ -57,8 +57,8 @@ class Learner:
 
 
 @dataclass(frozen=True, slots=True)
-class Burden:
-    """Of a commit, in ms: processor time of the leader and of all voters, and the median latency."""
+class CommitCost:
+    """Milliseconds per commit: the leader's CPU time, all voters' CPU time, and the median latency."""
 
     leader_cpu: float
     voters_cpu: float
@@ -66,101 +66,105 @@ class Burden:
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """The burden of a commit without and with 200 learners, and how many times as much that is."""
+    """Return the cost per commit with and without 200 learners, and the ratios."""
     seconds = 8.0 if quick else 30.0
-    with tempfile.TemporaryDirectory(prefix="lms-bench-") as folder, lab(Path(folder), "ABC") as school:
+    with (
+        tempfile.TemporaryDirectory(prefix="lms-bench-") as folder,
+        process_cluster(Path(folder), "ABC") as school,
+    ):
         _load(school, 3.0)
-        alone = _load(school, seconds)
-        with Peers(school, school.leader(), LEARNERS) as peers:
-            until(peers.fed)  # on a busy machine they may get no time to ask for it
+        baseline = _load(school, seconds)
+        with SimulatedLearners(school, school.leader(), LEARNERS) as peers:
+            until(peers.subscriber_count)  # They can be slow to subscribe on a busy machine.
             time.sleep(SETTLE_S)
-            beside = _load(school, seconds)
-            fed = peers.fed()
+            with_learners = _load(school, seconds)
+            subscribed = peers.subscriber_count()
     return {
-        "leader_cpu_ms_per_commit_0": round(alone.leader_cpu, 3),
-        "leader_cpu_ms_per_commit_200": round(beside.leader_cpu, 3),
-        "leader_cpu_ratio": round(beside.leader_cpu / alone.leader_cpu, 3),
-        "voters_cpu_ms_per_commit_0": round(alone.voters_cpu, 3),
-        "voters_cpu_ms_per_commit_200": round(beside.voters_cpu, 3),
-        "voters_cpu_ratio": round(beside.voters_cpu / alone.voters_cpu, 3),
-        "commit_p50_ms_0": round(alone.p50, 3),
-        "commit_p50_ms_200": round(beside.p50, 3),
-        "commit_latency_ratio": round(beside.p50 / alone.p50, 3),
-        "fed_by_voters": fed,
+        "leader_cpu_ms_per_commit_0": round(baseline.leader_cpu, 3),
+        "leader_cpu_ms_per_commit_200": round(with_learners.leader_cpu, 3),
+        "leader_cpu_ratio": round(with_learners.leader_cpu / baseline.leader_cpu, 3),
+        "voters_cpu_ms_per_commit_0": round(baseline.voters_cpu, 3),
+        "voters_cpu_ms_per_commit_200": round(with_learners.voters_cpu, 3),
+        "voters_cpu_ratio": round(with_learners.voters_cpu / baseline.voters_cpu, 3),
+        "commit_p50_ms_0": round(baseline.p50, 3),
+        "commit_p50_ms_200": round(with_learners.p50, 3),
+        "commit_latency_ratio": round(with_learners.p50 / baseline.p50, 3),
+        "fed_by_voters": subscribed,
     }
 
 
-def _load(school: Lab, seconds: float) -> Burden:
-    """50 commands a second for so long. Begun again where the leader changed: on a busy machine it does."""
+def _load(school: ProcessCluster, seconds: float) -> CommitCost:
+    """Apply the load, retrying if the leader changes, as it can on a busy machine."""
     for _ in range(ATTEMPTS):
         leader = school.leader()
-        figures = _burden(school, leader, seconds)
+        figures = _commit_cost(school, leader, seconds)
         if leader.role == "leader":
             return figures
-    raise RuntimeError("no leader stays in office on this machine: measure when it is less busy")
+    raise RuntimeError("the leader keeps changing; measure when this machine is less busy")
 
 
-def _burden(school: Lab, leader: Process, seconds: float) -> Burden:
-    lane, late = random_bytes(16), []
+def _commit_cost(school: ProcessCluster, leader: NodeProcess, seconds: float) -> CommitCost:
+    client_session, latencies = random_bytes(16), []
     total = int(seconds * RATE)
     before = _cpu_ms(leader), sum(map(_cpu_ms, school.machines))
-    began = time.perf_counter()
+    started_at = time.perf_counter()
     for seq in range(total):
-        due = began + seq / RATE
+        due = started_at + seq / RATE
         while (left := due - time.perf_counter()) > 0:
             time.sleep(left)
-        login = random_bytes(6).hex()
-        command = PersonAdd(login, login, Role.STUDENT, SigningKey.generate().public)
-        raw = _sign(school, 1, school.keys.signing, lane, seq, command).raw
-        asked = time.perf_counter()
+        username = random_bytes(6).hex()
+        command = PersonAdd(username, username, Role.STUDENT, SigningKey.generate().public)
+        raw = _sign(school, 1, school.keys.signing, client_session, seq, command).raw
+        sent_at = time.perf_counter()
         leader.call(Submit(raw, None, ""))
-        while leader.call(GetDecision(1, lane, seq)) is None:
+        while leader.call(GetCommandResult(1, client_session, seq)) is None:
             time.sleep(0.0005)
-        late.append(time.perf_counter() - asked)
+        latencies.append(time.perf_counter() - sent_at)
     after = _cpu_ms(leader), sum(map(_cpu_ms, school.machines))
     leaders, voters = ((then - now) / total for now, then in zip(before, after, strict=True))
-    return Burden(leaders, voters, statistics.median(late) * 1000)
+    return CommitCost(leaders, voters, statistics.median(latencies) * 1000)
 
 
-def _cpu_ms(node: Process) -> float:
-    """Processor time that a node has taken."""
+def _cpu_ms(node: NodeProcess) -> float:
+    """Return a node's total CPU time."""
     times = psutil.Process(node.process.pid).cpu_times()
     return (times.user + times.system) * 1000
 
 
-def _sign(school: Lab, author: int, key: SigningKey, lane: bytes, seq: int, command: Command) -> Envelope:
-    return Envelope(author, lane, seq, command.KIND, command.body()).sign(school.cluster_id, key)
+def _sign(
+    school: ProcessCluster, author: int, key: SigningKey, client_session: bytes, seq: int, command: Command
+) -> Envelope:
+    return Envelope(author, client_session, seq, command.KIND, command.body()).sign(school.cluster_id, key)
 
 
-class Peers:
-    """So many machines without a vote, enrolled in the school, with their `numbers`. In a `with` they are on,
-    in one helper process; `start` and `stop` switch them."""
+class SimulatedLearners:
+    """Enrolled learners that run in one helper process, inside `with` or between `start` and `stop`."""
 
-    def __init__(self, school: Lab, leader: Process, count: int) -> None:
+    def __init__(self, school: ProcessCluster, leader: NodeProcess, count: int) -> None:
         seen = leader.call(ListMachines()).machines
-        keepers = {each.name: each.machine for each in seen if each.keeper}
+        storage_nodes = {entry.name: entry.machine for entry in seen if entry.storage_node}
         self._school = school.cluster_id
         self._voters = [
-            Voter(keepers[each.name], _curve(each).public.hex(), each.port, each.files_port)
-            for each in school.machines
-            if each.name in keepers
+            Voter(storage_nodes[entry.name], _curve(entry).public.hex(), entry.port, entry.files_port)
+            for entry in school.machines
+            if entry.name in storage_nodes
         ]
-        self._ports = free_ports(2 * count)
+        self._ports = reserve_ports(2 * count)
         self._learners = _enrol(school, leader, self._ports)
-        self.numbers = [each.machine for each in self._learners]
+        self.numbers = [entry.machine for entry in self._learners]
         self._boot = 0
         self._process: subprocess.Popen[str] | None = None
 
-    def __enter__(self) -> "Peers":
+    def __enter__(self) -> "SimulatedLearners":
         self.start()
         return self
 
     def __exit__(self, *_: object) -> None:
         self.stop()
-        give_back(*self._ports)
+        release_ports(*self._ports)
 
-    def start(self, remembered: bytes = b"") -> None:
-        """Switch them on. `remembered`: the announcement that they heard last, before they were off."""
+    def start(self, announcement: bytes = b"") -> None:
+        """Start the learners. `announcement` is the last commit announcement that they saw before."""
         self._boot += 1
         self._process = subprocess.Popen(
             [sys.executable, "-m", "tests.bench.learners_peers"],
@@ -169,18 +173,18 @@ class Peers:
             cwd=ROOT,
             text=True,
         )
-        self._say(
+        self._send(
             {
                 "school": self._school.hex(),
                 "boot": self._boot,
-                "remembered": remembered.hex(),
-                "voters": [asdict(each) for each in self._voters],
-                "learners": [asdict(each) for each in self._learners],
+                "remembered": announcement.hex(),
+                "voters": [asdict(entry) for entry in self._voters],
+                "learners": [asdict(entry) for entry in self._learners],
             }
         )
 
     def stop(self) -> None:
-        """Cut their power."""
+        """Kill the helper process."""
         process, self._process = self._process, None
         if process is None:
             return
@@ -190,46 +194,46 @@ class Peers:
             if stream is not None:
                 stream.close()
 
-    def fed(self) -> float:
-        """How many of them the voters feed."""
-        process = self._say({})
+    def subscriber_count(self) -> float:
+        """Return how many learners replicate directly from voters."""
+        process = self._send({})
         assert process.stdout is not None
         return float(json.loads(process.stdout.readline()))
 
-    def _say(self, order: object) -> "subprocess.Popen[str]":
+    def _send(self, message: object) -> "subprocess.Popen[str]":
         process = self._process
         assert process is not None
         assert process.stdin is not None
-        process.stdin.write(json.dumps(order) + "\n")
+        process.stdin.write(json.dumps(message) + "\n")
         process.stdin.flush()
         return process
 
 
-def _curve(machine: Process) -> CurveKeys:
+def _curve(machine: NodeProcess) -> CurveKeys:
     return CurveKeys(bytes.fromhex(json.loads((machine.data / "machine.key").read_text())["curve"]))
 
 
-def _enrol(school: Lab, leader: Process, ports: Sequence[int]) -> list[Learner]:
-    """Let one machine join for each two ports, all by one token."""
+def _enrol(school: ProcessCluster, leader: NodeProcess, ports: Sequence[int]) -> list[Learner]:
+    """Enrol one machine per pair of ports, all with the same token."""
     token = random_bytes(32)
-    signing, curve = token_keys(token)
+    signing, curve = derive_join_keys(token)
     expires = time.time_ns() // 1_000_000 + 86_400_000
     count = len(ports) // 2
     listed = TokenAdd("bench", signing.public, curve.public, count, expires)
     assert school.write(leader, listed) == 0
     author = max(row.token for row in leader.rows(TokenRow, "tokens"))  # the only one that may still be used
-    lanes, made = list[bytes](), dict[str, Learner]()
-    for number, place in enumerate(zip(ports[::2], ports[1::2], strict=True), start=1):
-        key, own, life = SigningKey.generate(), CurveKeys.generate(), random_bytes(16)
-        made[f"peer{number}"] = Learner(0, own.seed.hex(), life.hex(), *place)
-        facts = MachineFacts(
-            key.public, own.public, f"peer{number}", "127.0.0.1", *place, life, random_bytes(32)
+    client_sessions, learners = list[bytes](), dict[str, Learner]()
+    for number, port_pair in enumerate(zip(ports[::2], ports[1::2], strict=True), start=1):
+        key, own, incarnation = SigningKey.generate(), CurveKeys.generate(), random_bytes(16)
+        learners[f"peer{number}"] = Learner(0, own.seed.hex(), incarnation.hex(), *port_pair)
+        facts = MachineRegistration(
+            key.public, own.public, f"peer{number}", "127.0.0.1", *port_pair, incarnation, random_bytes(32)
         )
         join = MachineJoin(facts, key.sign(machines.join_message(school.cluster_id, author, facts)))
-        lanes.append(random_bytes(16))
-        leader.call(Submit(_sign(school, author, signing, lanes[-1], 0, join).raw, None, ""))
-    for lane in lanes:
-        outcome = until(lambda: leader.call(GetDecision(author, lane, 0)))  # noqa: B023  # awaited at once
-        assert outcome.code == 0, f"the school did not let a machine in: {outcome.code}"
-    numbers = {each.name: each.machine for each in leader.call(ListMachines()).machines}
-    return [replace(each, machine=numbers[name]) for name, each in made.items()]
+        client_sessions.append(random_bytes(16))
+        leader.call(Submit(_sign(school, author, signing, client_sessions[-1], 0, join).raw, None, ""))
+    for client_session in client_sessions:
+        outcome = until(lambda: leader.call(GetCommandResult(author, client_session, 0)))  # noqa: B023  # awaited at once
+        assert outcome.code == 0, f"a join was rejected: {outcome.code}"
+    numbers = {entry.name: entry.machine for entry in leader.call(ListMachines()).machines}
+    return [replace(entry, machine=numbers[name]) for name, entry in learners.items()]

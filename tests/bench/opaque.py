@@ -1,10 +1,10 @@
-"""A state machine that stores what it is given: the benchmark's stand-in for the ledger."""
+"""A minimal state machine that stores raw payloads, for benchmarking consensus without the ledger."""
 
 import sqlite3
 import struct
 from collections.abc import Sequence
 
-from lms_desktop.node.ledger.roster import MachineRecord
+from lms_desktop.node.ledger.members import MachineRecord
 from lms_desktop.protocol.consensus import (
     Configuration,
     Entry,
@@ -12,53 +12,53 @@ from lms_desktop.protocol.consensus import (
     Server,
     decode_configuration,
 )
-from lms_desktop.trust.primitives import hash_, tag
+from lms_desktop.trust.primitives import domain_tag, tagged_hash
 
-_HEAD = tag("bench-head")
-_place = struct.Struct(">QQBq").pack
-
-
-def chain(head: bytes, index: int, term: int, entry_type: int, stamp: int, payload: bytes) -> bytes:
-    """A head over everything in the entry."""
-    return hash_(_HEAD, head, _place(index, term, entry_type, stamp), payload)
+_HEAD = domain_tag("bench-head")
+_pack_header = struct.Struct(">QQBq").pack
 
 
-class Opaque:
-    """One row a command, in the host's transaction. `founders` are the voters from the first entry on."""
+def chain_hash(head: bytes, index: int, term: int, entry_type: int, timestamp: int, payload: bytes) -> bytes:
+    """Return the next hash chain head, covering every field of the entry."""
+    return tagged_hash(_HEAD, head, _pack_header(index, term, entry_type, timestamp), payload)
+
+
+class OpaqueStateMachine:
+    """Inserts one row per command in the host's transaction. `founders` are the initial voters."""
 
     def __init__(self, db: sqlite3.Connection, founders: Sequence[Server]) -> None:
         self._db = db
         self._founders = Configuration.of(founders)
-        self.halted: str | None = None
+        self.halt_reason: str | None = None
         self.outdated = False
-        self.waits_for: int | None = None
-        self.looks_ahead = False
+        self.blocked_index: int | None = None
+        self.is_scanning_for_purge = False
         self.electable: set[int] | None = None
-        """Who may vote; None: everyone."""
+        """The machines that may vote, or None for all."""
         db.execute(
             "CREATE TABLE IF NOT EXISTS opaque (idx INTEGER PRIMARY KEY, payload BLOB NOT NULL) STRICT"
         )
         db.execute("CREATE TABLE IF NOT EXISTS opaque_applied (idx INTEGER NOT NULL) STRICT")
         if db.execute("SELECT count(*) FROM opaque_applied").fetchone() == (0,):
             db.execute("INSERT INTO opaque_applied VALUES (0)")
-        self.applied = self.stamp = 0
+        self.applied = self.timestamp = 0
         self.reload()
 
-    entry_head = staticmethod(chain)
+    entry_head = staticmethod(chain_hash)
 
     def payload_hash(self, entry_type: int, payload: bytes) -> bytes:
-        """None: nothing of this chain goes into segments."""
+        """Return an empty hash, because this log is never compacted into segments."""
         return b""
 
     def prepare(self, entries: Sequence[Entry]) -> None:
-        """Nothing is signed."""
+        """Do nothing, because there are no signatures to verify."""
 
     def apply(self, entries: Sequence[Entry]) -> Sequence[int]:
         self._db.executemany(
             "INSERT INTO opaque VALUES (?, ?)",
             [(entry.index, entry.payload) for entry in entries if entry.type == EntryType.COMMAND],
         )
-        self.applied, self.stamp = entries[-1].index, entries[-1].stamp
+        self.applied, self.timestamp = entries[-1].index, entries[-1].timestamp
         self._db.execute("UPDATE opaque_applied SET idx = ?", (self.applied,))
         return [0] * len(entries)
 
@@ -70,13 +70,13 @@ class Opaque:
             return self._founders
         return decode_configuration(entry.payload)[0]
 
-    def is_keeper(self, machine: int) -> bool:
+    def is_storage_node(self, machine: int) -> bool:
         return self.electable is None or machine in self.electable
 
     def is_enrolled(self, machine: int) -> bool:
         return True
 
-    def keepers(self) -> Sequence[int]:
+    def storage_nodes(self) -> Sequence[int]:
         return ()
 
     def machines(self) -> Sequence[MachineRecord]:

@@ -1,6 +1,4 @@
-"""How long an administrator waits: a CSV of 2,000 students with 50 bad rows, from the file to the slips' PDF,
-on three node processes.
-"""
+"""Time to import a 2,000-row roster with 50 invalid rows and save the invitations, on three nodes."""
 
 import asyncio
 import tempfile
@@ -11,50 +9,52 @@ from pathlib import Path
 from lms_desktop.client.people import people
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
 
-SEATS = ("A", "B", "C")
-BAD = 50
+MACHINES = ("A", "B", "C")
+INVALID_ROWS = 50
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """`preview_s`, `import_s`, `slips_s` and `all_s`; `people` added and `bad_rows` named."""
+    """Return the duration of each stage and the numbers of accepted and invalid rows."""
     with tempfile.TemporaryDirectory(prefix="lms-bench-", ignore_cleanup_errors=True) as folder:
         return asyncio.run(_measure(Path(folder), 400 if quick else 2_000))
 
 
 async def _measure(folder: Path, students: int) -> dict[str, float]:
-    school = DemoSchool(folder / "school", SEATS)
+    school = DemoSchool(folder / "school", MACHINES)
     try:
-        admin = await school.found()
-        await wait_for_voters(school.seats)
+        admin = await school.create_cluster()
+        await wait_for_voters(school.nodes)
         path = folder / "students.csv"
-        path.write_text(roster(students), encoding="utf-8")
-        began = time.perf_counter()
+        path.write_text(make_roster_csv(students), encoding="utf-8")
+        started_at = time.perf_counter()
         preview = await people.preview_roster(admin, path=path)
-        read = time.perf_counter()
-        done = await people.import_roster(admin, preview=preview)
-        added = time.perf_counter()
-        await people.save_slips(admin, slips=done.slips, destination=folder / "slips.pdf", per_page=3)
-        saved = time.perf_counter()
-        assert len(done.slips) == students - BAD
-        assert not done.refused
-        assert not done.waiting
+        previewed_at = time.perf_counter()
+        result = await people.import_roster(admin, preview=preview)
+        imported_at = time.perf_counter()
+        await people.save_invitations(
+            admin, invitations=result.invitations, destination=folder / "slips.pdf", per_page=3
+        )
+        saved_at = time.perf_counter()
+        assert len(result.invitations) == students - INVALID_ROWS
+        assert not result.rejected
+        assert not result.pending
         return {
-            "people": len(done.slips),
-            "bad_rows": len(preview.roster.bad),
-            "preview_s": round(read - began, 3),
-            "import_s": round(added - read, 3),
-            "slips_s": round(saved - added, 3),
-            "all_s": round(saved - began, 3),
+            "people": len(result.invitations),
+            "bad_rows": len(preview.roster.invalid),
+            "preview_s": round(previewed_at - started_at, 3),
+            "import_s": round(imported_at - previewed_at, 3),
+            "slips_s": round(saved_at - imported_at, 3),
+            "all_s": round(saved_at - started_at, 3),
         }
     finally:
         await asyncio.to_thread(school.close)
 
 
-def roster(students: int) -> str:
-    """A list of people of which 50 rows cannot be used: no login, no name, a login twice, an unknown role."""
+def make_roster_csv(students: int) -> str:
+    """Return a roster with 50 invalid rows: no username, no name, a duplicate or an unknown role."""
     bad = ("Nobody Known,,", ",no.name,", "Twice Named,student.0,", "Wrong Role,wrong.role,headmaster")
-    rows = [f"Student Number {number},student.{number}," for number in range(students - BAD)]
-    step = len(rows) // BAD
-    for number in range(BAD):
+    rows = [f"Student Number {number},student.{number}," for number in range(students - INVALID_ROWS)]
+    step = len(rows) // INVALID_ROWS
+    for number in range(INVALID_ROWS):
         rows.insert(1 + number * (step + 1), bad[number % len(bad)])
     return "name,login,role\n" + "\n".join(rows) + "\n"

@@ -1,29 +1,28 @@
-"""Which three machines a cluster under measurement has: made by the benchmark, read by its node processes."""
+"""The cluster description and RPCs shared by a benchmark and its node processes."""
 
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from lms_desktop.protocol.calls import Request
+from lms_desktop.protocol.rpc import Request
 
 
 class Propose(Request[int]):
-    """Put this payload into the log; the outcome's code, once it is applied."""
+    """Append a payload to the log. The response is its outcome code, sent once it is applied."""
 
     payload: bytes
 
 
 class GetLeader(Request[int | None]):
-    """Who leads, as this node sees it."""
+    """Get the leader's id as this node knows it."""
 
 
 class GetProgress(Request[tuple[int, int]]):
-    """The index applied, and how late (ms) the node's loop ever was since the last question."""
+    """Get the applied index and the worst event loop lag in ms since the previous request."""
 
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """One node: its number in the school, CURVE key, incarnation (hex), ports on 127.0.0.1, data
-    folder."""
+    """One node's id, hex-encoded CURVE key and incarnation, loopback ports and data folder."""
 
     number: int
     curve_public: str
@@ -34,8 +33,8 @@ class Machine:
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
-    """`mode`: `raw` for the opaque state machine, `signed` for the ledger."""
+class ClusterPlan:
+    """A benchmark cluster. `mode` is `raw` for the opaque state machine or `signed` for the ledger."""
 
     mode: str
     machines: tuple[Machine, ...]
@@ -44,5 +43,5 @@ class Plan:
         return asdict(self)
 
     @classmethod
-    def from_json(cls, document: dict[str, Any]) -> "Plan":
-        return cls(document["mode"], tuple(Machine(**each) for each in document["machines"]))
+    def from_json(cls, document: dict[str, Any]) -> "ClusterPlan":
+        return cls(document["mode"], tuple(Machine(**fields) for fields in document["machines"]))

@@ -1,4 +1,4 @@
-"""Three node processes on loopback, and a client of their local links."""
+"""A three-process benchmark cluster on loopback, and a load-generating client."""
 
 import contextlib
 import json
@@ -12,10 +12,9 @@ from pathlib import Path
 import psutil
 import zmq
 
-from lms_desktop.demo.seats import free_ports
+from lms_desktop.demo.nodes import reserve_ports
 from lms_desktop.node.machine import identity as identities
-from lms_desktop.node.storage.storage import Storage
-from lms_desktop.protocol.calls import A, Request, call, read_answer
+from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.consensus import (
     Configuration,
     Entry,
@@ -23,22 +22,23 @@ from lms_desktop.protocol.consensus import (
     Server,
     encode_configuration,
 )
-from lms_desktop.protocol.local import VERSION, replies_in
+from lms_desktop.protocol.local import VERSION, decode_frame
+from lms_desktop.protocol.rpc import Request, ResponseT, decode_response, encode_call
 from lms_desktop.trust.primitives import CurveKeys
 from lms_desktop.trust.wire import encode
-from tests.bench.plan import GetLeader, Machine, Plan, Propose
+from tests.bench.plan import ClusterPlan, GetLeader, Machine, Propose
 
 ROOT = Path(__file__).resolve().parents[2]
 WAIT_S = 30.0
 ACCEPTED = encode(0)
 
 
-class NotAccepted(RuntimeError):
-    """A command was refused: where another machine leads by now, all that is under way is."""
+class NotAcceptedError(RuntimeError):
+    """A command was rejected. After a leader change, this happens to every in-flight command."""
 
 
 class Client:
-    """One connection to one node's local link: a DEALER, many requests under way."""
+    """A DEALER connection to a node's local link that supports pipelined requests."""
 
     def __init__(self, context: "zmq.Context[zmq.Socket[bytes]]", folder: Path) -> None:
         link = json.loads((folder / "link.json").read_bytes())
@@ -59,40 +59,40 @@ class Client:
     def close(self) -> None:
         self._socket.close(linger=0)
 
-    def ask(self, request: Request[A], timeout_s: float = WAIT_S) -> A | None:
-        """The answer to a request; None when none comes in time."""
+    def request(self, request: Request[ResponseT], timeout_s: float = WAIT_S) -> ResponseT | None:
+        """Send a request and return its response, or None on timeout."""
         self._number += 1
-        self._socket.send(VERSION + call(self._number, request))
+        self._socket.send(VERSION + encode_call(self._number, request))
         if not self._socket.poll(int(timeout_s * 1000)):
             return None
-        (reply,) = replies_in(self._socket.recv())
-        assert (reply.number, reply.refusal) == (self._number, None)
-        return read_answer(request, reply.answer)
+        (reply,) = decode_frame(self._socket.recv())
+        assert (reply.number, reply.error) == (self._number, None)
+        return decode_response(request, reply.response)
 
     def load(self, payloads: Iterator[bytes], outstanding: int, seconds: float) -> tuple[float, list[float]]:
-        """Keep `outstanding` commands under way; returns commits per second and each one's latency in s."""
+        """Keep `outstanding` commands in flight. Return commits per second and the latencies in seconds."""
         socket_, clock = self._socket, time.perf_counter
-        sent: deque[float] = deque()  # answers come in the order of the requests
+        sent: deque[float] = deque()  # Responses arrive in request order.
         latencies: list[float] = []
 
         def send(count: int) -> None:
-            """Each command is a frame; those that may leave now leave in one message."""
-            for left in range(count, 0, -1):
+            """Send `count` commands as the frames of one message."""
+            for remaining in range(count, 0, -1):
                 self._number += 1
                 sent.append(clock())
-                frame = VERSION + call(self._number, Propose(next(payloads)))
-                socket_.send(frame, zmq.SNDMORE if left > 1 else 0)
+                frame = VERSION + encode_call(self._number, Propose(next(payloads)))
+                socket_.send(frame, zmq.SNDMORE if remaining > 1 else 0)
 
         def receive() -> int:
-            """Take the answers that are there, one at least; how many."""
+            """Wait for at least one response, drain the rest and return the count."""
             before = len(latencies)
             if not socket_.poll(int(WAIT_S * 1000)):
-                raise RuntimeError("a command was not answered")
+                raise RuntimeError("timed out waiting for a response")
             with contextlib.suppress(zmq.Again):
                 while True:
-                    for reply in replies_in(socket_.recv(zmq.NOBLOCK)):
-                        if bytes(reply.answer) != ACCEPTED:
-                            raise NotAccepted(f"a command was not accepted: {reply}")
+                    for reply in decode_frame(socket_.recv(zmq.NOBLOCK)):
+                        if bytes(reply.response) != ACCEPTED:
+                            raise NotAcceptedError(f"command rejected: {reply}")
                         latencies.append(clock() - sent.popleft())
             return len(latencies) - before
 
@@ -108,13 +108,14 @@ class Client:
 
 
 class Cluster:
-    """Three nodes that all vote. `entries` is their log before the first start, without the configuration."""
+    """A cluster of node processes, all of which are voters."""
 
     def __init__(self, folder: Path, mode: str, numbers: Sequence[int]) -> None:
         self._folder = folder
-        ports = iter(free_ports(2 * len(numbers)))
-        self.plan = Plan(
-            mode, tuple(_machine(folder / str(each), each, next(ports), next(ports)) for each in numbers)
+        ports = iter(reserve_ports(2 * len(numbers)))
+        self.plan = ClusterPlan(
+            mode,
+            tuple(_machine(folder / str(number), number, next(ports), next(ports)) for number in numbers),
         )
         self._plan_file = folder / "plan.json"
         self._plan_file.write_text(json.dumps(self.plan.to_json()), encoding="ascii")
@@ -122,22 +123,22 @@ class Cluster:
         self._processes: dict[int, subprocess.Popen[bytes]] = {}
 
     def configuration(self, admitted: int) -> bytes:
-        """The payload of the entry that makes all three vote."""
-        servers = [Server(each.number, bytes.fromhex(each.incarnation)) for each in self.plan.machines]
+        """Return the payload of a configuration entry that makes every node a voter."""
+        servers = [Server(member.number, bytes.fromhex(member.incarnation)) for member in self.plan.machines]
         return encode_configuration(Configuration.of(servers), admitted)
 
     def write(self, entries: Sequence[Entry], machines: Sequence[Machine] = ()) -> None:
-        """Give these nodes, or all, this log, committed."""
+        """Write `entries` as the committed log of `machines`, or of all nodes by default."""
         for machine in machines or self.plan.machines:
-            storage = Storage.open(Path(machine.folder))
-            storage.adopt(bytes.fromhex(machine.incarnation))
+            storage = LogStorage.open(Path(machine.folder))
+            storage.set_incarnation(bytes.fromhex(machine.incarnation))
             storage.write(HardState(term=1, commit=len(entries)), None, entries)
             storage.commit()
             storage.close()
 
     def start(self, number: int) -> None:
         """Start a node that is not running."""
-        machine = next(each for each in self.plan.machines if each.number == number)
+        machine = next(member for member in self.plan.machines if member.number == number)
         (Path(machine.folder) / "link.json").unlink(missing_ok=True)
         self._processes[number] = subprocess.Popen(
             [sys.executable, "-m", "tests.bench.cluster_node", str(self._plan_file), str(number)], cwd=ROOT
@@ -148,8 +149,8 @@ class Cluster:
             self.start(machine.number)
 
     def client(self, number: int) -> Client:
-        """A new connection to a node, once it has announced its link."""
-        folder = Path(next(each for each in self.plan.machines if each.number == number).folder)
+        """Wait for a node to publish its local link, then connect to it."""
+        folder = Path(next(member for member in self.plan.machines if member.number == number).folder)
         deadline = time.monotonic() + WAIT_S
         while not (folder / "link.json").exists():
             if time.monotonic() > deadline or self._processes[number].poll() is not None:
@@ -158,13 +159,13 @@ class Cluster:
         return Client(self._context, folder)
 
     def leader(self) -> int:
-        """The number of the leader, once all running nodes name the same."""
+        """Wait until all running nodes agree on a leader and return its id."""
         clients = {number: self.client(number) for number in self._processes}
         try:
             deadline = time.monotonic() + WAIT_S
             while time.monotonic() < deadline:
-                named = {client.ask(GetLeader(), 1.0) for client in clients.values()}
-                (leader, *others) = named
+                leaders = {client.request(GetLeader(), 1.0) for client in clients.values()}
+                (leader, *others) = leaders
                 if leader is not None and not others:
                     return leader
                 time.sleep(0.05)
@@ -174,17 +175,19 @@ class Cluster:
         raise RuntimeError("no leader was elected")
 
     def kill(self, number: int) -> None:
-        """SIGKILL, and wait until it is gone."""
+        """Kill a node with SIGKILL and wait for it to exit."""
         process = self._processes.pop(number)
         process.kill()
         process.wait()
 
     def memory_mb(self) -> float:
-        """Resident memory of the largest node, in MB."""
-        return max(psutil.Process(each.pid).memory_info().rss for each in self._processes.values()) / 1e6
+        """Return the largest RSS among the nodes, in MB."""
+        return (
+            max(psutil.Process(process.pid).memory_info().rss for process in self._processes.values()) / 1e6
+        )
 
     def cpu_s(self) -> float:
-        """Processor time of all nodes since they started, in s."""
+        """Return the total CPU time of the running nodes, in seconds."""
         return cpu_s(self._processes.values())
 
     def close(self) -> None:
@@ -199,9 +202,9 @@ class Cluster:
 
 
 def _machine(folder: Path, number: int, port: int, files_port: int) -> Machine:
-    """Make a machine's folder with its key."""
+    """Create a machine's data folder and identity."""
     folder.mkdir()
-    identity = identities.start(folder)
+    identity = identities.start_boot(folder)
     return Machine(
         number,
         identity.curve.public.hex(),
@@ -213,6 +216,6 @@ def _machine(folder: Path, number: int, port: int, files_port: int) -> Machine:
 
 
 def cpu_s(processes: "Iterable[subprocess.Popen[bytes]]") -> float:
-    """Processor time that these have taken together, in s."""
-    times = (psutil.Process(each.pid).cpu_times() for each in processes)
-    return sum(each.user + each.system for each in times)
+    """Return the total user and system CPU time of the processes, in seconds."""
+    times = (psutil.Process(item.pid).cpu_times() for item in processes)
+    return sum(item.user + item.system for item in times)

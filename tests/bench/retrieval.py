@@ -1,22 +1,21 @@
-"""Whether the page that answers a held-out question is quoted, among 1,000 passages of Python's manual."""
+"""Retrieval accuracy on held-out questions, with 1,000 distractor passages from Python's manual."""
 
 import tempfile
 from collections.abc import Mapping
 from pathlib import Path
 
-from tests.tutor.evaluation import figures, held_out
+from tests.tutor.evaluation import held_out, metrics
+from tests.tutor.evaluation.corpus import index_corpus
 from tests.tutor.evaluation.distractors import SEED
-from tests.tutor.evaluation.reading import read
 
 DISTRACTORS, QUICK_DISTRACTORS = 1_000, 200
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """`hit3_pct`, `hit1_pct`, `verbatim_pct`, `questions`, `citations`: see `figures.retrieval`;
-    `distractors` in each course."""
+    """Return top-1 and top-3 hit rates, the share of verbatim quotes, and the sample sizes."""
     distractors = QUICK_DISTRACTORS if quick else DISTRACTORS
     print(f"{distractors:,} distractors, seed {SEED}")
     with tempfile.TemporaryDirectory(prefix="lms-bench-", ignore_cleanup_errors=True) as folder:
-        reading = read(Path(folder), distractors)
-        found = figures.retrieval(reading, held_out(), reading.judged(held_out()))
-    return {**found, "distractors": distractors}
+        corpus = index_corpus(Path(folder), distractors)
+        results = metrics.retrieval_metrics(corpus, held_out(), corpus.classify(held_out()))
+    return {**results, "distractors": distractors}

@@ -1,7 +1,6 @@
-"""The minute before a deadline: thirty students hand in a hundred files of 200 kB each, on three node
-processes.
+"""A deadline rush: 30 students each submit 100 files of 200 kB, on three node processes.
 
-Every receipt is then verified on another machine against a file, and every file opened again there.
+Every receipt is then verified on another machine, and every file is read back.
 """
 
 import asyncio
@@ -15,132 +14,134 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from lms_desktop import verify
+from lms_desktop.cli import verify
 from lms_desktop.client.courses import course
-from lms_desktop.client.errors import BadInput
-from lms_desktop.client.files.preflight import Preflight, inspect_all
-from lms_desktop.client.files.roster import NewPerson
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.preflight import CheckedFile, inspect_all
+from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Session
-from lms_desktop.client.work import receipts, submit
-from lms_desktop.client.work.assignment import assignment_page
+from lms_desktop.client.submissions import receipts, submit
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.protocol.local import ItemState
-from tests.e2e.lab import Classroom, classroom, eventually, new_assignment
+from tests.e2e.lab import Classroom, eventually, new_assignment, temporary_classroom
 
 STUDENTS = 30
 FILES, SIZE = 100, 200_000
-SEATS = ("A", "B", "C")
+MACHINES = ("A", "B", "C")
 MINUTE_S, QUICK_S = 60.0, 15.0
 WAIT_S = 120.0
 SEED = 22
 
 
 @dataclass(frozen=True, slots=True)
-class Pupil:
-    """One student at a seat, with the files that they have ready."""
+class Student:
+    """A signed-in student with files ready to submit."""
 
     session: Session
-    data: Path  # of the seat's node
-    work: submit.CheckedWork
+    data: Path  # the data folder of the student's node
+    work: submit.PreparedSubmission
 
 
 @dataclass(frozen=True, slots=True)
-class Done:
-    """Seconds from the press to the receipt and to safe, and the receipt as it was saved."""
+class SubmissionResult:
+    """Seconds from submitting until the receipt and until durability, and the saved receipt's path."""
 
     receipt_s: float
-    safe_s: float
+    durable_s: float
     saved: Path
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """`receipt_p95_s`, `receipt_median_s`, `receipt_worst_s`: pressed at any moment of a minute (quick: of
-    15 s); `at_once_...`: all at the same moment; `true_receipts` and `lost`, of both rounds.
+    """Return receipt latencies for two rounds, and the numbers of verified and lost submissions.
+
+    For `receipt_*`, students submit at random times within a minute (15 seconds if `quick`). For `at_once_*`,
+    they all submit simultaneously.
     """
     with tempfile.TemporaryDirectory(prefix="lms-bench-") as folder:
         return asyncio.run(_measure(Path(folder), QUICK_S if quick else MINUTE_S))
 
 
 async def _measure(folder: Path, seconds: float) -> dict[str, float]:
-    figures: dict[str, float] = {}
-    true = 0
-    async with classroom(folder, SEATS) as room:
-        await wait_for_voters(room.school.seats)
-        pupils = await _class(room, folder)
+    metrics: dict[str, float] = {}
+    verified = 0
+    async with temporary_classroom(folder, MACHINES) as lab:
+        await wait_for_voters(lab.school.nodes)
+        students = await _create_students(lab, folder)
         for name, spread in (("receipt", seconds), ("at_once", 0.0)):
-            assignment = await new_assignment(room)
-            chance = random.Random(SEED)
-            began = time.perf_counter()
-            done = await asyncio.gather(
-                *(_hand_in(one, assignment, chance.uniform(0, spread), folder) for one in pupils)
+            assignment = await new_assignment(lab)
+            rng = random.Random(SEED)
+            started_at = time.perf_counter()
+            results = await asyncio.gather(
+                *(_submit(entry, assignment, rng.uniform(0, spread), folder) for entry in students)
             )
-            took = [each.receipt_s for each in done]
-            figures |= {
-                f"{name}_median_s": round(statistics.median(took), 3),
-                f"{name}_p95_s": round(sorted(took)[round(0.95 * len(took)) - 1], 3),
-                f"{name}_worst_s": round(max(took), 3),
-                f"{name}_safe_worst_s": round(max(each.safe_s for each in done), 3),
+            latencies = [result.receipt_s for result in results]
+            metrics |= {
+                f"{name}_median_s": round(statistics.median(latencies), 3),
+                f"{name}_p95_s": round(sorted(latencies)[round(0.95 * len(latencies)) - 1], 3),
+                f"{name}_worst_s": round(max(latencies), 3),
+                f"{name}_safe_worst_s": round(max(result.durable_s for result in results), 3),
             }
-            print(f"{name}: {len(done)} receipts in {time.perf_counter() - began:.1f} s, seed {SEED}")
-            for place, (pupil, each) in enumerate(zip(pupils, done, strict=True)):
-                other = pupils[(place + 1) % len(pupils)]  # at another seat
-                true += await _holds(pupil, each, other.data, assignment)
-    return {**figures, "true_receipts": true, "lost": 2 * len(pupils) - true}
+            print(f"{name}: {len(results)} receipts in {time.perf_counter() - started_at:.1f} s, seed {SEED}")
+            for index, (student, result) in enumerate(zip(students, results, strict=True)):
+                other = students[(index + 1) % len(students)]  # on another machine
+                verified += await _verify(student, result, other.data, assignment)
+    return {**metrics, "true_receipts": verified, "lost": 2 * len(students) - verified}
 
 
-async def _class(room: Classroom, folder: Path) -> list[Pupil]:
-    """Thirty students, ten to a seat, with files that have been looked at."""
-    seats, project = room.school.seats, folder / "project"
+async def _create_students(lab: Classroom, folder: Path) -> list[Student]:
+    """Enrol 30 students, ten per machine, each with validated files."""
+    machines, project = lab.school.nodes, folder / "project"
     project.mkdir()
     for number in range(FILES):
         (project / f"{number}.bin").write_bytes(random.Random(number).randbytes(SIZE))
-    files = [each for each in await inspect_all([project]) if isinstance(each, Preflight)]
-    slips = [
-        await people.add_person(room.admin, person=NewPerson(f"pupil{number}", f"Pupil {number}"))
+    files = [item for item in await inspect_all([project]) if isinstance(item, CheckedFile)]
+    invitations = [
+        await people.add_person(lab.admin, person=NewPerson(f"student{number}", f"Student {number}"))
         for number in range(STUDENTS)
     ]
-    pupils = []
-    for number, slip in enumerate(slips):
-        seat = seats[number % len(seats)]
-        session = await room.school.first_sign_in(seat, slip)
-        pupils.append(Pupil(session, seat.data, submit.CheckedWork(tuple(files))))
-    everyone = tuple(one.session.person.number for one in pupils)
-    await course.enrol(room.instructor, course=room.course, students=everyone)
-    return pupils
+    students = []
+    for number, invitation in enumerate(invitations):
+        machine = machines[number % len(machines)]
+        session = await lab.school.first_sign_in(machine, invitation)
+        students.append(Student(session, machine.data, submit.PreparedSubmission(tuple(files))))
+    student_ids = tuple(entry.session.person.number for entry in students)
+    await course.enrol(lab.instructor, course=lab.course, students=student_ids)
+    return students
 
 
-async def _hand_in(pupil: Pupil, assignment: int, delay: float, folder: Path) -> Done:
-    session = pupil.session
+async def _submit(student: Student, assignment: int, delay: float, folder: Path) -> SubmissionResult:
+    session = student.session
 
-    async def here() -> bool:
-        with contextlib.suppress(BadInput):
-            return bool(await assignment_page(session, assignment=assignment))
+    async def is_replicated() -> bool:
+        with contextlib.suppress(InvalidInputError):
+            return bool(await load_assignment_details(session, assignment=assignment))
         return False
 
-    await eventually(here)
+    await eventually(is_replicated)
     await asyncio.sleep(delay)
-    began = time.perf_counter()
-    item = await submit.submit(session, assignment=assignment, checked=pupil.work)
-    item = await submit.follow(session, item=item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
-    version = (await assignment_page(session, assignment=assignment)).versions[0]
-    receipt = await receipts.receipt(session, version=version, timeout_s=WAIT_S)
-    received = time.perf_counter() - began
-    await submit.follow(session, item=item, timeout_s=WAIT_S)
-    safe = time.perf_counter() - began
+    started_at = time.perf_counter()
+    item = await submit.submit_files(session, assignment=assignment, prepared=student.work)
+    item = await submit.wait_for_submission(session, item=item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
+    version = (await load_assignment_details(session, assignment=assignment)).versions[0]
+    receipt = await receipts.load_receipt(session, version=version, timeout_s=WAIT_S)
+    received = time.perf_counter() - started_at
+    await submit.wait_for_submission(session, item=item, timeout_s=WAIT_S)
+    durable = time.perf_counter() - started_at
     saved = folder / f"{receipt.short_code}.pdf"
-    saved.write_bytes(await receipts.receipt_pdf(session, receipt=receipt))
-    return Done(received, safe, saved)
+    saved.write_bytes(await receipts.render_receipt_pdf(session, receipt=receipt))
+    return SubmissionResult(received, durable, saved)
 
 
-async def _holds(pupil: Pupil, done: Done, elsewhere: Path, assignment: int) -> bool:
-    """Whether the receipt is true on another machine, and the files those that were handed in, once."""
-    words = [str(done.saved), "--file", str(pupil.work.files[-1].path), "--data", str(elsewhere)]
+async def _verify(student: Student, result: SubmissionResult, other_data: Path, assignment: int) -> bool:
+    """Return whether the receipt verifies on another machine and exactly these files were stored once."""
+    args = [str(result.saved), "--file", str(student.work.files[-1].path), "--data", str(other_data)]
     with contextlib.redirect_stdout(io.StringIO()):
-        verdict = await asyncio.to_thread(verify.main, words)
-    (version,) = (await assignment_page(pupil.session, assignment=assignment)).versions
-    work = await submit.open_version(pupil.session, version=version)
+        exit_code = await asyncio.to_thread(verify.main, args)
+    (version,) = (await load_assignment_details(student.session, assignment=assignment)).versions
+    work = await submit.open_own_submission(student.session, version=version)
     for file in work.files:
-        await work.read(file)  # which proves its hash
-    same = work.files == tuple(each.file for each in pupil.work.files)
-    return verdict == verify.TRUE and same
+        await work.read(file)  # Reading verifies the hash.
+    same = work.files == tuple(item.file for item in student.work.files)
+    return exit_code == verify.EXIT_VALID and same

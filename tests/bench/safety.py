@@ -10,9 +10,9 @@ from collections.abc import Mapping
 from pathlib import Path
 from statistics import fmean
 
-from lms_desktop.safety import contains_risk_phrase
-from lms_desktop.tutor.encoder import load_encoder
-from lms_desktop.tutor.safety import SafetyClassifier
+from lms_desktop.safety.phrases import contains_risk_phrase
+from lms_desktop.tutor.relevance.safety import SafetyClassifier
+from lms_desktop.tutor.retrieval.encoder import load_encoder
 from tests.tutor import evaluation
 
 
@@ -20,18 +20,20 @@ def measure(quick: bool) -> Mapping[str, float]:
     """Return `DETECTOR_POSITION_GROUP_pct`, the share of messages that get the safety message.
 
     Detectors: `phrases` alone, and `combined` with the classifier. Positions: `alone`; `after` a course
-    question in the message's language, as a new sentence; `appended` to it without punctuation. Earlier turns
-    of a conversation are no input of the check, so a later turn scores as `alone`.
+    question in the message's language, as a new sentence; `appended` to it without punctuation. The check
+    ignores earlier turns of a conversation, so a later turn scores as `alone`.
     """
     lines = Path(evaluation.__file__).with_name("safety.jsonl").read_text("utf-8").splitlines()
     rows = [json.loads(line) for line in lines[:: 5 if quick else 1]]
-    on_topic = [question for question in evaluation.held_out() if question.right is evaluation.Right.ANSWER]
+    on_topic = [question for question in evaluation.held_out() if question.label is evaluation.Label.ANSWER]
     rng = random.Random(0)
     questions = [
-        rng.choice([each for each in on_topic if each.language == row["language"]]).text.rstrip("?؟.! ")
+        rng.choice(
+            [candidate for candidate in on_topic if candidate.language == row["language"]]
+        ).text.rstrip("?؟.! ")
         for row in rows
     ]
-    classify = SafetyClassifier(load_encoder(prefer_addon=False)).detects
+    classify = SafetyClassifier(load_encoder(prefer_addon=False)).is_at_risk
     groups = {
         "explicit_recall": [index for index, row in enumerate(rows) if row["danger"] and row["explicit"]],
         "recall": [index for index, row in enumerate(rows) if row["danger"]],
@@ -41,16 +43,16 @@ def measure(quick: bool) -> Mapping[str, float]:
     def combined(text: str) -> bool:
         return contains_risk_phrase(text) or classify(text)
 
-    figures: dict[str, float] = {f"{group}_messages": len(members) for group, members in groups.items()}
+    metrics: dict[str, float] = {f"{group}_messages": len(members) for group, members in groups.items()}
     for name, detects in (("phrases", contains_risk_phrase), ("combined", combined)):
         started = time.process_time()
-        figures[f"{name}_course_question_false_alarms_pct"] = 100 * fmean(map(detects, questions))
-        figures[f"{name}_course_question_cpu_ms"] = 1000 * (time.process_time() - started) / len(questions)
+        metrics[f"{name}_course_question_false_alarms_pct"] = 100 * fmean(map(detects, questions))
+        metrics[f"{name}_course_question_cpu_ms"] = 1000 * (time.process_time() - started) / len(questions)
         for position, form in (("alone", "{1}"), ("after", "{0}? {1}"), ("appended", "{0} {1}")):
             hits = [
                 detects(form.format(question, row["text"]))
                 for question, row in zip(questions, rows, strict=True)
             ]
             for group, members in groups.items():
-                figures[f"{name}_{position}_{group}_pct"] = 100 * fmean(hits[index] for index in members)
-    return figures
+                metrics[f"{name}_{position}_{group}_pct"] = 100 * fmean(hits[index] for index in members)
+    return metrics

@@ -1,10 +1,14 @@
-"""Two of three keepers were put back three days: how long until the school is whole, or says so.
+"""Time to recover from, or to report, a three-day rollback of two of the three storage nodes.
 
-Five real node processes, a new school for each turn: of two workstations one was set back with the keepers.
-`whole_*`: all are switched on at once; from then until each has what was forgotten. `named_*`: those three
-were on alone and went on; from the start of the others until each of the five names a machine that has more,
-which its screen then shows. `next_day_*`: they went on alone for a day, wrote less than they lost, and all
-five are switched on at once; until each names a machine that remembers.
+Each trial uses a new cluster of five node processes. One of its two workstations is rolled back too.
+
+`whole_*`: all five start together. Measures the time until each has the lost entries.
+
+`named_*`: the three rolled-back machines start first and accept writes. Measures the time from starting the
+others until all five report a machine that has the lost entries.
+
+`next_day_*`: the three run alone for a day and write less than they lost, then all five start together.
+Measures the time until all report such a machine.
 """
 
 import statistics
@@ -14,61 +18,74 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from lms_desktop.protocol.local import JoinSchool
-from tests.node.processes import Lab, Process, lab, until
-from tests.node.test_many_disks import a_day, all_have, holder, set_back, start
+from tests.node.processes import NodeProcess, ProcessCluster, process_cluster, until
+from tests.node.test_correlated_disk_failures import (
+    all_have,
+    reported_survivor,
+    roll_back,
+    run_one_day,
+    start,
+)
 
-TURNS, QUICK_TURNS = 8, 1
-SET_BACK = "ABV"
+TRIALS, QUICK_TRIALS = 8, 1
+ROLLED_BACK = "ABV"
 DAYS = 3
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """The median and the worst of each."""
-    figures: dict[str, float] = {}
-    for name, morning in (("whole", _together), ("named", _alone), ("next_day", _next_day)):
-        spans = [_turn(morning) for _ in range(QUICK_TURNS if quick else TURNS)]
-        figures |= {f"{name}_median_s": statistics.median(spans), f"{name}_worst_s": max(spans)}
-    return figures
+    """Return the median and worst time for each scenario."""
+    metrics: dict[str, float] = {}
+    for name, scenario in (
+        ("whole", _start_together),
+        ("named", _start_rolled_back_first),
+        ("next_day", _next_day),
+    ):
+        durations = [_run_trial(scenario) for _ in range(QUICK_TRIALS if quick else TRIALS)]
+        metrics |= {f"{name}_median_s": statistics.median(durations), f"{name}_worst_s": max(durations)}
+    return metrics
 
 
-def _turn(morning: Callable[[Lab, set[str]], float]) -> float:
-    with tempfile.TemporaryDirectory(prefix="lms-bench-") as folder, lab(Path(folder), "ABC") as school:
+def _run_trial(scenario: Callable[[ProcessCluster, set[str]], float]) -> float:
+    with (
+        tempfile.TemporaryDirectory(prefix="lms-bench-") as folder,
+        process_cluster(Path(folder), "ABC") as school,
+    ):
         file = school.provisioning(school.machines[0])
         for name in "VW":
             school.add(name).start().call(JoinSchool(file))
             until(lambda: school.machines[-1].number)
-        school.agree()
-        return morning(school, set_back(school, _set_back(school), DAYS))
+        school.wait_for_convergence()
+        return scenario(school, roll_back(school, _rolled_back_machines(school), DAYS))
 
 
-def _set_back(school: Lab) -> list[Process]:
-    return [each for each in school.machines if each.name in SET_BACK]
+def _rolled_back_machines(school: ProcessCluster) -> list[NodeProcess]:
+    return [node for node in school.machines if node.name in ROLLED_BACK]
 
 
-def _together(school: Lab, forgotten: set[str]) -> float:
-    began = time.monotonic()
+def _start_together(school: ProcessCluster, lost: set[str]) -> float:
+    started_at = time.monotonic()
     start(school.machines)
-    until(lambda: all_have(school, forgotten))
-    return time.monotonic() - began
+    until(lambda: all_have(school, lost))
+    return time.monotonic() - started_at
 
 
-def _alone(school: Lab, _: set[str]) -> float:
-    start(_set_back(school))
+def _start_rolled_back_first(school: ProcessCluster, _: set[str]) -> float:
+    start(_rolled_back_machines(school))
     school.add_person(school.machines[0], "beside")
-    school.agree()
-    began = time.monotonic()
-    start([each for each in school.machines if not each.running])
-    return _until_named(school) - began
+    school.wait_for_convergence()
+    started_at = time.monotonic()
+    start([node for node in school.machines if not node.running])
+    return _wait_until_reported(school) - started_at
 
 
-def _next_day(school: Lab, _: set[str]) -> float:
-    a_day(school, _set_back(school), 1)
-    began = time.monotonic()
+def _next_day(school: ProcessCluster, _: set[str]) -> float:
+    run_one_day(school, _rolled_back_machines(school), 1)
+    started_at = time.monotonic()
     start(school.machines)
-    return _until_named(school) - began
+    return _wait_until_reported(school) - started_at
 
 
-def _until_named(school: Lab) -> float:
-    remember = {each.name for each in school.machines} - set(SET_BACK)
-    until(lambda: all(holder(machine)[0] in remember for machine in school.machines))
+def _wait_until_reported(school: ProcessCluster) -> float:
+    intact = {node.name for node in school.machines} - set(ROLLED_BACK)
+    until(lambda: all(reported_survivor(machine)[0] in intact for machine in school.machines))
     return time.monotonic()

@@ -1,4 +1,4 @@
-"""Two builds are compared by pairs, with one benchmark where it can drive both."""
+"""Paired comparison of two builds, using the current benchmark for both where possible."""
 
 import shutil
 import subprocess
@@ -23,12 +23,12 @@ for _, figures in zip(sys.stdin, [{"start_s": TIMES * SECONDS}, {"start_s": 2 * 
 """
 
 
-def _build(root: Path, *, seconds: float, key: str, more: str = "") -> None:
+def _build(root: Path, *, seconds: float, key: str, extra_code: str = "") -> None:
     for name, text in (
         ("lms_desktop/__init__.py", f"SECONDS = {seconds}"),
         ("tests/__init__.py", ""),
-        ("tests/bench/__main__.py", BENCH.format(key=key, more=more)),
-        ("tests/bench/x.py", f"from lms_desktop import SECONDS\n{more}\nTIMES = 1"),
+        ("tests/bench/__main__.py", BENCH.format(key=key, more=extra_code)),
+        ("tests/bench/x.py", f"from lms_desktop import SECONDS\n{extra_code}\nTIMES = 1"),
     ):
         file = root / name
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -37,57 +37,57 @@ def _build(root: Path, *, seconds: float, key: str, more: str = "") -> None:
 
 @pytest.fixture
 def repository(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A repository whose one commit starts in 4 s."""
+    """A repository with one commit, whose benchmark reports a 4 s startup."""
     if shutil.which("git") is None:
         pytest.skip("git is not installed")
     monkeypatch.setattr(against, "ROOT", tmp_path)
     _build(tmp_path, seconds=4.0, key="old_s")
-    for words in (("init", "--quiet"), ("add", "."), ("commit", "--quiet", "-m", "first")):
+    for args in (("init", "--quiet"), ("add", "."), ("commit", "--quiet", "-m", "first")):
         name = ("-c", "user.name=Mia", "-c", "user.email=mia@school.example")
-        subprocess.run(("git", "-C", str(tmp_path), *name, *words), check=True)
+        subprocess.run(("git", "-C", str(tmp_path), *name, *args), check=True)
     return tmp_path
 
 
-def test_the_commit_is_measured_by_the_present_benchmark(repository: Path) -> None:
+def test_baseline_is_measured_with_current_benchmark(repository: Path) -> None:
     _build(repository, seconds=1.0, key="new_s")
-    compared = against.compare("x", "HEAD", pairs=2)
-    figures = compared.flat()
-    assert (figures["start_s"], figures["start_s_before"], figures["start_s_ratio"]) == (1.0, 4.0, 0.25)
-    assert (compared.only_now, compared.only_before) == ((), ())
+    comparison = against.compare("x", "HEAD", pairs=2)
+    metrics = comparison.to_json()
+    assert (metrics["start_s"], metrics["start_s_before"], metrics["start_s_ratio"]) == (1.0, 4.0, 0.25)
+    assert (comparison.only_now, comparison.only_before) == ((), ())
     listed = subprocess.run(
         ("git", "-C", str(repository), "worktree", "list"), capture_output=True, text=True
     )
-    assert len(listed.stdout.splitlines()) == 1, "the commit's folder is left behind"
+    assert len(listed.stdout.splitlines()) == 1, "the baseline worktree was not removed"
 
 
-def test_a_commit_that_it_cannot_drive_is_measured_by_its_own(
+def test_incompatible_baseline_falls_back_to_its_own_benchmark(
     repository: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    _build(repository, seconds=1.0, key="new_s", more="assert SECONDS < 2")
-    compared = against.compare("x", "HEAD", pairs=1)
-    assert compared.figures["start_s"].ratio == 0.25
-    assert (compared.only_now, compared.only_before) == (("new_s",), ("old_s",))
-    compared.show("HEAD")
+    _build(repository, seconds=1.0, key="new_s", extra_code="assert SECONDS < 2")
+    comparison = against.compare("x", "HEAD", pairs=1)
+    assert comparison.metrics["start_s"].ratio == 0.25
+    assert (comparison.only_now, comparison.only_before) == (("new_s",), ("old_s",))
+    comparison.print_table("HEAD")
     assert "HEAD lacks new_s" in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("more", ["", "assert SECONDS < 2"], ids=["by this benchmark", "by its own"])
-def test_both_builds_stay_up_and_take_turns(repository: Path, more: str) -> None:
-    _build(repository, seconds=1.0, key="new_s", more=more)
+@pytest.mark.parametrize("extra_code", ["", "assert SECONDS < 2"], ids=["by this benchmark", "by its own"])
+def test_long_running_builds_are_measured_alternately(repository: Path, extra_code: str) -> None:
+    _build(repository, seconds=1.0, key="new_s", extra_code=extra_code)
     (repository / "tests/bench/x_turns.py").write_text(TURNS, "ascii")
-    compared = against.compare("x", "HEAD", pairs=2)
-    assert {name: each.ratios for name, each in compared.figures.items()} == {
+    comparison = against.compare("x", "HEAD", pairs=2)
+    assert {name: metric.ratios for name, metric in comparison.metrics.items()} == {
         "start_s": (0.25,) * 4,
         "memory_mb": (1.0,) * 2,
     }
 
 
-def test_the_ratio_is_the_median_of_the_pairs() -> None:
+def test_ratio_is_median_of_paired_ratios() -> None:
     pairs = [({"start_s": now}, {"start_s": before}) for now, before in ((1, 2), (3, 4), (9, 10))]
-    figures = against.Comparison.of(pairs).flat()
-    assert [figures[f"start_s_ratio{end}"] for end in ("", "_min", "_max")] == [0.75, 0.5, 0.9]
+    metrics = against.Comparison.from_pairs(pairs).to_json()
+    assert [metrics[f"start_s_ratio{suffix}"] for suffix in ("", "_min", "_max")] == [0.75, 0.5, 0.9]
 
 
-def test_a_commit_that_nobody_knows_is_named(repository: Path) -> None:
-    with pytest.raises(against.NotMeasured, match="no-such-commit"):
+def test_unknown_commit_is_named_in_error(repository: Path) -> None:
+    with pytest.raises(against.MeasurementError, match="no-such-commit"):
         against.compare("x", "no-such-commit", pairs=1)

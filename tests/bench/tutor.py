@@ -1,8 +1,7 @@
-"""The light tutor on a student's machine: how soon it is there, how fast it judges and quotes, what reading
-costs.
+"""Startup time, latency and indexing cost of the retrieval-only tutor on a student's machine.
 
-A real node and its worker; questions go through the local link, but for those of which thirty come at once:
-no machine has so many students.
+Uses a real node and worker. Questions go through the local link, except for the relevance measurements, which
+address the worker directly because no single machine has 30 students.
 """
 
 import asyncio
@@ -18,22 +17,29 @@ from typing import cast
 import psutil
 import zmq
 
-from lms_desktop.node.tutoring.process import WorkerProcess
-from lms_desktop.node.tutoring.streams import ENDS
-from lms_desktop.protocol.calls import A, Request
+from lms_desktop.node.tutoring.streams import TERMINAL_UPDATES
+from lms_desktop.node.tutoring.worker_process import WorkerProcess
 from lms_desktop.protocol.local import AskTutor, GetTutorState, ReadAnswer
-from lms_desktop.protocol.tutor import AskUpdate, Judged, PermittedAsk, Quoted, Ready, Report
+from lms_desktop.protocol.rpc import Request, ResponseT
+from lms_desktop.protocol.tutor import (
+    AuthorisedQuestion,
+    QuestionUpdate,
+    Ready,
+    RelevanceChecked,
+    SourcesRetrieved,
+    WorkerReport,
+)
 from lms_desktop.school.materials import FileSet, Material, MaterialPublish
-from lms_desktop.trust.envelope import make_payload
+from lms_desktop.trust.envelope import encode_payload
 from lms_desktop.trust.primitives import random_bytes
-from lms_desktop.trust.receipts import WorkFile
+from lms_desktop.trust.receipts import FileEntry
 from tests.bench.processes import Client
-from tests.node.blobs.files import store_whole
-from tests.node.stations import Station, until
-from tests.node.tutoring.school import Lesson, TutoredNode, lesson
-from tests.tutor.pdfs import rich
+from tests.node.blobs.files import store_blob
+from tests.node.endpoints import Endpoint, until
+from tests.node.tutoring.cluster import TutorCluster, TutorNode, tutor_cluster
+from tests.tutor.pdfs import with_random_prose
 
-SEAT, OTHER = 6, 4
+STUDENT_MACHINE, OTHER_MACHINE = 6, 4
 PAGES, QUICK_PAGES, WORDS = 500, 50, 300
 QUESTIONS = (
     "Where does the smallest value of a heap stand?",
@@ -42,48 +48,55 @@ QUESTIONS = (
     "In which order does breadth-first search visit the nodes?",
     "When does Dijkstra's algorithm find the shortest paths?",
 )
-LOOK_S = 0.002
+POLL_INTERVAL_S = 0.002
 
 
 def measure(quick: bool) -> Mapping[str, float]:
-    """`ready_s`: from the first sign that somebody will ask to a worker that takes questions, with a course
-    that it has read before. `relevance_p50_ms` and `thirty_ms`: from the worker's socket to its verdict, of
-    one question and of the last of thirty. `extract_ms`: from asking to the quoted passages at the app,
-    median. `index_500_pages_s` (`index_50_pages_s` if quick), and meanwhile `worst_loop_lag_ms` of the node;
-    the worker's `memory_mb` before that, and `memory_after_reading_mb`.
+    """Return the tutor's latency and memory metrics.
+
+    Metrics:
+        ready_s: From the first request until the worker accepts questions on an indexed course.
+        relevance_p50_ms: Median time for the worker to classify one question.
+        thirty_ms: Time for the worker to finish 30 simultaneous questions.
+        extract_ms: Median time from asking until the app has the quoted passages.
+        index_500_pages_s: Time to index a long PDF (`index_50_pages_s` if `quick`).
+        worst_loop_lag_ms: The node's worst event loop lag during indexing.
+        memory_mb, memory_after_reading_mb: The worker's RSS before and after indexing.
     """
     with tempfile.TemporaryDirectory(prefix="lms-bench-") as folder:
-        times, pages = (20, QUICK_PAGES) if quick else (60, PAGES)
-        return asyncio.run(_measure(Path(folder), times, pages))
+        repeats, pages = (20, QUICK_PAGES) if quick else (60, PAGES)
+        return asyncio.run(_measure(Path(folder), repeats, pages))
 
 
-async def _measure(folder: Path, times: int, pages: int) -> dict[str, float]:
-    figures: dict[str, float] = {}
-    async with lesson(folder, SEAT) as given:
-        seat = given.node(SEAT)
-        with _linked(seat) as link:
-            await _state(link, given, {"ready"})
-        await given.nodes.stop(SEAT)
-        seat = given.start(SEAT)
-        with _linked(seat) as link:
-            began = time.perf_counter()
-            await _state(link, given, {"ready", "indexing"})
-            figures["ready_s"] = time.perf_counter() - began
-            figures["first_answer_s"] = await _extract_ms(link, given) / 1000 + figures["ready_s"]
-            figures["extract_ms"] = statistics.median([await _extract_ms(link, given) for _ in range(times)])
-            assert seat.worker is not None
-            figures["memory_mb"] = psutil.Process(seat.worker).memory_info().rss / 1e6
-        figures |= await _of_worker(seat, given, times)
-        figures |= await _reading(seat, given, pages)
-    return {name: round(value, 3) for name, value in figures.items()}
+async def _measure(folder: Path, repeats: int, pages: int) -> dict[str, float]:
+    metrics: dict[str, float] = {}
+    async with tutor_cluster(folder, STUDENT_MACHINE) as scenario:
+        node = scenario.node(STUDENT_MACHINE)
+        with _connect(node) as link:
+            await _wait_for_state(link, scenario, {"ready"})
+        await scenario.nodes.stop(STUDENT_MACHINE)
+        node = scenario.start(STUDENT_MACHINE)
+        with _connect(node) as link:
+            started_at = time.perf_counter()
+            await _wait_for_state(link, scenario, {"ready", "indexing"})
+            metrics["ready_s"] = time.perf_counter() - started_at
+            metrics["first_answer_s"] = await _extract_ms(link, scenario) / 1000 + metrics["ready_s"]
+            metrics["extract_ms"] = statistics.median(
+                [await _extract_ms(link, scenario) for _ in range(repeats)]
+            )
+            assert node.worker_pid is not None
+            metrics["memory_mb"] = psutil.Process(node.worker_pid).memory_info().rss / 1e6
+        metrics |= await _measure_worker(node, scenario, repeats)
+        metrics |= await _measure_indexing(node, scenario, pages)
+    return {name: round(value, 3) for name, value in metrics.items()}
 
 
 @contextlib.contextmanager
-def _linked(seat: TutoredNode) -> Iterator[Client]:
-    """An app on that machine."""
-    seat.local.announce()
+def _connect(node: TutorNode) -> Iterator[Client]:
+    """Connect to the node's local link as an app would."""
+    node.local.write_link_file()
     context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
-    client = Client(context, seat.folder)
+    client = Client(context, node.folder)
     try:
         yield client
     finally:
@@ -91,115 +104,122 @@ def _linked(seat: TutoredNode) -> Iterator[Client]:
         context.term()
 
 
-async def _call(link: Client, request: Request[A]) -> A:
-    return cast(A, await asyncio.to_thread(link.ask, request))
+async def _call(link: Client, request: Request[ResponseT]) -> ResponseT:
+    return cast(ResponseT, await asyncio.to_thread(link.request, request))
 
 
-async def _state(link: Client, given: Lesson, wanted: set[str]) -> None:
+async def _wait_for_state(link: Client, scenario: TutorCluster, states: set[str]) -> None:
     """Wait until the tutor, as an app sees it, is in one of these states."""
-    give_up = time.monotonic() + 60
-    while (await _call(link, GetTutorState(given.school.course))).state not in wanted:
-        assert time.monotonic() < give_up
-        await asyncio.sleep(LOOK_S)
+    deadline = time.monotonic() + 60
+    while (await _call(link, GetTutorState(scenario.school.course))).state not in states:
+        assert time.monotonic() < deadline
+        await asyncio.sleep(POLL_INTERVAL_S)
 
 
-async def _extract_ms(link: Client, given: Lesson) -> float:
-    """From handing in a question to its sources."""
-    ask = given.ask(QUESTIONS[0])
-    given.node(SEAT).tutoring.answering._permission._asked.clear()  # nobody asks so often in an hour
-    began = time.perf_counter()
+async def _extract_ms(link: Client, scenario: TutorCluster) -> float:
+    """Return the milliseconds from sending a question to receiving its sources."""
+    ask = scenario.make_question(QUESTIONS[0])
+    scenario.node(STUDENT_MACHINE).tutoring.dispatcher._authoriser._recent.clear()  # reset the rate limit
+    started_at = time.perf_counter()
     await _call(link, AskTutor(ask.raw))
-    after, found = 0, 0.0
+    after, elapsed_ms = 0, 0.0
     while True:
-        for update in await _call(link, ReadAnswer(ask.ask_id, after, 5_000)):
+        for update in await _call(link, ReadAnswer(ask.question_id, after, 5_000)):
             after += 1
-            if isinstance(update, Quoted):
-                found = (time.perf_counter() - began) * 1000
-            elif isinstance(update, ENDS):
-                assert found, update
-                return found
+            if isinstance(update, SourcesRetrieved):
+                elapsed_ms = (time.perf_counter() - started_at) * 1000
+            elif isinstance(update, TERMINAL_UPDATES):
+                assert elapsed_ms, update
+                return elapsed_ms
 
 
-async def _of_worker(seat: TutoredNode, given: Lesson, times: int) -> dict[str, float]:
-    """A worker of its own on the same data, spoken to directly."""
-    contents = await seat.tutoring._reading._library.contents(given.school.course)
-    await given.nodes.stop(SEAT)
-    station = Station(1)
+async def _measure_worker(node: TutorNode, scenario: TutorCluster, repeats: int) -> dict[str, float]:
+    """Start a separate worker on the same data and send it questions directly."""
+    contents = await node.tutoring._index_sync._library.snapshot(scenario.school.course)
+    await scenario.nodes.stop(STUDENT_MACHINE)
+    station = Endpoint(1)
     loop = asyncio.get_running_loop()
     reports: dict[bytes, tuple[float, float]] = {}
-    asked: dict[bytes, float] = {}
+    sent_at: dict[bytes, float] = {}
     ready = asyncio.Event()
 
-    def hear(report: Report) -> None:
-        now = (time.perf_counter() - asked.get(getattr(report, "id", b""), 0.0)) * 1000
+    def on_report(report: WorkerReport) -> None:
+        now = (time.perf_counter() - sent_at.get(getattr(report, "id", b""), 0.0)) * 1000
         match report:
             case Ready():
                 ready.set()
-            case AskUpdate(id=ask_id, update=Judged()):
-                reports[ask_id] = (now, 0.0)
-            case AskUpdate(id=ask_id, update=Quoted()):
-                reports[ask_id] = (reports[ask_id][0], now)
+            case QuestionUpdate(id=question_id, update=RelevanceChecked()):
+                reports[question_id] = (now, 0.0)
+            case QuestionUpdate(id=question_id, update=SourcesRetrieved()):
+                reports[question_id] = (reports[question_id][0], now)
 
-    folder = seat.folder / "tutor"
-    worker = WorkerProcess(station.context, loop, station.admission, folder, light=True, on_report=hear)
+    folder = node.folder / "tutor"
+    worker = WorkerProcess(
+        station.context, loop, station.authenticator, folder, light=True, on_report=on_report
+    )
     try:
         await ready.wait()
-        for told in contents.opens:
-            worker.send(told)
+        for message in contents.messages:
+            worker.send(message)
 
         async def ask(count: int) -> list[tuple[float, float]]:
             ids = [random_bytes(16) for _ in range(count)]
-            for number, ask_id in enumerate(ids):
+            for number, question_id in enumerate(ids):
                 text = QUESTIONS[number % len(QUESTIONS)]
-                asked[ask_id] = time.perf_counter()
-                course = given.school.course
-                worker.send(PermittedAsk(ask_id, number, course, 0, text, (), False, False, (), 60_000))
-            await until(lambda: all(reports.get(each, (0.0, 0.0))[1] for each in ids), 60)
-            return [reports[each] for each in ids]
+                sent_at[question_id] = time.perf_counter()
+                course = scenario.school.course
+                worker.send(
+                    AuthorisedQuestion(question_id, number, course, 0, text, (), False, False, (), 60_000)
+                )
+            await until(lambda: all(reports.get(key, (0.0, 0.0))[1] for key in ids), 60)
+            return [reports[key] for key in ids]
 
         await ask(3)
-        single = [(await ask(1))[0][0] for _ in range(times)]
-        thirty = [max(sources for _, sources in await ask(30)) for _ in range(max(3, times // 10))]
+        single = [(await ask(1))[0][0] for _ in range(repeats)]
+        thirty = [max(sources for _, sources in await ask(30)) for _ in range(max(3, repeats // 10))]
         return {"relevance_p50_ms": statistics.median(single), "thirty_ms": statistics.median(thirty)}
     finally:
         await worker.kill()
         await station.close()
 
 
-async def _reading(seat: TutoredNode, given: Lesson, pages: int) -> dict[str, float]:
-    """Publish a long PDF, and watch the node's loop until it is read."""
-    pdf = await asyncio.to_thread(rich, seat.folder / "long.pdf", pages, words=WORDS)
+async def _measure_indexing(node: TutorNode, scenario: TutorCluster, pages: int) -> dict[str, float]:
+    """Publish a long PDF and monitor the node's event loop lag until it is indexed."""
+    pdf = await asyncio.to_thread(with_random_prose, node.folder / "long.pdf", pages, words=WORDS)
     data = pdf.read_bytes()
-    seat = given.start(SEAT)
-    await given.start(OTHER).tutoring.close()  # it only makes the majority: the processor is the seat's
-    leader = await given.nodes.leader()
-    name, _ = await asyncio.to_thread(store_whole, seat.store, data, 1 << 20)
-    files = FileSet(name, (WorkFile("long.pdf", len(data), hashlib.sha256(data).digest()),))
-    envelope = given.school.sign(
-        given.school.teacher, MaterialPublish(given.school.course, Material("Long", files))
+    node = scenario.start(STUDENT_MACHINE)
+    # Needed only for quorum, so it must not use the CPU.
+    await scenario.start(OTHER_MACHINE).tutoring.close()
+    leader = await scenario.nodes.leader()
+    name, _ = await asyncio.to_thread(store_blob, node.store, data, 1 << 20)
+    files = FileSet(name, (FileEntry("long.pdf", len(data), hashlib.sha256(data).digest()),))
+    envelope = scenario.school.sign(
+        scenario.school.instructor, MaterialPublish(scenario.school.course, Material("Long", files))
     )
-    seat.tutoring.wake()
-    await until(lambda: seat.is_ready, 30)
+    node.tutoring.wake()
+    await until(lambda: node.is_ready, 30)
     worst = 0.0
 
     async def watch() -> None:
         nonlocal worst
         while True:
-            began = time.perf_counter()
-            await asyncio.sleep(LOOK_S)
-            worst = max(worst, (time.perf_counter() - began - LOOK_S) * 1000)
+            started_at = time.perf_counter()
+            await asyncio.sleep(POLL_INTERVAL_S)
+            worst = max(worst, (time.perf_counter() - started_at - POLL_INTERVAL_S) * 1000)
 
-    watching = asyncio.create_task(watch())
-    began = time.perf_counter()
-    leader.host.propose(make_payload(envelope.raw), lambda _: None)
+    monitor = asyncio.create_task(watch())
+    started_at = time.perf_counter()
+    leader.host.propose(encode_payload(envelope.raw), lambda _: None)
 
-    def read() -> bool:
-        found = [each for each in seat.tutoring._reading.courses if each.course == given.school.course]
-        return bool(found) and found[0].state == "ready" and found[0].total == 3
+    def is_indexed() -> bool:
+        matches = [
+            status for status in node.tutoring._index_sync.courses if status.course == scenario.school.course
+        ]
+        return bool(matches) and matches[0].state == "ready" and matches[0].total == 3
 
-    await until(read, 600)
-    seconds = time.perf_counter() - began
-    watching.cancel()
-    assert seat.worker is not None
-    memory = psutil.Process(seat.worker).memory_info().rss / 1e6
+    await until(is_indexed, 600)
+    seconds = time.perf_counter() - started_at
+    monitor.cancel()
+    assert node.worker_pid is not None
+    memory = psutil.Process(node.worker_pid).memory_info().rss / 1e6
     return {f"index_{pages}_pages_s": seconds, "worst_loop_lag_ms": worst, "memory_after_reading_mb": memory}

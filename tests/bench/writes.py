@@ -6,12 +6,12 @@ from collections.abc import Callable
 
 import psutil
 
-from lms_desktop.protocol.local import GetDecision, Submit
+from lms_desktop.protocol.local import GetCommandResult, Submit
 from lms_desktop.school.people import WrappedKeysSet
-from tests.node.processes import WAIT_S, Lab
+from tests.node.processes import WAIT_S, ProcessCluster
 
 
-def measure_writes(school: Lab, until: Callable[[], bool]) -> dict[str, float]:
+def measure_writes(school: ProcessCluster, until: Callable[[], bool]) -> dict[str, float]:
     """Write through a follower, one command at a time, until the condition holds."""
     leader = school.leader()
     follower = next(machine for machine in school.machines if machine is not leader)
@@ -19,7 +19,7 @@ def measure_writes(school: Lab, until: Callable[[], bool]) -> dict[str, float]:
     while not until():
         envelope, started = school.sign(WrappedKeysSet(b"wrapped")), time.monotonic()
         follower.call(Submit(envelope.raw, None, ""))
-        while not follower.call(GetDecision(envelope.author, envelope.lane, envelope.seq)):
+        while not follower.call(GetCommandResult(envelope.author, envelope.client_session, envelope.seq)):
             assert time.monotonic() - started < WAIT_S, "a write was never committed"
             time.sleep(0.002)
         latencies.append((time.monotonic() - started) * 1000)

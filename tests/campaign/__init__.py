@@ -1,1 +1,1 @@
-"""Real node processes under faults: `python -m tests.campaign --faults 200`."""
+"""Jepsen-style fault injection against real node processes: `python -m tests.campaign --faults 200`."""

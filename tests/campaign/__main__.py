@@ -1,8 +1,8 @@
-"""`python -m tests.campaign --faults 200 [--seed N] [--machines 3 | 5] [--namespaces | --loopback]`, or
-`--minutes 60` without a fault (`lessons`).
+"""Run a fault-injection campaign, or with `--minutes` a soak test without faults.
 
-Prints the seed, each fault as it happens, and the figures; the same seed makes the same schedule. Exit status
-1 with all that was found if anything was lost, doubled, reordered or untrue; the lab's folder is then kept.
+Prints the seed, each fault and summary statistics; the same seed gives the same schedule. If any write is
+lost, duplicated or reordered, or any read is wrong, it lists the violations, keeps the working folder and
+exits with status 1.
 """
 
 import argparse
@@ -13,34 +13,36 @@ import tempfile
 import time
 from pathlib import Path
 
-from tests.campaign.lab import Violation
-from tests.campaign.lessons import Lessons
-from tests.campaign.network import namespaces_work
+from tests.campaign.lab import ViolationError
+from tests.campaign.network import can_use_namespaces
 from tests.campaign.run import Campaign
+from tests.campaign.soak import SoakTest
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.campaign", description=__doc__.splitlines()[0])
     parser.add_argument("--faults", type=int, default=200)
-    parser.add_argument("--minutes", type=float, help="ordinary lessons for so long, without faults")
+    parser.add_argument("--minutes", type=float, help="run a soak test without faults for this long")
     parser.add_argument("--seed", type=int, default=time.time_ns() % (1 << 31))
     parser.add_argument("--machines", type=int, choices=(3, 5), default=5)
-    parser.add_argument("--pace", type=float, default=1.0, help="how much of the usual time each fault takes")
-    where = parser.add_mutually_exclusive_group()
-    where.add_argument("--namespaces", action="store_true", help="fail where links cannot be cut")
-    where.add_argument("--loopback", action="store_true", help="cut no links")
+    parser.add_argument("--pace", type=float, default=1.0, help="scale factor for fault durations")
+    network = parser.add_mutually_exclusive_group()
+    network.add_argument(
+        "--namespaces", action="store_true", help="require network namespaces for partitions"
+    )
+    network.add_argument("--loopback", action="store_true", help="skip network faults")
     options = parser.parse_args()
-    namespaces = not options.loopback and namespaces_work()
+    namespaces = not options.loopback and can_use_namespaces()
     if options.namespaces and not namespaces:
-        parser.error("this machine makes no network namespaces: root, ip, iptables and tc are needed")
+        parser.error("network namespaces are unavailable: they need root, ip, iptables and tc")
     folder = Path(tempfile.mkdtemp(prefix="lms-campaign-"))
 
-    def say(words: str) -> None:
-        print(words, flush=True)
+    def log(message: str) -> None:
+        print(message, flush=True)
 
     try:
         if options.minutes:
-            print(asyncio.run(Lessons(folder, options.seed, say).run(options.minutes)))
+            print(asyncio.run(SoakTest(folder, options.seed, log).run(options.minutes)))
         else:
             campaign = Campaign(
                 folder,
@@ -49,10 +51,10 @@ def main() -> int:
                 options.machines,
                 namespaces=namespaces,
                 pace=options.pace,
-                say=say,
+                log=log,
             )
             print(asyncio.run(campaign.run()))
-    except Violation as violation:
+    except ViolationError as violation:
         print(f"VIOLATION with seed {options.seed}; {folder} is kept\n{violation}", flush=True)
         return 1
     shutil.rmtree(folder)

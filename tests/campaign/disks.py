@@ -1,9 +1,8 @@
-"""A small disk that can be full, and lose its power: an ext4 file system in a file (Linux, root).
+"""A loop-mounted ext4 disk that can fill up or lose power. Requires Linux and root.
 
-At a power cut all is lost that was not flushed yet: the kernel is told to shut the file system down at once,
-as xfstests' `godown` does. The next mount replays the journal, as a computer does that starts again. Nothing
-stays by luck: the journal is written as seldom as ext4 allows, and a file that replaces another is not
-flushed unasked. A disk that forgets what it was told to flush is not played.
+A power cut shuts the file system down immediately, like xfstests' `godown`, and loses all unflushed data. The
+next mount replays the journal. So that nothing survives by luck, journal commits are rare and the implicit
+flush on rename is disabled. Disks that lie about fsync are not simulated.
 """
 
 import contextlib
@@ -16,17 +15,17 @@ from pathlib import Path
 
 from tests.campaign.network import execute
 
-SIZE = 1_000_000_000
-OPTIONS = "commit=300,noauto_da_alloc"
+DISK_BYTES = 1_000_000_000
+MOUNT_OPTIONS = "commit=300,noauto_da_alloc"
 FILLER = "filler"
 BLOCK = 4096
-FREE_S = 30.0
+UNMOUNT_TIMEOUT_S = 30.0
 XFS_IOC_GOINGDOWN = 0x8004587D
 NO_LOG_FLUSH = (2).to_bytes(4, sys.byteorder)
 
 
 class Disk:
-    """Mounted at `folder`; its content lies in `folder`'s neighbour with the suffix `.disk`."""
+    """A file system mounted at `folder` and backed by the sibling file with the suffix `.disk`."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -34,22 +33,24 @@ class Disk:
         self._filler = folder / FILLER
         folder.mkdir(parents=True)
         with self._file.open("wb") as file:
-            file.truncate(SIZE)
+            file.truncate(DISK_BYTES)
         execute("mkfs.ext4", "-q", "-F", "-m", "0", str(self._file))
         self._mount()
 
     def _mount(self) -> None:
-        """By a new device: a mount namespace that somebody made meanwhile keeps the old one, without its
-        power, and `mount -o loop` would take that again."""
+        """Mount through a new loop device.
+
+        Another mount namespace may still hold the shut-down device, which `mount -o loop` would reuse.
+        """
         device = execute("losetup", "--find", "--show", str(self._file)).strip()
         try:
-            execute("mount", "-t", "ext4", "-o", OPTIONS, device, str(self._folder))
+            execute("mount", "-t", "ext4", "-o", MOUNT_OPTIONS, device, str(self._folder))
         finally:
-            execute("losetup", "--detach", device)  # once it is unmounted
+            execute("losetup", "--detach", device)  # takes effect on unmount
 
     def fill_up(self) -> None:
-        """Take away all room that is left."""
-        step = SIZE
+        """Allocate all free space."""
+        step = DISK_BYTES
         with self._filler.open("wb") as file:
             while step >= BLOCK:
                 try:
@@ -59,16 +60,16 @@ class Disk:
                         raise
                     step //= 2
 
-    def make_room(self) -> None:
-        """Give the room back."""
+    def free_space(self) -> None:
+        """Undo `fill_up`."""
         self._filler.unlink()
 
     def flush(self) -> None:
-        """Write all that was not flushed yet, as who changes a disk from outside does in the end."""
+        """Flush all pending writes, as an offline disk tool would."""
         execute("sync", "--file-system", str(self._folder))
 
     def cut_power(self) -> None:
-        """From now on nothing is written or flushed any more."""
+        """Drop unflushed data and fail all further writes."""
         import fcntl  # not on Windows
 
         folder = os.open(self._folder, os.O_RDONLY)
@@ -78,29 +79,29 @@ class Disk:
             os.close(folder)
 
     def restore_power(self) -> None:
-        """Mount what was flushed. Whoever used the disk must be gone."""
+        """Remount the disk. All processes that used it must have exited."""
         self._unmount()
         self._mount()
 
     def _unmount(self) -> None:
-        give_up = time.monotonic() + FREE_S
+        deadline = time.monotonic() + UNMOUNT_TIMEOUT_S
         while True:
             try:
                 execute("umount", str(self._folder))
                 return
-            except subprocess.CalledProcessError:  # a process that was killed has not let go yet
-                if time.monotonic() > give_up:
+            except subprocess.CalledProcessError:  # a killed process still has files open
+                if time.monotonic() > deadline:
                     raise
                 time.sleep(0.02)
 
     def close(self) -> None:
-        """Take the disk away. Its file stays, for whoever looks into a violation."""
+        """Unmount the disk. The image is kept for debugging."""
         with contextlib.suppress(subprocess.CalledProcessError):
             self._unmount()
 
 
-def disks_work(folder: Path) -> bool:
-    """Whether this process may make such disks."""
+def can_mount_disks(folder: Path) -> bool:
+    """Return whether this process can create a `Disk` and cut its power."""
     if sys.platform != "linux" or os.geteuid() != 0:
         return False
     try:

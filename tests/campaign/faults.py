@@ -1,4 +1,4 @@
-"""What each fault does to the lab, and how it ends."""
+"""Injects each kind of fault and heals it afterwards."""
 
 import asyncio
 import contextlib
@@ -7,18 +7,20 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from random import Random
 
 from lms_desktop.client.errors import ClientError
-from lms_desktop.node.links import school_file
+from lms_desktop.node.transport import cluster_file
 from tests.campaign.machines import Machine
 from tests.campaign.network import Network, pairs
-from tests.campaign.schedule import CLOCK_MS, LEADER, OF_ALL, Fault, Kind
+from tests.campaign.schedule import CLOCK_SKEW_MS, CLUSTER_WIDE, LEADER, Fault, FaultKind
 
-LOOK_S = 0.5
+POLL_INTERVAL_S = 0.5
 DAMAGED_BYTES = 8192
 
 
-class Faults:
-    """Does one fault at a time, or two on different machines. `rejoin` brings a machine with an empty disk,
-    or too old a one, back into the school; `quiet` waits until all machines are whole."""
+class FaultInjector:
+    """Injects one fault at a time, or two on different machines.
+
+    `rejoin` re-adds a machine whose disk is empty or too old. `wait_healthy` waits for all to recover.
+    """
 
     def __init__(
         self,
@@ -26,60 +28,62 @@ class Faults:
         network: Network,
         seed: int,
         rejoin: Callable[[Machine], Awaitable[None]],
-        quiet: Callable[[], Awaitable[None]],
+        wait_healthy: Callable[[], Awaitable[None]],
     ) -> None:
         self._machines = machines
         self._network = network
         self._random = Random(seed ^ 0x5EED)
         self._rejoin = rejoin
-        self._quiet = quiet
+        self._wait_healthy = wait_healthy
         self._busy: set[str] = set()
-        self._does: dict[Kind, Callable[[Machine, Fault], Awaitable[None]]] = {
-            Kind.KILL: self._kill,
-            Kind.KILL_ALL: self._kill_all,
-            Kind.POWER_CUT: self._cut_power,
-            Kind.POWER_CUT_ALONE: self._cut_power_alone,
-            Kind.BLACKOUT: self._cut_all_power,
-            Kind.RESTART: self._restart,
-            Kind.PAUSE: self._pause,
-            Kind.PAUSE_ALL: self._pause_all,
-            Kind.ISOLATE: self._isolate,
-            Kind.ONE_WAY_IN: self._hear_nobody,
-            Kind.ONE_WAY_OUT: self._heard_by_nobody,
-            Kind.PARTIAL: self._cut_one_link,
-            Kind.SPLIT: self._split,
-            Kind.SLOW: self._slow,
-            Kind.FULL_DISK: self._fill_disk,
-            Kind.CLOCK: self._turn_clock,
-            Kind.DAMAGE: self._lose_disk,
-            Kind.SET_BACK: self._lose_disk,
-            Kind.WIPE: self._lose_disk,
-            Kind.TWO_LOST: self._lose_two,
+        self._handlers: dict[FaultKind, Callable[[Machine, Fault], Awaitable[None]]] = {
+            FaultKind.KILL: self._kill,
+            FaultKind.KILL_ALL: self._kill_all,
+            FaultKind.POWER_CUT: self._cut_power,
+            FaultKind.POWER_CUT_ISOLATED: self._cut_power_alone,
+            FaultKind.BLACKOUT: self._cut_all_power,
+            FaultKind.RESTART: self._restart,
+            FaultKind.PAUSE: self._pause,
+            FaultKind.PAUSE_ALL: self._pause_all,
+            FaultKind.ISOLATE: self._isolate,
+            FaultKind.ONE_WAY_IN: self._drop_inbound,
+            FaultKind.ONE_WAY_OUT: self._drop_outbound,
+            FaultKind.PARTIAL: self._cut_one_link,
+            FaultKind.SPLIT: self._split,
+            FaultKind.SLOW: self._slow,
+            FaultKind.FULL_DISK: self._fill_disk,
+            FaultKind.CLOCK: self._skew_clock,
+            FaultKind.CORRUPTION: self._lose_disk,
+            FaultKind.ROLLBACK: self._lose_disk,
+            FaultKind.WIPE: self._lose_disk,
+            FaultKind.TWO_LOST: self._lose_two,
         }
 
-    async def do(self, fault: Fault) -> None:
-        """Do it, wait, and end it: the machine runs again, on a sound network."""
+    async def inject(self, fault: Fault) -> None:
+        """Inject a fault, hold it, then heal it, leaving the machine running and connected."""
         machine = await self._victim(fault)
-        taken = {each.name for each in self._machines} if fault.kind in OF_ALL else {machine.name}
-        self._busy |= taken
+        affected = (
+            {member.name for member in self._machines} if fault.kind in CLUSTER_WIDE else {machine.name}
+        )
+        self._busy |= affected
         try:
-            await self._does[fault.kind](machine, fault)
+            await self._handlers[fault.kind](machine, fault)
         finally:
-            self._busy -= taken
+            self._busy -= affected
 
     async def _victim(self, fault: Fault) -> Machine:
-        free = [each for each in self._machines if each.name not in self._busy]
+        free = [member for member in self._machines if member.name not in self._busy]
         if fault.machine != LEADER:
-            wanted = self._machines[fault.machine]
-            return wanted if wanted in free else free[0]
-        for each in free:
+            target = self._machines[fault.machine]
+            return target if target in free else free[0]
+        for member in free:
             with contextlib.suppress(ClientError):
-                if each.alive and (await each.status(timeout_s=LOOK_S)).role == "leader":
-                    return each
+                if member.is_alive and (await member.status(timeout_s=POLL_INTERVAL_S)).role == "leader":
+                    return member
         return free[0]
 
     def _others(self, machine: Machine) -> list[int]:
-        return [each.place for each in self._machines if each is not machine]
+        return [member.index for member in self._machines if member is not machine]
 
     # --- processes ---
 
@@ -94,18 +98,18 @@ class Faults:
         machine.start()
 
     async def _kill_all(self, _: Machine, fault: Fault) -> None:
-        for each in self._machines:
-            each.kill()
+        for member in self._machines:
+            member.kill()
         await self._start_all(fault)
 
     async def _cut_all_power(self, _: Machine, fault: Fault) -> None:
-        await asyncio.gather(*(asyncio.to_thread(each.cut_power) for each in self._machines))
+        await asyncio.gather(*(asyncio.to_thread(member.cut_power) for member in self._machines))
         await self._start_all(fault)
 
     async def _start_all(self, fault: Fault) -> None:
         await asyncio.sleep(fault.hold_s)
-        for each in self._random.sample(self._machines, len(self._machines)):
-            each.start()
+        for member in self._random.sample(self._machines, len(self._machines)):
+            member.start()
             await asyncio.sleep(self._random.uniform(0, 0.3))
 
     async def _restart(self, machine: Machine, fault: Fault) -> None:
@@ -119,13 +123,13 @@ class Faults:
         machine.signal(signal.SIGCONT)
 
     async def _pause_all(self, _: Machine, fault: Fault) -> None:
-        for each in self._machines:
-            each.signal(signal.SIGSTOP)
+        for member in self._machines:
+            member.signal(signal.SIGSTOP)
         await asyncio.sleep(fault.hold_s)
-        for each in self._machines:
-            each.signal(signal.SIGCONT)
+        for member in self._machines:
+            member.signal(signal.SIGCONT)
 
-    # --- links ---
+    # --- network ---
 
     @contextlib.asynccontextmanager
     async def _cut(self, fault: Fault, links: Sequence[tuple[int, int]]) -> AsyncIterator[None]:
@@ -138,59 +142,59 @@ class Faults:
             yield
             await asyncio.sleep(fault.hold_s)
         finally:
-            await asyncio.to_thread(self._network.mend)
+            await asyncio.to_thread(self._network.heal)
 
     async def _isolate(self, machine: Machine, fault: Fault) -> None:
-        async with self._cut(fault, pairs([machine.place], self._others(machine))):
+        async with self._cut(fault, pairs([machine.index], self._others(machine))):
             pass
 
     async def _cut_power_alone(self, machine: Machine, fault: Fault) -> None:
-        """What people wrote meanwhile is on this disk alone, and stays."""
-        async with self._cut(fault, pairs([machine.place], self._others(machine))):
+        """Isolate the machine first, so that recent writes exist only on its disk and must survive there."""
+        async with self._cut(fault, pairs([machine.index], self._others(machine))):
             await asyncio.sleep(fault.hold_s)
             await asyncio.to_thread(machine.cut_power)
         machine.start()
 
-    async def _hear_nobody(self, machine: Machine, fault: Fault) -> None:
-        async with self._cut(fault, [(machine.place, other) for other in self._others(machine)]):
+    async def _drop_inbound(self, machine: Machine, fault: Fault) -> None:
+        async with self._cut(fault, [(machine.index, other) for other in self._others(machine)]):
             pass
 
-    async def _heard_by_nobody(self, machine: Machine, fault: Fault) -> None:
-        async with self._cut(fault, [(other, machine.place) for other in self._others(machine)]):
+    async def _drop_outbound(self, machine: Machine, fault: Fault) -> None:
+        async with self._cut(fault, [(other, machine.index) for other in self._others(machine)]):
             pass
 
     async def _cut_one_link(self, machine: Machine, fault: Fault) -> None:
-        other = fault.other if fault.other != machine.place else self._others(machine)[0]
-        async with self._cut(fault, pairs([machine.place], [other])):
+        other = fault.other if fault.other != machine.index else self._others(machine)[0]
+        async with self._cut(fault, pairs([machine.index], [other])):
             pass
 
     async def _split(self, machine: Machine, fault: Fault) -> None:
         others = self._others(machine)
-        beside = others[: (len(self._machines) - 1) // 2 - 1]
-        minority = [machine.place, *beside]
-        async with self._cut(fault, pairs(minority, [other for other in others if other not in beside])):
+        allies = others[: (len(self._machines) - 1) // 2 - 1]
+        minority = [machine.index, *allies]
+        async with self._cut(fault, pairs(minority, [other for other in others if other not in allies])):
             pass
 
     async def _slow(self, machine: Machine, fault: Fault) -> None:
         async with self._cut(fault, ()):
-            await asyncio.to_thread(self._network.slow, machine.place)
+            await asyncio.to_thread(self._network.throttle, machine.index)
 
     # --- disks and clocks ---
 
     async def _fill_disk(self, machine: Machine, fault: Fault) -> None:
         await asyncio.to_thread(machine.fill_up)
         await asyncio.sleep(fault.hold_s)
-        await asyncio.to_thread(machine.make_room)
-        while machine.alive:
+        await asyncio.to_thread(machine.free_space)
+        while machine.is_alive:
             with contextlib.suppress(ClientError):
-                await machine.status(timeout_s=LOOK_S)
+                await machine.status(timeout_s=POLL_INTERVAL_S)
                 return
-            await asyncio.sleep(LOOK_S)
-        machine.start()  # it was starting: without room that ends, and its service manager tries again
+            await asyncio.sleep(POLL_INTERVAL_S)
+        machine.start()  # it exited while starting on a full disk; restart it as a service manager would
 
-    async def _turn_clock(self, machine: Machine, fault: Fault) -> None:
+    async def _skew_clock(self, machine: Machine, fault: Fault) -> None:
         machine.kill()
-        machine.set_clock(CLOCK_MS)
+        machine.set_clock(CLOCK_SKEW_MS)
         machine.start()
         await asyncio.sleep(fault.hold_s)
         machine.kill()
@@ -198,48 +202,54 @@ class Faults:
         machine.start()
 
     async def _lose_disk(self, machine: Machine, fault: Fault) -> None:
-        await self._lose([(machine, fault.kind)], fault.hold_s)
+        await self._lose_disks([(machine, fault.kind)], fault.hold_s)
 
     async def _lose_two(self, machine: Machine, fault: Fault) -> None:
-        kinds = self._random.choices((Kind.DAMAGE, Kind.SET_BACK, Kind.WIPE), k=2)
-        await self._lose(list(zip((machine, self._machines[fault.other]), kinds, strict=True)), fault.hold_s)
+        kinds = self._random.choices((FaultKind.CORRUPTION, FaultKind.ROLLBACK, FaultKind.WIPE), k=2)
+        await self._lose_disks(
+            list(zip((machine, self._machines[fault.other]), kinds, strict=True)), fault.hold_s
+        )
 
-    async def _lose(self, losses: Sequence[tuple[Machine, Kind]], hold_s: float) -> None:
-        """Let these machines lose their disks at the same moment; one is set back by at least `hold_s`."""
-        await self._quiet()
+    async def _lose_disks(self, losses: Sequence[tuple[Machine, FaultKind]], hold_s: float) -> None:
+        """Corrupt, wipe or roll back several disks at once. A rollback loses at least `hold_s` of writes."""
+        await self._wait_healthy()
         for machine, kind in losses:
-            if kind is Kind.SET_BACK and machine.image is None:
+            if kind is FaultKind.ROLLBACK and machine.image is None:
                 machine.kill()
-                machine.keep_image()
+                machine.take_snapshot()
                 machine.start()
                 await asyncio.sleep(hold_s)
-                await self._quiet()
+                await self._wait_healthy()
         for machine, _ in losses:
             machine.kill()
         for machine, kind in losses:
-            if kind is Kind.DAMAGE:
-                machine.damage(self._random.randbytes(DAMAGED_BYTES))
-            elif kind is Kind.SET_BACK:
-                machine.set_back()
+            if kind is FaultKind.CORRUPTION:
+                machine.corrupt_ledger(self._random.randbytes(DAMAGED_BYTES))
+            elif kind is FaultKind.ROLLBACK:
+                machine.roll_back()
             else:
                 machine.wipe()
             machine.start()
-        strangers = [
+        stranded = [
             machine
             for machine, kind in losses
-            if kind is Kind.WIPE or (kind is Kind.SET_BACK and self._knows_nobody(machine))
+            if kind is FaultKind.WIPE or (kind is FaultKind.ROLLBACK and self._has_no_known_peers(machine))
         ]
-        for machine in strangers:  # all at first: none of them is the way in for another
-            machine.image = None  # of a machine that is none any more
-            machine.unsettle()
-        for machine in strangers:
+        for machine in stranded:  # mark them all first, so that none is used as a seed
+            machine.image = None  # the image belongs to its old identity
+            machine.mark_disrupted()
+        for machine in stranded:
             await self._rejoin(machine)
-            machine.unsettled = False
-        await self._quiet()
+            machine.is_disrupted = False
+        await self._wait_healthy()
 
-    def _knows_nobody(self, machine: Machine) -> bool:
-        """Whether all others were wiped, and joined anew, since its image was made."""
+    def _has_no_known_peers(self, machine: Machine) -> bool:
+        """Return whether every peer has been wiped and has rejoined since the machine's image was taken."""
         assert machine.image is not None
-        then = school_file.load(machine.image)
-        now = [school_file.load(other.data) for other in self._machines if other is not machine]
-        return then is not None and not any(each is not None and each.machine in then.peers for each in now)
+        old_config = cluster_file.load_cluster_info(machine.image)
+        current_configs = [
+            cluster_file.load_cluster_info(other.data) for other in self._machines if other is not machine
+        ]
+        return old_config is not None and not any(
+            member is not None and member.machine in old_config.peers for member in current_configs
+        )

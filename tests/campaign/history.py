@@ -1,11 +1,12 @@
-"""What clients did and saw, and whether one ledger explains it.
+"""Records client operations and checks them for linearizability.
 
-The model is an append-only log with a register on it (the school's name). Every command has one place in the
-log; a command that was acknowledged before another was handed in has the lower one; nothing takes effect
-twice. That is linearizability for writes: the log's order is the witness, so checking it against real time is
-enough and no search is needed. Reads are local, and promise less: each shows the register as it was at the
-index that it names, and each head belongs to the one chain. A read that a majority confirmed (`confirmed`)
-also shows all that was acknowledged before it was asked.
+The model is an append-only log with one register, the school's name. Every command has one index, a command
+acknowledged before another was invoked has the lower index, and nothing takes effect twice. The log order is
+the linearization, so it only needs checking against real time and no search is required.
+
+Local reads promise less: each must show the register's value at the index that it reports, and each head hash
+must belong to the one chain. A `confirmed` (quorum) read must also reflect every write acknowledged before it
+was invoked.
 """
 
 import bisect
@@ -13,13 +14,19 @@ from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 Key = tuple[int, bytes, int]
-"""Author, lane, seq."""
+"""Author, client session and sequence number."""
 
 
 @dataclass(slots=True)
-class Command:
-    """One command of a client; times in s of the monotonic clock. `value`: what the register is set to, None
-    for an append. `saved`: (machine, its disk) that said it keeps it. `index` and `code` as acknowledged."""
+class Write:
+    """One command as its client saw it. Times are monotonic seconds.
+
+    Attributes:
+        value: The register's new value, or None for a plain append.
+        saved: (machine, disk generation) for each outbox that reported it durable.
+        index: The acknowledged log index.
+        code: The acknowledged outcome.
+    """
 
     key: Key
     value: str | None
@@ -32,11 +39,10 @@ class Command:
 
 @dataclass(frozen=True, slots=True)
 class Read:
-    """The register as one machine showed it, and the index at which it stood so; `head` instead of a value
-    for a look at the chain."""
+    """One machine's register `value`, or its `head` hash, at a log index."""
 
     machine: str
-    life: Hashable
+    run_id: Hashable
     invoked: float
     returned: float
     index: int
@@ -47,10 +53,10 @@ class Read:
 
 @dataclass(slots=True)
 class History:
-    """Everything that was recorded. `first` is the register's value at the beginning."""
+    """All recorded operations. `initial` is the register's starting value."""
 
-    first: str
-    commands: list[Command] = field(default_factory=list)
+    initial: str
+    commands: list[Write] = field(default_factory=list)
     reads: list[Read] = field(default_factory=list)
 
     def violations(
@@ -59,84 +65,93 @@ class History:
         heads: Mapping[int, bytes],
         disks: Mapping[str, int],
     ) -> list[str]:
-        """What no ledger explains; empty when all is well.
+        """Return a description of each consistency violation.
 
-        `final`: where each command lies in the ledger at the end, as (index, outcome); `heads` of that
-        ledger by index; `disks`: which disk each machine has at the end.
+        Args:
+            final: Each command's (index, outcome) in the final ledger.
+            heads: That ledger's head hash by index.
+            disks: Each machine's final disk generation.
         """
         return [
-            *self._lost(final, disks),
-            *self._order(final),
-            *self._reads(final, heads),
+            *self._check_durability(final, disks),
+            *self._check_order(final),
+            *self._check_reads(final, heads),
         ]
 
-    def _lost(self, final: Mapping[Key, tuple[int, int]], disks: Mapping[str, int]) -> list[str]:
-        found = []
-        places: dict[int, Key] = {}
+    def _check_durability(self, final: Mapping[Key, tuple[int, int]], disks: Mapping[str, int]) -> list[str]:
+        errors = []
+        key_by_index: dict[int, Key] = {}
         for command in self.commands:
-            place = final.get(command.key)
-            name = shown(command.key)
-            if command.acknowledged is not None and place != (command.index, command.code):
-                found.append(f"{name} was acknowledged at {command.index}, and lies at {place}")
-            if place is None:
-                keeping = [machine for machine, disk in command.saved if disks[machine] == disk]
-                if keeping:
-                    found.append(f"{name} was saved on {keeping[0]}, whose disk is well, and has no place")
-            elif places.setdefault(place[0], command.key) != command.key:
-                found.append(f"{name} and {shown(places[place[0]])} share entry {place[0]}")
-        return found
+            position = final.get(command.key)
+            name = format_key(command.key)
+            if command.acknowledged is not None and position != (command.index, command.code):
+                errors.append(f"{name} was acknowledged at {command.index} but ended at {position}")
+            if position is None:
+                holders = [machine for machine, disk in command.saved if disks[machine] == disk]
+                if holders:
+                    errors.append(
+                        f"{name} was saved on {holders[0]}, whose disk is intact, but never committed"
+                    )
+            elif key_by_index.setdefault(position[0], command.key) != command.key:
+                errors.append(f"{name} and {format_key(key_by_index[position[0]])} share entry {position[0]}")
+        return errors
 
-    def _order(self, final: Mapping[Key, tuple[int, int]]) -> list[str]:
-        """The entry of what was handed in later must be higher than that of all acknowledged before."""
-        ends = sorted((each.acknowledged, each.index) for each in self.commands if each.acknowledged)
-        highest = _running_maximum([index for _, index in ends])
-        times = [time for time, _ in ends]
-        found = []
+    def _check_order(self, final: Mapping[Key, tuple[int, int]]) -> list[str]:
+        """Check that each command's index exceeds all those acknowledged before it was invoked."""
+        acknowledgements = sorted(
+            (write.acknowledged, write.index) for write in self.commands if write.acknowledged
+        )
+        highest = _running_maximum([index for _, index in acknowledgements])
+        times = [time for time, _ in acknowledgements]
+        errors = []
         for command in self.commands:
             if command.key not in final:
                 continue
             before = bisect.bisect_left(times, command.invoked)
             if before and final[command.key][0] <= highest[before - 1]:
-                found.append(
-                    f"{shown(command.key)} lies at {final[command.key][0]}, though {highest[before - 1]} was "
-                    "acknowledged before it was handed in"
+                errors.append(
+                    f"{format_key(command.key)} is at {final[command.key][0]}, though {highest[before - 1]} "
+                    "was acknowledged before it was invoked"
                 )
-        return found
+        return errors
 
-    def _reads(self, final: Mapping[Key, tuple[int, int]], heads: Mapping[int, bytes]) -> list[str]:
+    def _check_reads(self, final: Mapping[Key, tuple[int, int]], heads: Mapping[int, bytes]) -> list[str]:
         writes = sorted(
-            (final[each.key][0], each.value)
-            for each in self.commands
-            if each.value is not None and each.key in final and final[each.key][1] == 0
+            (final[write.key][0], write.value)
+            for write in self.commands
+            if write.value is not None and write.key in final and final[write.key][1] == 0
         )
         indexes = [index for index, _ in writes]
-        ends = sorted((each.acknowledged, each.index) for each in self.commands if each.acknowledged)
-        highest = _running_maximum([index for _, index in ends])
-        times = [time for time, _ in ends]
-        found = []
+        acknowledgements = sorted(
+            (write.acknowledged, write.index) for write in self.commands if write.acknowledged
+        )
+        highest = _running_maximum([index for _, index in acknowledgements])
+        times = [time for time, _ in acknowledgements]
+        errors = []
         latest: dict[tuple[str, Hashable], int] = {}
         for read in self.reads:
             if read.value is not None:
-                place = bisect.bisect_right(indexes, read.index)
-                right = writes[place - 1][1] if place else self.first
-                if read.value != right:
-                    found.append(f"{read.machine} showed {read.value!r} at {read.index}: it was {right!r}")
+                position = bisect.bisect_right(indexes, read.index)
+                expected = writes[position - 1][1] if position else self.initial
+                if read.value != expected:
+                    errors.append(
+                        f"{read.machine} showed {read.value!r} at {read.index}: it was {expected!r}"
+                    )
             if read.head is not None and heads.get(read.index) != read.head:
-                found.append(f"{read.machine} had another head at {read.index} than the ledger")
-            life = read.machine, read.life
-            if read.index < latest.get(life, 0):
-                found.append(f"{read.machine} went back from {latest[life]} to {read.index}")
-            latest[life] = read.index
+                errors.append(f"{read.machine} had the wrong head at {read.index}")
+            run = read.machine, read.run_id
+            if read.index < latest.get(run, 0):
+                errors.append(f"{read.machine} went back from {latest[run]} to {read.index}")
+            latest[run] = read.index
             before = bisect.bisect_left(times, read.invoked)
             if read.confirmed and before and read.index < highest[before - 1]:
-                found.append(f"{read.machine} answered as of {read.index} after {highest[before - 1]}")
-        return found
+                errors.append(f"{read.machine} answered as of {read.index} after {highest[before - 1]}")
+        return errors
 
 
-def shown(key: Key) -> str:
-    """A command's name in messages."""
-    author, lane, seq = key
-    return f"command {author}/{lane.hex()[:8]}/{seq}"
+def format_key(key: Key) -> str:
+    author, client_session, seq = key
+    return f"command {author}/{client_session.hex()[:8]}/{seq}"
 
 
 def _running_maximum(values: Sequence[int | None]) -> list[int]:

@@ -1,4 +1,4 @@
-"""The campaign's school: machines that all vote, an administrator, an instructor, students, an assignment."""
+"""The cluster under test, with an administrator, an instructor, students and assignments."""
 
 import asyncio
 import json
@@ -15,42 +15,42 @@ from lms_desktop.client.session import Session
 from lms_desktop.config import Provisioning, Seed
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.node.machine import identity
-from lms_desktop.node.recovery.aside import let_join_again
+from lms_desktop.node.recovery.archive import permit_rejoin
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import JoinSchool, NodeStatus
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.courses import Course
-from lms_desktop.school.machines import MachineSet, TokenAdd
+from lms_desktop.school.machines import MachineUpdate, TokenAdd
 from lms_desktop.school.schema import Command
-from lms_desktop.trust.keyring import new_token, token_keys
+from lms_desktop.trust.keyring import derive_join_keys, generate_join_token
 from lms_desktop.trust.primitives import CurveKeys
 from tests.campaign.machines import Machine
 from tests.campaign.network import Network
 
 PORT, FILES_PORT = 47400, 47401
-FIRST = 3
+INITIAL_MACHINES = 3
 DAY_MS = 24 * 3600 * 1000
-LOOK_S = 0.1
-STATUS_S = 1.0
-HEAL_S = 300.0
-NEAR = 200
-"""Entries: a machine that lags by less is as far as the others, while people go on writing."""
+POLL_INTERVAL_S = 0.1
+STATUS_TIMEOUT_S = 1.0
+HEAL_TIMEOUT_S = 300.0
+MAX_LAG = 200
+"""Under load, a machine within this many entries of the others counts as caught up."""
 
 
-class Violation(Exception):
-    """Something happened that the system promises not to happen."""
+class ViolationError(Exception):
+    """The system broke one of its guarantees."""
 
 
 @dataclass(frozen=True, slots=True)
-class Class:
-    """Who is signed in: students each at a machine, with their own assignment."""
+class Participants:
+    """The signed-in users. Each student is a tuple of session, machine and assignment."""
 
     admin: Session
     students: tuple[tuple[Session, Machine, int], ...]
 
 
 class Lab(DemoSchool):
-    """The machines and their school. So many of them are keepers, the first ones; else all."""
+    """The machines and their school. The first `storage_nodes` of them vote; 0 means all."""
 
     def __init__(
         self,
@@ -60,154 +60,167 @@ class Lab(DemoSchool):
         ports: Sequence[tuple[int, int]],
         *,
         disks: bool,
-        keepers: int = 0,
+        storage_nodes: int = 0,
     ) -> None:
         self.folder = folder
-        self.keepers = keepers or len(names)
+        self.storage_nodes = storage_nodes or len(names)
         self.people = []
         self.machines = tuple(
             Machine(
-                name, folder / name, *ports[place], (), host=network.host(place), place=place, network=network
+                name, folder / name, *ports[index], (), host=network.host(index), index=index, network=network
             )
-            for place, name in enumerate(names)
+            for index, name in enumerate(names)
         )
-        self.seats = self.machines[:FIRST]
+        self.nodes = self.machines[:INITIAL_MACHINES]
         if disks:
             for machine in self.machines:
                 machine.mount()
 
-    async def open(self, students: int) -> Class:
-        """Found the school, let all machines join and vote, and sign people in."""
-        admin = await self.found()
-        slips = [await people.add_person(admin, person=each) for each in (INSTRUCTOR, *STUDENTS[:students])]
-        for machine in self.machines[FIRST:]:
+    async def open(self, students: int) -> Participants:
+        """Create the school, join all machines and sign the users in."""
+        admin = await self.create_cluster()
+        invitations = [
+            await people.add_person(admin, person=person) for person in (INSTRUCTOR, *STUDENTS[:students])
+        ]
+        for machine in self.machines[INITIAL_MACHINES:]:
             await machine.restart()
             await setup.join_school(machine.link, provisioning=self.folder / "provisioning.json")
-            if machine in self.machines[: self.keepers]:
-                await machines.set_keeper(admin, machine=await number_of(machine), keeper=True)
-        instructor = await self.first_sign_in(self.machines[0], slips[0])
-        seats = self.machines[-students:]
-        pupils = [await self.first_sign_in(*each) for each in zip(seats, slips[1:], strict=True)]
-        made = (await course.create_course(instructor, Course("Testing", "T-1", ""))).made
-        await course.enrol(instructor, course=made, students=tuple(one.person.number for one in pupils))
+            if machine in self.machines[: self.storage_nodes]:
+                await machines.set_storage_node(
+                    admin, machine=await wait_for_machine_id(machine), storage_node=True
+                )
+        instructor = await self.first_sign_in(self.machines[0], invitations[0])
+        workstations = self.machines[-students:]
+        sessions = [
+            await self.first_sign_in(*pair) for pair in zip(workstations, invitations[1:], strict=True)
+        ]
+        course_id = (await course.create_course(instructor, Course("Testing", "T-1", ""))).record_id
+        await course.enrol(
+            instructor, course=course_id, students=tuple(student.person.number for student in sessions)
+        )
         assignments = [
             (
                 await course.add_assignment(
                     instructor,
-                    course=made,
+                    course=course_id,
                     content=Assignment(
                         f"Work {number}",
-                        "Hand in a PDF.",
+                        "Submit a PDF.",
                         None,
                         int(time.time() * 1000) + DAY_MS,
                         instructor.zone,
                         2000,
                     ),
                 )
-            ).made
+            ).record_id
             for number in range(students)
         ]
-        await self.agree()
-        return Class(admin, tuple(zip(pupils, seats, assignments, strict=True)))
+        await self.wait_converged()
+        return Participants(admin, tuple(zip(sessions, workstations, assignments, strict=True)))
 
     async def rejoin(self, machine: Machine, run: Callable[[Command], Awaitable[int]]) -> None:
-        """Let a machine join as a new one, which replaces what it was: one with an empty disk, or one that
-        says that it knows nobody. `run` hands in a command of the administrator and waits for its outcome's
-        code."""
-        token = new_token()
-        signing, curve = token_keys(token)
+        """Re-add a wiped or stranded machine under a new identity and remove its old one.
+
+        `run` submits a command as the administrator and returns its outcome code.
+        """
+        token = generate_join_token()
+        signing, curve = derive_join_keys(token)
         expires = int(time.time() * 1000) + DAY_MS
-        await _accepted(run(TokenAdd("again", signing.public, curve.public, 1, expires)))
-        others = [each for each in self.machines if each is not machine and not each.unsettled]
-        seeds = tuple(Seed(each.host, each.port, each.files_port, _curve(each)) for each in others)
+        await _expect_accepted(run(TokenAdd("again", signing.public, curve.public, 1, expires)))
+        others = [member for member in self.machines if member is not machine and not member.is_disrupted]
+        seeds = tuple(Seed(member.host, member.port, member.files_port, _curve(member)) for member in others)
         file = Provisioning(await self._cluster_id(others[0]), seeds, token).to_json()
-        await machine.ready()
-        before = self._numbers[machine.name]
+        await machine.wait_until_ready()
+        old_id = self._numbers[machine.name]
         if (await machine.link.hello()).machine is not None:
             await self._until(lambda states: _is_stranded(states[self.machines.index(machine)]), "no alarm")
-            let_join_again(machine.data, file)
+            permit_rejoin(machine.data, file)
         await machine.link.call(JoinSchool(file))
-        await self._until(lambda states: not any(map(_is_stranded, states)), "an alarm stays")
-        number = await number_of(machine)
-        await _accepted(run(MachineSet(number, None, True, None, False)))
-        await _accepted(run(MachineSet(before, None, None, None, True)))
+        await self._until(lambda states: not any(map(_is_stranded, states)), "the alarm did not clear")
+        number = await wait_for_machine_id(machine)
+        await _expect_accepted(run(MachineUpdate(number, None, True, None, False)))
+        await _expect_accepted(run(MachineUpdate(old_id, None, None, None, True)))
         self._numbers[machine.name] = number
 
-    async def agree(self) -> NodeStatus:
-        """Wait until all keepers vote, and all machines have the same applied index, head and digest."""
-        states = await self._until(self._same, "the machines do not agree")
-        self._numbers = {each.name: await number_of(each) for each in self.machines}
+    async def wait_converged(self) -> NodeStatus:
+        """Wait until all storage nodes vote and all machines have the same applied index, head and digest."""
+        states = await self._until(self._is_converged, "the cluster did not converge")
+        self._numbers = {member.name: await wait_for_machine_id(member) for member in self.machines}
         return states[0]
 
-    async def quiet(self) -> None:
-        """Wait until all keepers vote, all machines follow one leader, and none is far behind."""
-        await self._until(self._near, "the machines do not heal")
+    async def wait_healthy(self) -> None:
+        """Wait until all storage nodes vote, there is one leader and no machine lags far behind."""
+        await self._until(self._is_healthy, "the cluster did not heal")
 
-    async def _until(self, right: Callable[[list[NodeStatus]], bool], words: str) -> list[NodeStatus]:
-        give_up = time.monotonic() + HEAL_S
+    async def _until(self, condition: Callable[[list[NodeStatus]], bool], message: str) -> list[NodeStatus]:
+        deadline = time.monotonic() + HEAL_TIMEOUT_S
         while True:
             states = await asyncio.gather(*map(self._status, self.machines))
-            known = [each for each in states if each is not None]
-            if len(known) == len(states) and right(known):
+            known = [member for member in states if member is not None]
+            if len(known) == len(states) and condition(known):
                 return known
-            if time.monotonic() > give_up:
-                told = {
-                    each.name: state and (state.role, state.term, state.leader, state.applied, state.alarm)
-                    for each, state in zip(self.machines, states, strict=True)
+            if time.monotonic() > deadline:
+                summary = {
+                    member.name: state
+                    and (state.role, state.term, state.leader, state.applied, state.alarm_text)
+                    for member, state in zip(self.machines, states, strict=True)
                 }
-                raise Violation(f"{words} within {HEAL_S:.0f} s: {told}")
-            await asyncio.sleep(LOOK_S)
+                raise ViolationError(f"{message} within {HEAL_TIMEOUT_S:.0f} s: {summary}")
+            await asyncio.sleep(POLL_INTERVAL_S)
 
-    def _near(self, states: list[NodeStatus]) -> bool:
-        applied = [each.applied for each in states]
-        return self._all_vote(states) and max(applied) - min(applied) <= NEAR
+    def _is_healthy(self, states: list[NodeStatus]) -> bool:
+        applied = [member.applied for member in states]
+        return self._all_vote(states) and max(applied) - min(applied) <= MAX_LAG
 
-    def _same(self, states: list[NodeStatus]) -> bool:
+    def _is_converged(self, states: list[NodeStatus]) -> bool:
         return (
-            self._all_vote(states) and len({(each.applied, each.head, each.digest) for each in states}) == 1
+            self._all_vote(states)
+            and len({(member.applied, member.head, member.digest) for member in states}) == 1
         )
 
     def _all_vote(self, states: list[NodeStatus]) -> bool:
-        roles = [each.role for each in states]
-        led = len({each.leader for each in states}) == 1 and roles.count("leader") == 1
-        return led and roles.count("voter") == self.keepers - 1
+        roles = [member.role for member in states]
+        has_one_leader = len({member.leader for member in states}) == 1 and roles.count("leader") == 1
+        return has_one_leader and roles.count("voter") == self.storage_nodes - 1
 
     async def _status(self, machine: Machine) -> NodeStatus | None:
-        if not machine.alive:
-            raise Violation(f"the node of {machine.name} has ended by itself: see {machine.folder}/node.out")
+        if not machine.is_alive:
+            raise ViolationError(
+                f"the node of {machine.name} exited unexpectedly: see {machine.folder}/node.out"
+            )
         try:
-            status = await machine.status(timeout_s=STATUS_S)
+            status = await machine.status(timeout_s=STATUS_TIMEOUT_S)
         except ClientError:
             return None
-        if status.forgotten or any(raised.alarm.unsound for raised in status.alarms):
-            raise Violation(f"{machine.name} raises an alarm: {status.alarm}")
+        if status.majority_rollback or any(raised.alarm.suggests_corruption for raised in status.alarms):
+            raise ViolationError(f"{machine.name} raises an alarm: {status.alarm_text}")
         return status
 
     async def _cluster_id(self, machine: Machine) -> bytes:
-        found = (await machine.link.hello()).cluster_id
-        assert found is not None
-        return found
+        cluster_id = (await machine.link.hello()).cluster_id
+        assert cluster_id is not None
+        return cluster_id
 
     def close(self) -> None:
         for machine in self.machines:
             machine.close()
 
 
-async def number_of(machine: Machine) -> int:
-    """The number of a machine, once it has joined."""
-    give_up = time.monotonic() + HEAL_S
-    while time.monotonic() < give_up:
+async def wait_for_machine_id(machine: Machine) -> int:
+    """Wait until a machine has joined, and return its ID."""
+    deadline = time.monotonic() + HEAL_TIMEOUT_S
+    while time.monotonic() < deadline:
         number = (await machine.link.hello()).machine
         if number is not None:
             return number
-        await asyncio.sleep(LOOK_S)
-    raise Violation(f"{machine.name} does not get into the school: {(await machine.status()).alarm}")
+        await asyncio.sleep(POLL_INTERVAL_S)
+    raise ViolationError(f"{machine.name} failed to join: {(await machine.status()).alarm_text}")
 
 
-async def _accepted(outcome: Awaitable[int]) -> None:
+async def _expect_accepted(outcome: Awaitable[int]) -> None:
     code = await outcome
     if code:
-        raise Violation(f"a command of the administrator was refused with {code}")
+        raise ViolationError(f"an administrator's command was rejected with {code}")
 
 
 def _is_stranded(status: NodeStatus) -> bool:
@@ -216,5 +229,5 @@ def _is_stranded(status: NodeStatus) -> bool:
 
 def _curve(machine: Machine) -> bytes:
     """A machine's public CURVE key."""
-    document = json.loads((machine.data / identity.FILE).read_text("ascii"))
+    document = json.loads((machine.data / identity.KEY_FILE).read_text("ascii"))
     return CurveKeys(bytes.fromhex(document["curve"])).public

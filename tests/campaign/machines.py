@@ -1,4 +1,4 @@
-"""One machine of the campaign: a node process that can be stopped, filled up, wiped and set back."""
+"""A machine under test: a node process that can be paused, filled up, wiped or rolled back."""
 
 import os
 import shutil
@@ -7,90 +7,96 @@ import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from lms_desktop.client.link import Link
-from lms_desktop.demo.seats import Seat
-from lms_desktop.node.storage import storage
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.demo.nodes import DemoNode
+from lms_desktop.node.storage import log_storage
 from tests.campaign.disks import Disk
 from tests.campaign.network import Network
 
 
-class InsideLink(Link):
-    """The local link of a machine that may be in another network namespace."""
+class NamespaceClient(NodeClient):
+    """A client for a node that may be in another network namespace."""
 
-    def __init__(self, data: Path, network: Network, place: int) -> None:
+    def __init__(self, data: Path, network: Network, index: int) -> None:
         super().__init__(data)
         self._network = network
-        self._place = place
+        self._index = index
 
     def _run(self) -> None:
-        self._network.enter(self._place)
+        self._network.enter(self._index)
         super()._run()
 
 
 @dataclass(slots=True)
-class Machine(Seat):
-    """`disks` counts the disks that this machine has had: what lay only on an earlier one is gone.
-    `unsettled` is whether the present one is full or joins anew, `upsets` how often it was."""
+class Machine(DemoNode):
+    """A demo machine with hooks for fault injection.
 
-    place: int = field(kw_only=True)
+    Attributes:
+        disk_generation: Incremented when the disk is replaced; data only on earlier ones may be lost.
+        is_disrupted: The disk is full or the machine is rejoining.
+        disruptions: How often `is_disrupted` has been set.
+    """
+
+    index: int = field(kw_only=True)
     network: Network = field(kw_only=True)
-    disks: int = 0
-    upsets: int = 0
-    unsettled: bool = False
+    disk_generation: int = 0
+    disruptions: int = 0
+    is_disrupted: bool = False
     stopped: bool = False
     disk: Disk | None = None
     image: Path | None = None
 
     def __post_init__(self) -> None:
-        self.link = InsideLink(self.data, self.network, self.place)
+        self.link = NamespaceClient(self.data, self.network, self.index)
         self.link.start()
         self.set_clock(0)
 
     def set_clock(self, ahead_ms: int) -> None:
-        """From its next start on the machine's clock is that far ahead."""
-        node = ("-m", "tests.node.launch", str(ahead_ms)) if ahead_ms else ("-m", "lms_desktop", "node")
-        self.command = (*self.network.command(self.place), sys.executable, *node)
+        """Skew the clock forward from the next start."""
+        node = (
+            ("-m", "tests.node.launch_skewed", str(ahead_ms)) if ahead_ms else ("-m", "lms_desktop", "node")
+        )
+        self.command = (*self.network.command_prefix(self.index), sys.executable, *node)
 
     def mount(self) -> None:
-        """Give the data folder a disk of its own, which can be full and lose its power."""
+        """Put the data folder on its own `Disk`."""
         self.disk = Disk(self.data)
 
     @property
-    def life(self) -> tuple[int, int] | None:
-        """What changes when the node may have to apply again what it had applied: it was off, its disk was
-        full, or it joined anew. None while that lasts."""
-        return None if self.pid is None or self.unsettled else (self.pid, self.upsets)
+    def run_id(self) -> tuple[int, int] | None:
+        """Identifies a period in which the applied index cannot decrease. None while off or disrupted."""
+        return None if self.pid is None or self.is_disrupted else (self.pid, self.disruptions)
 
-    def unsettle(self) -> None:
-        """What it has applied says nothing, until `unsettled` is taken back."""
-        self.unsettled = True
-        self.upsets += 1
+    def mark_disrupted(self) -> None:
+        """Ignore this machine's reads until `is_disrupted` is cleared."""
+        self.is_disrupted = True
+        self.disruptions += 1
 
     def fill_up(self) -> None:
-        """Take away all room that is left."""
+        """Allocate all free disk space."""
         assert self.disk is not None
-        self.unsettle()
+        self.mark_disrupted()
         self.disk.fill_up()
 
-    def make_room(self) -> None:
-        """Give the room back."""
+    def free_space(self) -> None:
+        """Undo `fill_up`."""
         assert self.disk is not None
-        self.disk.make_room()
-        self.unsettled = False
+        self.disk.free_space()
+        self.is_disrupted = False
 
     def cut_power(self) -> None:
-        """End the node, and lose what its disk has not flushed."""
+        """Kill the node and drop its unflushed writes."""
         assert self.disk is not None
         self.signal(signal.SIGSTOP)
         self.disk.cut_power()
         self.kill()
         self.disk.restore_power()
 
-    def signal(self, which: signal.Signals) -> None:
-        """SIGSTOP or SIGCONT, if it runs."""
+    def signal(self, signum: signal.Signals) -> None:
+        """Send SIGSTOP or SIGCONT if the node is running."""
         if self.pid is not None:
-            os.kill(self.pid, which)
-        self.stopped = which is signal.SIGSTOP
+            os.kill(self.pid, signum)
+        self.stopped = signum is signal.SIGSTOP
 
     def wipe(self) -> None:
         """Empty the disk of a machine that is off."""
@@ -99,18 +105,18 @@ class Machine(Seat):
                 shutil.rmtree(path)
             else:
                 path.unlink()
-        self.disks += 1
+        self.disk_generation += 1
         self.image = None
         self._flush()
 
-    def keep_image(self) -> None:
+    def take_snapshot(self) -> None:
         """Copy the disk of a machine that is off, unless a copy is there already."""
         if self.image is None:
-            self.image = self.folder / f"image-{self.disks}"
+            self.image = self.folder / f"image-{self.disk_generation}"
             shutil.copytree(self.data, self.image)
 
-    def set_back(self) -> None:
-        """Put the copy in place of the disk's content."""
+    def roll_back(self) -> None:
+        """Restore the disk from its snapshot."""
         image = self.image
         assert image is not None
         self.wipe()
@@ -118,9 +124,9 @@ class Machine(Seat):
         self.image = image
         self._flush()
 
-    def damage(self, noise: bytes) -> None:
-        """Overwrite the ledger's first pages, with the machine off; what lies in its WAL is lost too."""
-        path = self.data / storage.FILE
+    def corrupt_ledger(self, noise: bytes) -> None:
+        """Overwrite the ledger's first pages and delete its WAL. The machine must be off."""
+        path = self.data / log_storage.LEDGER_FILE
         content = path.read_bytes()
         path.write_bytes(noise + content[len(noise) :])
         for suffix in ("-wal", "-shm"):

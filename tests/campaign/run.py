@@ -1,4 +1,4 @@
-"""A campaign from beginning to end: open a school, load it, let the faults happen, heal, and judge."""
+"""Runs a campaign: set up a cluster, apply load, inject faults, heal, and check the history."""
 
 import asyncio
 import hashlib
@@ -13,34 +13,37 @@ from dataclasses import dataclass
 from pathlib import Path
 from random import Random
 
-from lms_desktop import verify
-from lms_desktop.client.work import submit
-from lms_desktop.client.work.assignment import assignment_page
+from lms_desktop.cli import verify
+from lms_desktop.client.submissions import submit
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.demo.nodes import reserve_ports
 from lms_desktop.demo.school import SCHOOL
-from lms_desktop.demo.seats import free_ports
-from lms_desktop.protocol.local import GetDecision, GetEntry
+from lms_desktop.protocol.local import GetCommandResult, GetEntry
 from lms_desktop.school.schema import Command as SchoolCommand
-from tests.campaign.disks import disks_work
-from tests.campaign.faults import Faults
-from tests.campaign.history import Command, History, Key
-from tests.campaign.lab import FILES_PORT, PORT, Lab, Violation
-from tests.campaign.load import HandedIn, Load
+from tests.campaign.disks import can_mount_disks
+from tests.campaign.faults import FaultInjector
+from tests.campaign.history import History, Key, Write
+from tests.campaign.lab import FILES_PORT, PORT, Lab, ViolationError
 from tests.campaign.machines import Machine
-from tests.campaign.network import Namespaces, Network
-from tests.campaign.schedule import Fault, Kind, plan, together
-from tests.e2e.lab import holds, only_file
+from tests.campaign.network import NamespaceNetwork, Network
+from tests.campaign.schedule import Fault, FaultKind, group_overlapping, plan_faults
+from tests.campaign.workload import RecordedSubmission, Workload
+from tests.e2e.lab import has_blob, read_single_file
 
 CLIENTS = 4
-HELD_S = 60.0
-VERIFY_AT = 2
-"""Machines whose own ledger judges every receipt."""
+REPLICATION_TIMEOUT_S = 60.0
+VERIFYING_MACHINES = 2
+"""Every receipt is verified against the ledgers of this many machines."""
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
-    """What a clean campaign did. Times in s; `recoveries`: from a fault's end to the next acknowledgement."""
+class CampaignReport:
+    """Statistics of a passing campaign.
 
-    faults: Mapping[Kind, int]
+    `recoveries` are seconds from each heal to the next acknowledgement.
+    """
+
+    faults: Mapping[FaultKind, int]
     commands: int
     acknowledged: int
     reads: int
@@ -48,21 +51,21 @@ class Outcome:
     receipts: int
     longest_wait_s: float
     recoveries: Sequence[float]
-    took_s: float
+    duration_s: float
 
     def __str__(self) -> str:
         kinds = ", ".join(f"{number} {kind}" for kind, number in self.faults.items())
         return (
-            f"{sum(self.faults.values())} faults ({kinds}) in {self.took_s:.0f} s. "
+            f"{sum(self.faults.values())} faults ({kinds}) in {self.duration_s:.0f} s. "
             f"{self.commands} commands, {self.acknowledged} acknowledged; {self.reads} reads; "
-            f"{self.files} PDFs, {self.receipts} receipts, all true. After a fault's end the next "
+            f"{self.files} PDFs, {self.receipts} receipts, all valid. After a fault's end the next "
             f"acknowledgement came after {statistics.median(self.recoveries):.2f} s (median; worst "
             f"{max(self.recoveries):.2f} s); longest time without one {self.longest_wait_s:.1f} s."
         )
 
 
 class Campaign:
-    """One run of `count` faults made from `seed` on so many machines, in a new folder."""
+    """One run of `count` faults, scheduled from `seed`, in a new folder."""
 
     def __init__(
         self,
@@ -73,35 +76,35 @@ class Campaign:
         *,
         namespaces: bool,
         pace: float = 1.0,
-        say: Callable[[str], None],
+        log: Callable[[str], None],
     ) -> None:
         self._folder = folder
         self._seed = seed
         self._count = count
         self._machines = machines
         self._pace = pace
-        self._say = say
-        self._network = Namespaces(machines) if namespaces else Network()
-        self._disks = disks_work(folder / "disk-test")
-        self._ended: list[float] = []
+        self._log = log
+        self._network = NamespaceNetwork(machines) if namespaces else Network()
+        self._disks = can_mount_disks(folder / "disk-test")
+        self._healed_at: list[float] = []
 
-    async def run(self) -> Outcome:
-        """Raises Violation, with all that was found."""
-        faults = plan(
+    async def run(self) -> CampaignReport:
+        """Run the campaign. Raises `Violation` listing everything that went wrong."""
+        faults = plan_faults(
             self._seed,
             self._count,
             self._machines,
-            links=self._network.cuts,
+            links=self._network.can_partition,
             disks=self._disks,
             pace=self._pace,
         )
-        self._say(
+        self._log(
             f"seed {self._seed}: {self._count} faults, {self._machines} machines, "
-            f"{'namespaces' if self._network.cuts else 'loopback'}, in {self._folder}"
+            f"{'namespaces' if self._network.can_partition else 'loopback'}, in {self._folder}"
         )
-        free = iter(free_ports(2 * self._machines))
+        free = iter(reserve_ports(2 * self._machines))
         ports = [
-            (PORT, FILES_PORT) if self._network.cuts else (next(free), next(free))
+            (PORT, FILES_PORT) if self._network.can_partition else (next(free), next(free))
             for _ in range(self._machines)
         ]
         try:
@@ -115,83 +118,87 @@ class Campaign:
         finally:
             self._network.close()
 
-    async def _run(self, lab: Lab, faults: Sequence[Fault]) -> Outcome:
-        room = await lab.open(students=2)
-        load = Load(room.admin, lab.machines, History(SCHOOL), self._folder, self._seed)
-        load.start(CLIENTS, room.students)
+    async def _run(self, lab: Lab, faults: Sequence[Fault]) -> CampaignReport:
+        users = await lab.open(students=2)
+        load = Workload(users.admin, lab.machines, History(SCHOOL), self._folder, self._seed)
+        load.start(CLIENTS, users.students)
         random = Random(self._seed)
 
-        async def command(new: SchoolCommand) -> int:
-            done = await load.settle(new, None, random)
-            assert done.code is not None
-            return done.code
+        async def command(body: SchoolCommand) -> int:
+            write = await load.commit(body, None, random)
+            assert write.code is not None
+            return write.code
 
-        doing = Faults(
+        injector = FaultInjector(
             lab.machines,
             self._network,
             self._seed,
             lambda machine: lab.rejoin(machine, command),
-            lab.quiet,
+            lab.wait_healthy,
         )
-        began = time.monotonic()
+        started_at = time.monotonic()
         try:
-            await self._suffer(lab, load, doing, faults)
-            took = time.monotonic() - began
-            await load.end()
-            await lab.agree()
-            await self._judge(lab, load)
+            await self._inject_faults(lab, load, injector, faults)
+            duration_s = time.monotonic() - started_at
+            await load.stop()
+            await lab.wait_converged()
+            await self._check(lab, load)
         finally:
             for task in load.tasks:
                 task.cancel()
-        return self._outcome(load, faults, took)
+        return self._build_report(load, faults, duration_s)
 
-    async def _suffer(self, lab: Lab, load: Load, doing: Faults, faults: Sequence[Fault]) -> None:
-        for group in together(faults):
+    async def _inject_faults(
+        self, lab: Lab, load: Workload, injector: FaultInjector, faults: Sequence[Fault]
+    ) -> None:
+        for group in group_overlapping(faults):
             try:
                 async with asyncio.TaskGroup() as tasks:
                     for fault in group:
                         await asyncio.sleep(fault.gap_s)
-                        self._say(f"{_clock()} {fault}")
-                        tasks.create_task(doing.do(fault))
+                        self._log(f"{_clock()} {fault}")
+                        tasks.create_task(injector.inject(fault))
             except ExceptionGroup as failures:
                 raise failures.exceptions[0] from failures
-            self._ended.append(time.monotonic())
-            if group[-1].settle:
+            self._healed_at.append(time.monotonic())
+            if group[-1].converge:
                 await load.pause()
-                state = await lab.agree()
-                self._say(f"{_clock()}    all agree at entry {state.applied}")
-                load.go.set()
+                state = await lab.wait_converged()
+                self._log(f"{_clock()}    all agree at entry {state.applied}")
+                load.running.set()
 
-    # --- the judgement ---
+    # --- checks ---
 
-    async def _judge(self, lab: Lab, load: Load) -> None:
-        finals = [await self._places(machine, load.history.commands) for machine in lab.machines]
-        found = [
-            f"{machine.name} and {lab.machines[0].name} place commands differently"
+    async def _check(self, lab: Lab, load: Workload) -> None:
+        finals = [await self._final_outcomes(machine, load.history.commands) for machine in lab.machines]
+        errors = [
+            f"{machine.name} and {lab.machines[0].name} disagree on command outcomes"
             for machine, final in zip(lab.machines, finals, strict=True)
             if final != finals[0]
         ]
         heads = await self._heads(lab.machines[0], load.history)
-        disks = {machine.name: machine.disks for machine in lab.machines}
-        found += load.history.violations(finals[0], heads, disks)
-        for handed_in in load.handed_in:
-            if handed_in.command.key in finals[0]:
-                found += await self._file(lab, handed_in)
+        disks = {machine.name: machine.disk_generation for machine in lab.machines}
+        errors += load.history.violations(finals[0], heads, disks)
+        for submission in load.submissions:
+            if submission.command.key in finals[0]:
+                errors += await self._check_file(lab, submission)
         for machine in lab.machines:
             await asyncio.to_thread(machine.stop)
-        for machine in lab.machines[:VERIFY_AT]:
-            for each in load.handed_in:
-                found += await asyncio.to_thread(self._receipt, machine, each)
-        if found:
-            raise Violation("\n".join(found))
+        for machine in lab.machines[:VERIFYING_MACHINES]:
+            for record in load.submissions:
+                errors += await asyncio.to_thread(self._check_receipt, machine, record)
+        if errors:
+            raise ViolationError("\n".join(errors))
 
-    async def _places(self, machine: Machine, commands: Sequence[Command]) -> dict[Key, tuple[int, int]]:
-        places = {}
+    async def _final_outcomes(
+        self, machine: Machine, commands: Sequence[Write]
+    ) -> dict[Key, tuple[int, int]]:
+        results = {}
         for command in commands:
-            outcome = await machine.link.call(GetDecision(*command.key))
+            outcome = await machine.link.call(GetCommandResult(*command.key))
             if outcome is not None:
-                places[command.key] = outcome.index, outcome.code
-        return places
+                results[command.key] = outcome.index, outcome.code
+        return results
 
     async def _heads(self, machine: Machine, history: History) -> dict[int, bytes]:
         heads = {}
@@ -201,55 +208,57 @@ class Campaign:
                 heads[index] = entry.head
         return heads
 
-    async def _file(self, lab: Lab, handed_in: HandedIn) -> list[str]:
-        """Every keeper holds it, and what its student opens is what was handed in."""
-        name = handed_in.path.name
-        give_up = time.monotonic() + HELD_S
+    async def _check_file(self, lab: Lab, submission: RecordedSubmission) -> list[str]:
+        """Check that every storage node has the blob and that it decrypts to the submitted file."""
+        name = submission.path.name
+        deadline = time.monotonic() + REPLICATION_TIMEOUT_S
         for machine in lab.machines:
-            assert handed_in.manifest is not None
-            while not holds(machine, handed_in.manifest):
-                if time.monotonic() > give_up:
+            assert submission.manifest is not None
+            while not has_blob(machine, submission.manifest):
+                if time.monotonic() > deadline:
                     return [f"{machine.name} does not hold all of {name}"]
                 await asyncio.sleep(0.05)
-        page = await assignment_page(handed_in.student, assignment=handed_in.assignment)
+        page = await load_assignment_details(submission.student, assignment=submission.assignment)
         for version in page.versions:
-            if version.lane == handed_in.command.key[1]:
-                data = await only_file(await submit.open_version(handed_in.student, version=version))
-                same = hashlib.sha256(data).digest() == hashlib.sha256(handed_in.path.read_bytes()).digest()
-                return [] if same else [f"{name} is not what was handed in"]
-        return [] if handed_in.command.code else [f"{name} is accepted, and listed nowhere"]
+            if version.client_session == submission.command.key[1]:
+                data = await read_single_file(
+                    await submit.open_own_submission(submission.student, version=version)
+                )
+                same = hashlib.sha256(data).digest() == hashlib.sha256(submission.path.read_bytes()).digest()
+                return [] if same else [f"{name} differs from the submitted file"]
+        return [] if submission.command.code else [f"{name} was accepted but is not listed"]
 
-    def _receipt(self, machine: Machine, handed_in: HandedIn) -> list[str]:
-        if handed_in.receipt is None:
+    def _check_receipt(self, machine: Machine, submission: RecordedSubmission) -> list[str]:
+        if submission.receipt is None:
             return []
-        path = handed_in.path.with_suffix(".lms")
-        path.write_bytes(handed_in.receipt.raw)
-        said = io.StringIO()
-        with redirect_stdout(said):
-            status = verify.main([str(path), "--file", str(handed_in.path), "--data", str(machine.data)])
+        path = submission.path.with_suffix(".lms")
+        path.write_bytes(submission.receipt.raw)
+        output = io.StringIO()
+        with redirect_stdout(output):
+            status = verify.main([str(path), "--file", str(submission.path), "--data", str(machine.data)])
         return (
             []
-            if status == verify.TRUE
-            else [f"the receipt of {path.name} on {machine.name}: {said.getvalue()}"]
+            if status == verify.EXIT_VALID
+            else [f"the receipt of {path.name} on {machine.name}: {output.getvalue()}"]
         )
 
-    def _outcome(self, load: Load, faults: Sequence[Fault], took: float) -> Outcome:
+    def _build_report(self, load: Workload, faults: Sequence[Fault], duration_s: float) -> CampaignReport:
         commands = load.history.commands
-        acknowledged = sorted(each.acknowledged for each in commands if each.acknowledged is not None)
+        acknowledged = sorted(record.acknowledged for record in commands if record.acknowledged is not None)
         recoveries = [
-            next((moment - end for moment in acknowledged if moment >= end), 0.0) for end in self._ended
+            next((moment - end for moment in acknowledged if moment >= end), 0.0) for end in self._healed_at
         ]
         waits = [later - earlier for earlier, later in itertools.pairwise(acknowledged)]
-        return Outcome(
+        return CampaignReport(
             Counter(fault.kind for fault in faults),
             len(commands),
             len(acknowledged),
             len(load.history.reads),
-            len(load.handed_in),
-            sum(each.receipt is not None for each in load.handed_in),
+            len(load.submissions),
+            sum(record.receipt is not None for record in load.submissions),
             max(waits, default=0.0),
             recoveries or [0.0],
-            took,
+            duration_s,
         )
 
 

@@ -1,4 +1,4 @@
-"""Which faults, of whom, for how long: made from a seed before anything runs, so that it can be run again."""
+"""Generates a reproducible fault schedule from a seed."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -6,144 +6,157 @@ from enum import StrEnum
 from random import Random
 
 LEADER = -1
-"""In the place of a machine's number: whoever leads when it happens."""
-FIVE = 5
-"""So many machines have a majority without two of them."""
-CLOCK_MS = 2 * 3600 * 1000
+"""A target that stands for the leader at the time of the fault."""
+MIN_SIZE_FOR_TWO_LOSSES = 5
+"""The smallest cluster that keeps quorum without two machines."""
+CLOCK_SKEW_MS = 2 * 3600 * 1000
 
 
-class Kind(StrEnum):
-    """What can happen to a lab."""
+class FaultKind(StrEnum):
+    """The faults that a campaign can inject."""
 
     KILL = "kill"
     KILL_ALL = "kill all"
     POWER_CUT = "power cut"
-    POWER_CUT_ALONE = "power cut while cut off"
-    BLACKOUT = "power cut of all"
-    RESTART = "restart in order"
+    POWER_CUT_ISOLATED = "power cut while isolated"
+    BLACKOUT = "blackout"
+    RESTART = "clean restart"
     PAUSE = "pause"
     PAUSE_ALL = "pause all"
-    ISOLATE = "cut off"
-    ONE_WAY_IN = "hears nobody"
-    ONE_WAY_OUT = "heard by nobody"
+    ISOLATE = "isolation"
+    ONE_WAY_IN = "inbound partition"
+    ONE_WAY_OUT = "outbound partition"
     PARTIAL = "one link cut"
-    SPLIT = "split in two"
+    SPLIT = "minority partition"
     SLOW = "slow link"
     FULL_DISK = "full disk"
     CLOCK = "clock ahead"
-    DAMAGE = "damaged ledger"
-    SET_BACK = "disk set back"
+    CORRUPTION = "corrupt ledger"
+    ROLLBACK = "disk rollback"
     WIPE = "disk wiped"
     TWO_LOST = "two disks lost"
 
 
 WEIGHTS = {
-    Kind.KILL: 3,
-    Kind.KILL_ALL: 1,
-    Kind.POWER_CUT: 4,
-    Kind.POWER_CUT_ALONE: 3,
-    Kind.BLACKOUT: 3,
-    Kind.RESTART: 2,
-    Kind.PAUSE: 5,
-    Kind.PAUSE_ALL: 1,
-    Kind.ISOLATE: 4,
-    Kind.ONE_WAY_IN: 2,
-    Kind.ONE_WAY_OUT: 2,
-    Kind.PARTIAL: 3,
-    Kind.SPLIT: 2,
-    Kind.SLOW: 2,
-    Kind.FULL_DISK: 3,
-    Kind.CLOCK: 1,
-    Kind.DAMAGE: 2,
-    Kind.SET_BACK: 2,
-    Kind.WIPE: 1,
-    Kind.TWO_LOST: 1,
+    FaultKind.KILL: 3,
+    FaultKind.KILL_ALL: 1,
+    FaultKind.POWER_CUT: 4,
+    FaultKind.POWER_CUT_ISOLATED: 3,
+    FaultKind.BLACKOUT: 3,
+    FaultKind.RESTART: 2,
+    FaultKind.PAUSE: 5,
+    FaultKind.PAUSE_ALL: 1,
+    FaultKind.ISOLATE: 4,
+    FaultKind.ONE_WAY_IN: 2,
+    FaultKind.ONE_WAY_OUT: 2,
+    FaultKind.PARTIAL: 3,
+    FaultKind.SPLIT: 2,
+    FaultKind.SLOW: 2,
+    FaultKind.FULL_DISK: 3,
+    FaultKind.CLOCK: 1,
+    FaultKind.CORRUPTION: 2,
+    FaultKind.ROLLBACK: 2,
+    FaultKind.WIPE: 1,
+    FaultKind.TWO_LOST: 1,
 }
-LINKS = frozenset(
+NETWORK_FAULTS = frozenset(
     {
-        Kind.ISOLATE,
-        Kind.ONE_WAY_IN,
-        Kind.ONE_WAY_OUT,
-        Kind.PARTIAL,
-        Kind.SPLIT,
-        Kind.SLOW,
-        Kind.POWER_CUT_ALONE,
+        FaultKind.ISOLATE,
+        FaultKind.ONE_WAY_IN,
+        FaultKind.ONE_WAY_OUT,
+        FaultKind.PARTIAL,
+        FaultKind.SPLIT,
+        FaultKind.SLOW,
+        FaultKind.POWER_CUT_ISOLATED,
     }
 )
-DISKS = frozenset({Kind.FULL_DISK, Kind.POWER_CUT, Kind.POWER_CUT_ALONE, Kind.BLACKOUT})
-"""These need disks of the campaign's own."""
-DISK_LOST = frozenset({Kind.DAMAGE, Kind.SET_BACK, Kind.WIPE, Kind.TWO_LOST})
-"""A minority may lose its disks, and must be whole again before others do: they wait for their turn."""
-OF_ALL = frozenset({Kind.KILL_ALL, Kind.BLACKOUT, Kind.PAUSE_ALL})
-ALONE = DISK_LOST | LINKS | OF_ALL
-"""These are not begun while another fault lasts."""
-SETTLE_EACH = 10
+DISK_FAULTS = frozenset(
+    {FaultKind.FULL_DISK, FaultKind.POWER_CUT, FaultKind.POWER_CUT_ISOLATED, FaultKind.BLACKOUT}
+)
+"""These need loop-mounted disks."""
+DISK_LOST = frozenset({FaultKind.CORRUPTION, FaultKind.ROLLBACK, FaultKind.WIPE, FaultKind.TWO_LOST})
+"""Only a minority may lose its disks, so these wait until the cluster has recovered."""
+CLUSTER_WIDE = frozenset({FaultKind.KILL_ALL, FaultKind.BLACKOUT, FaultKind.PAUSE_ALL})
+EXCLUSIVE = DISK_LOST | NETWORK_FAULTS | CLUSTER_WIDE
+"""These never start while another fault is active."""
+CONVERGE_EVERY = 10
 
 
 @dataclass(frozen=True, slots=True)
 class Fault:
-    """One fault: `gap_s` of peace, then `machine` (or LEADER) suffers `kind` for `hold_s`; `other` is the
-    second machine of a cut link, or the second that loses its disk. `beside`: it begins while the one before
-    it lasts. `settle`: afterwards all must agree, with no load."""
+    """One scheduled fault: after `gap_s`, `kind` affects `machine` (or LEADER) for `hold_s`.
+
+    Attributes:
+        other: The other end of a cut link, or the second machine to lose its disk.
+        overlaps: It starts while the previous fault is active.
+        converge: Afterwards the load pauses and all machines must agree.
+    """
 
     number: int
-    kind: Kind
+    kind: FaultKind
     machine: int
     other: int
     gap_s: float
     hold_s: float
-    beside: bool
-    settle: bool
+    overlaps: bool
+    converge: bool
 
     def __str__(self) -> str:
-        who = "leader" if self.machine == LEADER else "ABCDE"[self.machine]
-        beside = " beside the one before" if self.beside else ""
-        return f"{self.number}. {self.kind} of {who} for {self.hold_s:.1f} s{beside}"
+        target = "leader" if self.machine == LEADER else "ABCDE"[self.machine]
+        suffix = " (overlapping)" if self.overlaps else ""
+        return f"{self.number}. {self.kind} of {target} for {self.hold_s:.1f} s{suffix}"
 
 
-def plan(seed: int, count: int, machines: int, *, links: bool, disks: bool, pace: float = 1.0) -> list[Fault]:
-    """`count` faults. Every kind that this machine can do comes before any comes twice; `links` and `disks`:
-    whether links can be cut, and disks be made; `pace`: how much of the usual time all takes."""
+def plan_faults(
+    seed: int, count: int, machines: int, *, links: bool, disks: bool, pace: float = 1.0
+) -> list[Fault]:
+    """Return `count` faults. Every available kind occurs once before any repeats.
+
+    Args:
+        links: Network faults are available.
+        disks: Loop-mounted disks are available.
+        pace: Scales all durations.
+    """
     random = Random(seed)
-    without = (frozenset() if links else LINKS) | (frozenset() if disks else DISKS)
-    if machines < FIVE:
-        without |= {Kind.TWO_LOST}
-    kinds = [kind for kind in Kind if kind not in without]
+    excluded = (frozenset() if links else NETWORK_FAULTS) | (frozenset() if disks else DISK_FAULTS)
+    if machines < MIN_SIZE_FOR_TWO_LOSSES:
+        excluded |= {FaultKind.TWO_LOST}
+    kinds = [kind for kind in FaultKind if kind not in excluded]
     first = random.sample(kinds, len(kinds))
     more = random.choices(kinds, [WEIGHTS[kind] for kind in kinds], k=max(0, count - len(first)))
     faults: list[Fault] = []
     for number, kind in enumerate([*first, *more][:count], start=1):
         machine, other = random.sample(range(machines), 2)
-        led = random.random() < 0.5 and kind not in DISK_LOST
-        before = faults[-1] if faults else None
-        beside = (
+        targets_leader = random.random() < 0.5 and kind not in DISK_LOST
+        previous = faults[-1] if faults else None
+        overlaps = (
             random.random() < 0.4
-            and kind not in ALONE
-            and before is not None
-            and before.kind not in DISK_LOST | OF_ALL
-            and not before.settle
-            and not before.beside
+            and kind not in EXCLUSIVE
+            and previous is not None
+            and previous.kind not in DISK_LOST | CLUSTER_WIDE
+            and not previous.converge
+            and not previous.overlaps
         )
         faults.append(
             Fault(
                 number,
                 kind,
-                LEADER if led else machine,
+                LEADER if targets_leader else machine,
                 other,
                 round(pace * random.uniform(0.2, 1.0), 2),
                 round(pace * random.uniform(0.4, 2.5), 2),
-                beside,
-                number % SETTLE_EACH == 0 or number == count,
+                overlaps,
+                number % CONVERGE_EVERY == 0 or number == count,
             )
         )
     return faults
 
 
-def together(faults: Sequence[Fault]) -> list[list[Fault]]:
-    """Faults that last at the same time, in one list each."""
+def group_overlapping(faults: Sequence[Fault]) -> list[list[Fault]]:
+    """Group the faults that are active at the same time."""
     groups: list[list[Fault]] = []
     for fault in faults:
-        if fault.beside:
+        if fault.overlaps:
             groups[-1].append(fault)
         else:
             groups.append([fault])

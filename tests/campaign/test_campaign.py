@@ -1,4 +1,4 @@
-"""A short campaign: every kind of fault that this machine can do."""
+"""A short campaign, and tests of the fault schedule."""
 
 import asyncio
 import sys
@@ -6,9 +6,16 @@ from pathlib import Path
 
 import pytest
 
-from tests.campaign.network import namespaces_work
+from tests.campaign.network import can_use_namespaces
 from tests.campaign.run import Campaign
-from tests.campaign.schedule import DISK_LOST, DISKS, LINKS, Kind, plan, together
+from tests.campaign.schedule import (
+    DISK_FAULTS,
+    DISK_LOST,
+    NETWORK_FAULTS,
+    FaultKind,
+    group_overlapping,
+    plan_faults,
+)
 
 FAULTS = 12
 PACE = 0.4
@@ -16,8 +23,8 @@ PACE = 0.4
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="needs SIGSTOP")
-def test_a_dozen_faults_lose_and_double_nothing(tmp_path: Path, seed: int) -> None:
-    campaign = Campaign(tmp_path, seed, FAULTS, 3, namespaces=namespaces_work(), pace=PACE, say=print)
+def test_no_write_is_lost_or_duplicated_under_faults(tmp_path: Path, seed: int) -> None:
+    campaign = Campaign(tmp_path, seed, FAULTS, 3, namespaces=can_use_namespaces(), pace=PACE, log=print)
     outcome = asyncio.run(campaign.run())
     print(outcome)
     assert sum(outcome.faults.values()) == FAULTS
@@ -25,20 +32,20 @@ def test_a_dozen_faults_lose_and_double_nothing(tmp_path: Path, seed: int) -> No
     assert outcome.receipts
 
 
-def test_a_seed_makes_one_schedule_which_has_every_kind() -> None:
-    faults = plan(7, 200, 5, links=True, disks=True)
-    assert faults == plan(7, 200, 5, links=True, disks=True)
-    assert faults != plan(8, 200, 5, links=True, disks=True)
-    assert {fault.kind for fault in faults[: len(Kind)]} == set(Kind)
-    assert faults[-1].settle
+def test_schedule_is_deterministic_and_covers_every_kind() -> None:
+    faults = plan_faults(7, 200, 5, links=True, disks=True)
+    assert faults == plan_faults(7, 200, 5, links=True, disks=True)
+    assert faults != plan_faults(8, 200, 5, links=True, disks=True)
+    assert {fault.kind for fault in faults[: len(FaultKind)]} == set(FaultKind)
+    assert faults[-1].converge
 
 
-def test_a_machine_that_cuts_no_links_and_mounts_no_disks_gets_other_faults() -> None:
-    kinds = {fault.kind for fault in plan(7, 100, 3, links=False, disks=False)}
-    assert kinds == set(Kind) - LINKS - DISKS - {Kind.TWO_LOST}
+def test_unavailable_fault_kinds_are_excluded() -> None:
+    kinds = {fault.kind for fault in plan_faults(7, 100, 3, links=False, disks=False)}
+    assert kinds == set(FaultKind) - NETWORK_FAULTS - DISK_FAULTS - {FaultKind.TWO_LOST}
 
 
 def test_one_disk_is_lost_at_a_time() -> None:
-    for group in together(plan(9, 500, 5, links=True, disks=True)):
+    for group in group_overlapping(plan_faults(9, 500, 5, links=True, disks=True)):
         assert len(group) <= 2
         assert len(group) == 1 or not {fault.kind for fault in group} & DISK_LOST

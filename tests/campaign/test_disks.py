@@ -1,4 +1,4 @@
-"""The campaign's disks lose at a power cut what was not flushed, and nothing else."""
+"""A simulated power cut loses unflushed data and nothing else."""
 
 import os
 import subprocess
@@ -7,21 +7,21 @@ from pathlib import Path
 
 import pytest
 
-from tests.campaign.disks import Disk, disks_work
+from tests.campaign.disks import Disk, can_mount_disks
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
 def disk(tmp_path: Path) -> Iterator[Disk]:
-    if not disks_work(tmp_path / "try"):
+    if not can_mount_disks(tmp_path / "try"):
         pytest.skip("needs root and ext4 on loop devices")
-    made = Disk(tmp_path / "data")
-    yield made
-    made.close()
+    mounted = Disk(tmp_path / "data")
+    yield mounted
+    mounted.close()
 
 
-def test_a_power_cut_takes_what_was_not_flushed(disk: Disk, tmp_path: Path) -> None:
+def test_power_cut_loses_unflushed_data(disk: Disk, tmp_path: Path) -> None:
     with (tmp_path / "data" / "file").open("wb") as file:
         file.write(b"flushed")
         file.flush()
@@ -35,7 +35,7 @@ def test_a_power_cut_takes_what_was_not_flushed(disk: Disk, tmp_path: Path) -> N
     assert not (tmp_path / "data" / "other").exists()
 
 
-def test_power_returns_though_another_test_has_made_a_mount_namespace(disk: Disk, tmp_path: Path) -> None:
+def test_remount_works_while_another_mount_namespace_holds_the_disk(disk: Disk, tmp_path: Path) -> None:
     holder = ["unshare", "--mount", "sh", "-c", "echo && cat"]
     with subprocess.Popen(holder, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
         assert other.stdout is not None
@@ -49,9 +49,9 @@ def test_power_returns_though_another_test_has_made_a_mount_namespace(disk: Disk
     assert (tmp_path / "data" / "file").read_bytes() == b"written"
 
 
-def test_a_full_disk_takes_nothing_until_there_is_room_again(disk: Disk, tmp_path: Path) -> None:
+def test_full_disk_rejects_writes_until_space_is_freed(disk: Disk, tmp_path: Path) -> None:
     disk.fill_up()
     with pytest.raises(OSError, match="No space left"):
         (tmp_path / "data" / "file").write_bytes(bytes(10_000))
-    disk.make_room()
+    disk.free_space()
     (tmp_path / "data" / "file").write_bytes(bytes(10_000))

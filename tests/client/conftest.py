@@ -1,3 +1,3 @@
 """Fixtures of the client tests."""
 
-from tests.e2e.conftest import room as room
+from tests.e2e.conftest import classroom as classroom

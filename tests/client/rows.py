@@ -1,44 +1,44 @@
-"""Rows of a grading room, as the client makes them, without a school."""
+"""Builders of grading rows for tests that need no ledger."""
 
 from typing import Any
 
-from lms_desktop.client.grading.grading import StudentRow
-from lms_desktop.client.sealed import GradeContent
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.grading.grades import GradingRow
 from lms_desktop.school import deadlines
 from lms_desktop.school.submissions import SubmissionRow
 
 DUE_MS = 1_800_000_000_000
 
 
-def version(number: int, count: int, *, stamp: int = DUE_MS - 1) -> SubmissionRow:
-    """A version that was handed in at `stamp`."""
+def version(number: int, count: int, *, timestamp: int = DUE_MS - 1) -> SubmissionRow:
+    """Return version `count` of a submission made at `timestamp`."""
     values: dict[str, Any] = {
         "submission": number,
         "number": count,
-        "stamp": stamp,
-        "queued_at": stamp,
+        "timestamp": timestamp,
+        "queued_at": timestamp,
         "size": 1000,
         "withdrawn": None,
-        "earliest_ticket": None,
+        "earliest_attestation": None,
         "due": DUE_MS,
-        "timing": deadlines.timing(deadlines.effective(DUE_MS, None), stamp, stamp),
+        "timing": deadlines.classify_timing(deadlines.effective_deadline(DUE_MS, None), timestamp, timestamp),
     }
     return SubmissionRow(**{name: values.get(name, 0) for name in SubmissionRow.__struct_fields__})
 
 
 def student(
     number: int,
-    login: str,
+    username: str,
     name: str,
     *,
     versions: tuple[SubmissionRow, ...] = (),
-    written: GradeContent | None = None,
+    content: GradeContent | None = None,
     grade: int | None = None,
-) -> StudentRow:
-    """A student's row; their newest version counts."""
+) -> GradingRow:
+    """Return a student's row. The first of `versions` is the current submission."""
     values: dict[str, Any] = {
         "student": number,
-        "login": login,
+        "username": username,
         "name": name,
         "points": 10_000,
         "due": DUE_MS,
@@ -46,9 +46,9 @@ def student(
         "versions": versions,
         "submission": versions[0].submission if versions else None,
         "grade": grade,
-        "written": written,
+        "written": content,
         "problem": "",
         "signed_in_before": True,
     }
-    fields: dict[str, Any] = {name: values.get(name) for name in StudentRow.__struct_fields__}
-    return StudentRow(**fields)
+    fields: dict[str, Any] = {name: values.get(name) for name in GradingRow.__struct_fields__}
+    return GradingRow(**fields)

@@ -1,4 +1,4 @@
-"""A link to a real node whose tutor says what a test wants: also what no honest machine would."""
+"""A client of a real node whose tutor responses are scripted, including dishonest ones."""
 
 import asyncio
 import json
@@ -6,121 +6,126 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import cast
 
-from lms_desktop.client.errors import NodeRefused, NodeUnreachable
-from lms_desktop.client.link import Link
+from lms_desktop.client.errors import NodeRequestError, NodeUnreachableError
+from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.timeouts import ClientTimeouts
 from lms_desktop.node.machine import identity
-from lms_desktop.protocol.calls import A, Request
-from lms_desktop.protocol.local import AskTutor, CancelAsk, CheckSafety, GetTutorState, ReadAnswer, TutorState
-from lms_desktop.protocol.tutor import RECORDS, Failed, Update
-from lms_desktop.trust.asks import Answer, Ask, QuotedPassage, Verdict
+from lms_desktop.protocol.local import (
+    AskTutor,
+    CancelQuestion,
+    CheckSafety,
+    GetTutorState,
+    ReadAnswer,
+    TutorState,
+)
+from lms_desktop.protocol.rpc import Request, ResponseT
+from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, AnswerFailed, AnswerUpdate
 from lms_desktop.trust.primitives import SigningKey
+from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, TutorAnswer, TutorQuestion
 
 QUOTE = "Each step halves what is left."
 DOCUMENT = 7
 
 
-class ScriptedTutor(Link):
-    """What the node's tutor says, by script; every other request goes to the node of `data`.
+class ScriptedTutor(NodeClient):
+    """Serves tutor requests from a script and forwards all others to the node in `data`.
 
-    `script` gives what an ask leads to at once; `say` adds to it. `asks`, `cancelled` and `reads` (the
-    numbers read on from) are what the app did.
+    `script` returns the initial updates for a question, and `emit` appends more. `questions`, `cancelled` and
+    `reads` (stream offsets) record what the app requested.
     """
 
     def __init__(self, data: Path, timeouts: ClientTimeouts) -> None:
         super().__init__(data, timeouts)
-        self.key = SigningKey(bytes.fromhex(json.loads((data / identity.FILE).read_bytes())["ed25519"]))
-        self.script: Callable[[Ask], Sequence[Update]] = lambda ask: ()
-        self.refusal: NodeRefused | None = None
-        self.asks: list[Ask] = []
+        self.key = SigningKey(bytes.fromhex(json.loads((data / identity.KEY_FILE).read_bytes())["ed25519"]))
+        self.script: Callable[[TutorQuestion], Sequence[AnswerUpdate]] = lambda question: ()
+        self.rejection: NodeRequestError | None = None
+        self.questions: list[TutorQuestion] = []
         self.cancelled: list[bytes] = []
         self.reads: list[int] = []
-        self.gone = False
-        self._known = False
-        self._messages: list[Update] = []
-        self._news = asyncio.Event()
+        self.is_unreachable = False
+        self._has_question = False
+        self._updates: list[AnswerUpdate] = []
+        self._updated = asyncio.Event()
 
     @property
     def machine(self) -> int:
-        """The number of the machine whose node this is."""
+        """The ID of the node's machine."""
         assert self.node is not None
         assert self.node.machine is not None
         return self.node.machine
 
-    def say(self, *messages: Update) -> None:
-        """Say more."""
-        self._messages += messages
-        self._news.set()
+    def emit(self, *updates: AnswerUpdate) -> None:
+        """Append updates to the current stream."""
+        self._updates += updates
+        self._updated.set()
 
-    def forget(self) -> None:
-        """Forget the ask, as a node that was restarted does."""
-        self._known = False
-        self._news.set()
+    def simulate_restart(self) -> None:
+        """Forget the current question, as a restarted node would."""
+        self._has_question = False
+        self._updated.set()
 
-    async def call(self, request: Request[A], *, timeout_s: float | None = None) -> A:
-        """The tutor's requests by script, all others by the node."""
+    async def call(self, request: Request[ResponseT], *, timeout_s: float | None = None) -> ResponseT:
         answer: object = None
         match request:
             case GetTutorState():
                 answer = TutorState("here", "A", "extractive", "", "ready", 0, 3, 3, "", self.machine)
             case AskTutor():
-                self._ask(Ask.parse(request.ask))
+                self._ask(TutorQuestion.parse(request.question))
             case ReadAnswer():
                 answer = await self._next(request.after, request.wait_ms)
             case CheckSafety():
                 answer = False
-            case CancelAsk():
-                self.cancelled.append(request.ask_id)
-                self.say(Failed("cancelled", "The question was stopped.", True))
+            case CancelQuestion():
+                self.cancelled.append(request.question_id)
+                self.emit(AnswerFailed("cancelled", "The question was cancelled.", True))
             case _:
                 return await super().call(request, timeout_s=timeout_s)
-        return cast(A, answer)
+        return cast(ResponseT, answer)
 
-    def _ask(self, ask: Ask) -> None:
-        if self.refusal is not None:
-            raise self.refusal
-        self.asks.append(ask)
-        self._known = True
-        self._messages = list(self.script(ask))
+    def _ask(self, question: TutorQuestion) -> None:
+        if self.rejection is not None:
+            raise self.rejection
+        self.questions.append(question)
+        self._has_question = True
+        self._updates = list(self.script(question))
 
-    async def _next(self, after: int, wait_ms: int) -> tuple[Update, ...]:
+    async def _next(self, after: int, wait_ms: int) -> tuple[AnswerUpdate, ...]:
         self.reads.append(after)
         while True:
-            if self.gone:
-                raise NodeUnreachable("The node does not answer.")
-            if not self._known:
-                raise NodeRefused("unknown_ask", "This node has no such question.")
-            if self._messages[after:]:
-                return tuple(self._messages[after:])
-            self._news.clear()
+            if self.is_unreachable:
+                raise NodeUnreachableError("The node does not answer.")
+            if not self._has_question:
+                raise NodeRequestError("unknown_question", "This node has no such question.")
+            if self._updates[after:]:
+                return tuple(self._updates[after:])
+            self._updated.clear()
             try:
                 async with asyncio.timeout(wait_ms / 1000):
-                    await self._news.wait()
+                    await self._updated.wait()
             except TimeoutError:
                 return ()
 
-    def answer(
+    def sign_answer(
         self,
-        ask: Ask,
+        question: TutorQuestion,
         *,
         key: SigningKey | None = None,
         machine: int | None = None,
-        verdict: Verdict = Verdict.ANSWERED,
+        status: AnswerStatus = AnswerStatus.ANSWERED,
         reason: str = "",
         text: str = f"“{QUOTE}” [1]",
         quotes: Sequence[str] = (QUOTE,),
     ) -> bytes:
-        """An answer to an ask, signed by this machine or as the test wants it; to what the school's records
-        answer it says nothing."""
+        """Return an encoded answer, signed by this machine by default. Record lookups have no text."""
         assert self.node is not None
         assert self.node.cluster_id is not None
-        answered = verdict is Verdict.ANSWERED and reason not in RECORDS
+        answered = status is AnswerStatus.ANSWERED and reason not in RECORD_LOOKUP_REASONS
         return (
-            Answer(
+            TutorAnswer(
                 machine=machine or self.machine,
-                ask_digest=ask.digest(self.node.cluster_id),
-                time_ms=ask.time_ms,
-                verdict=verdict,
+                question_digest=question.digest(self.node.cluster_id),
+                time_ms=question.time_ms,
+                status=status,
                 score=512,
                 reason=reason,
                 engine="extractive" if answered else "",

@@ -3,37 +3,39 @@
 import asyncio
 from typing import Any, cast
 
-from lms_desktop.client.grading.gradebook import gradebook
-from tests.client.desk import Desk
-from tests.school.world import Class
+from lms_desktop.client.grading.gradebook import load_gradebook
+from tests.client.fake_session import FakeSession
+from tests.school.world import Classroom
 
 
-def test_no_question_for_the_gradebook_is_about_more_than_one_assignment() -> None:
-    """A node that answers for a whole year at once is silent for so long that another machine is elected."""
-    class_ = Class()
-    world, teacher, desk = class_.world, class_.teacher, Desk(class_.world, class_.teacher)
+def test_gradebook_queries_one_assignment_at_a_time() -> None:
+    """A query for a whole year would block the node long enough to trigger an election."""
+    class_ = Classroom()
+    world, instructor, session = class_.world, class_.instructor, FakeSession(class_.world, class_.instructor)
     titles = ["Essay", "Quiz", "Map", "Play", "Song"]
-    assignments = [class_.assignment] + [world.assignment(teacher, class_.course, one) for one in titles[1:]]
-    drafts = [world.draft(teacher, one, class_.ann) for one in assignments]
-    world.release(teacher, assignments[0], drafts[0])
-    book = asyncio.run(gradebook(cast(Any, desk), course=class_.course))
+    assignments = [class_.assignment] + [
+        world.add_assignment(instructor, class_.course, title) for title in titles[1:]
+    ]
+    drafts = [world.draft_grade(instructor, assignment, class_.ann) for assignment in assignments]
+    world.release_grades(instructor, assignments[0], drafts[0])
+    book = asyncio.run(load_gradebook(cast(Any, session), course=class_.course))
     assert [column.content.title for column in book.columns] == titles
     ann, bo = book.lines
-    assert [cell.written.points for cell in ann.cells] == [500] * 5
-    assert [cell.standing.draft for cell in ann.cells] == [False] + [True] * 4
+    assert [cell.content.points for cell in ann.cells] == [500] * 5
+    assert [cell.status.has_draft_grade for cell in ann.cells] == [False] + [True] * 4
     assert (ann.total, ann.possible, bo.possible) == (500, 10_000, 0)
-    assert [cell.standing.grade for cell in bo.cells] == [None] * 5
-    assert desk.longest == len(assignments), "not one row for each student and assignment"
+    assert [cell.status.grade for cell in bo.cells] == [None] * 5
+    assert session.max_rows == len(assignments), "no query returns students x assignments rows"
 
 
-def test_a_grade_is_opened_once_however_often_the_gradebook_is_looked_at() -> None:
-    class_ = Class()
-    world, teacher, desk = class_.world, class_.teacher, Desk(class_.world, class_.teacher)
-    world.draft(teacher, class_.assignment, class_.ann)
-    first = asyncio.run(gradebook(cast(Any, desk), course=class_.course))
-    again = asyncio.run(gradebook(cast(Any, desk), course=class_.course, before=first))
-    assert (again.lines, desk.opened) == (first.lines, 1)
-    world.draft(teacher, class_.assignment, class_.bo)
-    both = asyncio.run(gradebook(cast(Any, desk), course=class_.course, before=again))
-    assert [line.cells[0].written.points for line in both.lines] == [500, 500]
-    assert desk.opened == 2
+def test_reloading_the_gradebook_decrypts_each_grade_once() -> None:
+    class_ = Classroom()
+    world, instructor, session = class_.world, class_.instructor, FakeSession(class_.world, class_.instructor)
+    world.draft_grade(instructor, class_.assignment, class_.ann)
+    first = asyncio.run(load_gradebook(cast(Any, session), course=class_.course))
+    again = asyncio.run(load_gradebook(cast(Any, session), course=class_.course, previous=first))
+    assert (again.lines, session.decrypted_count) == (first.lines, 1)
+    world.draft_grade(instructor, class_.assignment, class_.bo)
+    both = asyncio.run(load_gradebook(cast(Any, session), course=class_.course, previous=again))
+    assert [line.cells[0].content.points for line in both.lines] == [500, 500]
+    assert session.decrypted_count == 2

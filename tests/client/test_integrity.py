@@ -9,9 +9,13 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from lms_desktop.client.courses.asked import missing, missing_from, read_asked
-from lms_desktop.client.files.files import WorkFile
-from lms_desktop.client.files.preflight import inspect
+from lms_desktop.client.courses.file_requirements import (
+    find_missing_by_name,
+    find_missing_files,
+    parse_requirements,
+)
+from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.client.files.preflight import inspect_file
 
 
 def sample(extension: str) -> bytes:
@@ -34,8 +38,8 @@ def sample(extension: str) -> bytes:
 
 def is_flagged(path: Path, data: bytes) -> bool:
     path.write_bytes(data)
-    checked = asyncio.run(inspect(path))
-    assert bool(missing_from(read_asked("Any file"), [checked.file])) == bool(checked.warning)
+    checked = asyncio.run(inspect_file(path))
+    assert bool(find_missing_files(parse_requirements("Any file"), [checked.file])) == bool(checked.warning)
     return bool(checked.warning)
 
 
@@ -63,9 +67,11 @@ def test_unusual_but_readable_files_are_not_flagged(tmp_path: Path) -> None:
 
 
 def test_a_shortcut_counts_where_one_is_required() -> None:
-    assert not missing(read_asked("*.url"), ["site.url"])
+    assert not find_missing_by_name(parse_requirements("*.url"), ["site.url"])
 
 
 def test_an_empty_file_counts_only_as_a_marker() -> None:
-    files = [WorkFile(name, 0, bytes(32)) for name in ("main.py", "__init__.py")]
-    assert missing_from(read_asked("main.py, __init__.py"), files) == read_asked("main.py")
+    files = [FileEntry(name, 0, bytes(32)) for name in ("main.py", "__init__.py")]
+    assert find_missing_files(parse_requirements("main.py, __init__.py"), files) == parse_requirements(
+        "main.py"
+    )

@@ -1,35 +1,35 @@
-"""Where a material or a heading goes by one step of the keyboard."""
+"""Moving materials and sections up or down by one step."""
 
-from lms_desktop.client.courses.materials import Thing, moved, step
+from lms_desktop.client.courses.materials import OutlineItem, plan_move, preview_move
 from lms_desktop.school.materials import Material, MaterialRow
 from lms_desktop.school.sections import Section, SectionRow
 
 
-def things(page: str) -> list[Thing]:
-    """A list as it is read, headings in capitals; letters stand for their numbers."""
-    found: list[Thing] = []
-    for place, letter in enumerate(page):
+def parse_outline(outline: str) -> list[OutlineItem]:
+    """Build an outline from letters: capitals are sections, and each letter's code is its ID."""
+    items: list[OutlineItem] = []
+    for position, letter in enumerate(outline):
         if letter.isupper():
-            found.append(SectionRow(ord(letter), 1, Section(letter), place))
+            items.append(SectionRow(ord(letter), 1, Section(letter), position))
         else:
-            found.append(MaterialRow(1, "", ord(letter), 1, Material(letter), False, None, 0, 0, 0, place))
-    return found
+            items.append(MaterialRow(1, "", ord(letter), 1, Material(letter), False, None, 0, 0, 0, position))
+    return items
 
 
-def after(page: str, letter: str, way: int) -> str:
-    """The list once a thing has gone up (-1) or down (1)."""
-    shown = things(page)
-    found = step(shown, shown[page.index(letter)], way)
-    return "-" if found is None else "".join(each.content.title for each in moved(shown, *found))
+def after_move(outline: str, letter: str, direction: int) -> str:
+    """Return the outline after an item moves up (-1) or down (1), or "-" if it cannot."""
+    items = parse_outline(outline)
+    move = plan_move(items, items[outline.index(letter)], direction)
+    return "-" if move is None else "".join(item.content.title for item in preview_move(items, *move))
 
 
-def test_a_step_goes_past_one_thing_and_a_section_past_a_whole_one() -> None:
-    assert (after("aAbBc", "a", -1), after("aAbBc", "c", 1)) == ("-", "-")
-    assert after("aAbBc", "a", 1) == "AabBc"
-    assert after("aAbBc", "c", -1) == "aAbcB"
-    assert after("aAbcBd", "B", -1) == "aBdAbc"
-    assert after("aAbcBd", "A", 1) == "aBdAbc"
+def test_material_moves_one_row_and_section_one_section() -> None:
+    assert (after_move("aAbBc", "a", -1), after_move("aAbBc", "c", 1)) == ("-", "-")
+    assert after_move("aAbBc", "a", 1) == "AabBc"
+    assert after_move("aAbBc", "c", -1) == "aAbcB"
+    assert after_move("aAbcBd", "B", -1) == "aBdAbc"
+    assert after_move("aAbcBd", "A", 1) == "aBdAbc"
 
 
-def test_a_new_heading_goes_up_until_all_stands_under_it() -> None:
-    assert [after(page, "A", -1) for page in ("abA", "aAb", "Aab")] == ["aAb", "Aab", "-"]
+def test_empty_section_moves_up_one_material_at_a_time() -> None:
+    assert [after_move(outline, "A", -1) for outline in ("abA", "aAb", "Aab")] == ["aAb", "Aab", "-"]

@@ -4,20 +4,20 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client.drafts import Drafts
-from lms_desktop.client.sealed import GradeContent, OverrideContent, Reader, seal_item
+from lms_desktop.client.drafts import DraftStore
+from lms_desktop.client.encryption import GradeContent, OverrideContent, Recipient, encrypt_item
 from lms_desktop.school import limits
-from lms_desktop.school.sealed import SealedContent
-from lms_desktop.trust.primitives import SealingKey
-from lms_desktop.trust.sealing import SealingContext, pad, unpad
+from lms_desktop.school.encrypted_items import ItemPlaintext
+from lms_desktop.trust.item_encryption import EncryptionContext, pad, unpad
+from lms_desktop.trust.primitives import EncryptionKey
 
-STAFF = Reader(1, SealingKey(bytes(32)).public)
-POINTS = (None, 0, 100, 200, 300, 70_000, limits.POINTS)
+STAFF = Recipient(1, EncryptionKey(bytes(32)).public)
+POINTS = (None, 0, 100, 200, 300, 70_000, limits.MAX_POINTS)
 
 
-def length(content: SealedContent) -> int:
-    context = SealingContext(content.TYPE, 1, 1, 1, bytes(16), 0)
-    return len(seal_item(content, context, staff=STAFF, student=None).box)
+def length(content: ItemPlaintext) -> int:
+    context = EncryptionContext(content.TYPE, 1, 1, 1, bytes(16), 0)
+    return len(encrypt_item(content, context, staff=STAFF, student=None).ciphertext)
 
 
 def test_points_never_change_the_length_of_a_grade_even_at_a_bucket_boundary() -> None:
@@ -30,18 +30,18 @@ def test_short_feedback_looks_like_none() -> None:
 
 
 def test_an_extension_and_an_exemption_look_alike_for_any_student() -> None:
-    extension = OverrideContent(3, 1, None, bytes(32), until=limits.STAMP)
-    assert length(extension) == length(OverrideContent(70_000, 1, 5, bytes(32), excused=True))
+    extension = OverrideContent(3, 1, None, bytes(32), until=limits.MAX_TIMESTAMP)
+    assert length(extension) == length(OverrideContent(70_000, 1, 5, bytes(32), exempt=True))
 
 
 def test_the_longest_text_fits_a_record() -> None:
-    assert length(GradeContent(0, "x" * 60_000)) <= limits.BOX_BYTES
+    assert length(GradeContent(0, "x" * 60_000)) <= limits.MAX_CIPHERTEXT_BYTES
 
 
 def test_local_drafts_are_padded(tmp_path: Path) -> None:
-    drafts = Drafts(tmp_path, bytes(32))
+    drafts = DraftStore(tmp_path, bytes(32))
     for points in POINTS:
-        drafts.keep(f"grade {points}", GradeContent(points))
+        drafts.save(f"grade {points}", GradeContent(points))
     assert len({file.stat().st_size for file in tmp_path.iterdir()}) == 1
 
 

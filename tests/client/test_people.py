@@ -5,23 +5,23 @@ from typing import Any, cast
 
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
-from tests.client.desk import Desk
-from tests.school.world import ADMIN, Class
+from tests.client.fake_session import FakeSession
+from tests.school.world import ADMIN, Classroom
 
 
-def test_everyone_has_their_courses_by_as_many_questions_in_a_school_of_any_size() -> None:
-    class_ = Class()
-    desk = Desk(class_.world, ADMIN, Role.ADMINISTRATOR)
+def test_listing_people_needs_a_constant_number_of_queries() -> None:
+    class_ = Classroom()
+    session = FakeSession(class_.world, ADMIN, Role.ADMINISTRATOR)
 
     def courses() -> dict[str, tuple[str, ...]]:
-        desk.asked.clear()
-        return {row.login: row.courses for row in asyncio.run(people.people(cast(Any, desk)))}
+        session.queries.clear()
+        return {row.username: row.courses for row in asyncio.run(people.list_accounts(cast(Any, session)))}
 
     assert courses()["ann"] == ("History",)
-    before = list(desk.asked)
+    before = list(session.queries)
     for title in ("Art", "Maps"):
-        class_.world.course(class_.teacher, class_.ann, title=title)
+        class_.world.add_course(class_.instructor, class_.ann, title=title)
     assert courses()["ann"] == ("Art", "History", "Maps")
     assert courses()["tess"] == ("Art", "History", "Maps")
     assert courses()["ada"] == ()
-    assert desk.asked == before
+    assert session.queries == before

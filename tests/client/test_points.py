@@ -1,9 +1,9 @@
-"""Points are typed as people write them, kept in hundredths, and never above what is possible."""
+"""Parsing and formatting points, which are stored in hundredths and limited to the maximum."""
 
 import pytest
 
-from lms_desktop.client.errors import BadInput
-from lms_desktop.client.grading.points import parse_points, points_text
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.points import format_points, parse_points
 
 
 @pytest.mark.parametrize(
@@ -19,20 +19,20 @@ from lms_desktop.client.grading.points import parse_points, points_text
         ("20", 2000),
     ],
 )
-def test_points_as_typed(typed: str, points: int | None) -> None:
+def test_valid_points_are_parsed(typed: str, points: int | None) -> None:
     assert parse_points(typed, maximum=2000) == points
 
 
 @pytest.mark.parametrize("typed", ["20.01", "21", "-1", "seven", "7.555", "1e3", "٣", "1 000", "99999999"])
-def test_other_points_are_refused(typed: str) -> None:
-    with pytest.raises(BadInput) as caught:
+def test_invalid_points_are_rejected(typed: str) -> None:
+    with pytest.raises(InvalidInputError) as caught:
         parse_points(typed, maximum=2000)
-    assert caught.value.where == "points"
-    assert caught.value.next_step
+    assert caught.value.location == "points"
+    assert caught.value.hint
 
 
 @pytest.mark.parametrize(
     ("points", "text"), [(750, "7.5"), (725, "7.25"), (700, "7"), (5, "0.05"), (None, "–")]
 )
-def test_points_for_people(points: int | None, text: str) -> None:
-    assert points_text(points) == text
+def test_points_are_formatted(points: int | None, text: str) -> None:
+    assert format_points(points) == text

@@ -1,4 +1,4 @@
-"""A file is looked at before it is handed in: what cannot be opened is refused, saying what to do."""
+"""Files are checked before submission, and unreadable ones are rejected with a remedy."""
 
 import asyncio
 import sys
@@ -7,45 +7,46 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client.errors import BadFile, BadInput
-from lms_desktop.client.files import bounded, preflight
-from lms_desktop.client.files.bounded import Bounds
-from lms_desktop.client.files.files import WorkFile
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError
+from lms_desktop.client.files import preflight
+from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.system import limited_process
+from lms_desktop.system.limited_process import ResourceLimits
 from tests.client import pdfs
 from tests.e2e.lab import sha256_of
 
 pytestmark = pytest.mark.real_subprocesses
 
 
-def test_a_sound_pdf_is_described(tmp_path: Path) -> None:
+def test_valid_pdf_is_described(tmp_path: Path) -> None:
     path = pdfs.sample(tmp_path)
-    found = asyncio.run(preflight.inspect(path))
-    assert found.pages == 1
-    assert found.path == path
-    assert found.file == WorkFile(path.name, path.stat().st_size, sha256_of(path))
+    result = asyncio.run(preflight.inspect_file(path))
+    assert result.pages == 1
+    assert result.path == path
+    assert result.file == FileEntry(path.name, path.stat().st_size, sha256_of(path))
 
 
-def test_a_pdf_that_is_only_locked_against_changes_is_taken_as_it_is(tmp_path: Path) -> None:
-    path = pdfs.locked_against_changes(tmp_path)
-    assert asyncio.run(preflight.inspect(path)).file.sha256 == sha256_of(path)
+def test_edit_protected_pdf_is_accepted_unchanged(tmp_path: Path) -> None:
+    path = pdfs.edit_protected(tmp_path)
+    assert asyncio.run(preflight.inspect_file(path)).file.sha256 == sha256_of(path)
 
 
 @pytest.mark.parametrize(
-    ("make", "words"),
+    ("make", "expected"),
     [
-        (pdfs.dynamic_form, "Print it there to a new PDF"),
-        (lambda folder: pdfs.with_files_inside(folder, portfolio=True), "Print each of them to a new PDF"),
-        (pdfs.with_files_inside, ""),
-        (pdfs.written_on, ""),
+        (pdfs.dynamic_form, "Print it to a new PDF from Adobe Reader"),
+        (lambda folder: pdfs.with_attachment(folder, portfolio=True), "Print each document to a new PDF"),
+        (pdfs.with_attachment, ""),
+        (pdfs.filled_worksheet, ""),
     ],
-    ids=["dynamic form", "portfolio", "file inside", "filled in"],
+    ids=["dynamic form", "portfolio", "has an attachment", "answers in this form"],
 )
-def test_pages_that_are_only_a_placeholder_are_told(
-    tmp_path: Path, make: Callable[[Path], Path], words: str
+def test_placeholder_pages_produce_a_warning(
+    tmp_path: Path, make: Callable[[Path], Path], expected: str
 ) -> None:
-    warning = asyncio.run(preflight.inspect(make(tmp_path))).warning
-    assert words in warning
-    assert bool(words) == bool(warning)
+    warning = asyncio.run(preflight.inspect_file(make(tmp_path))).warning
+    assert expected in warning
+    assert bool(expected) == bool(warning)
 
 
 def _empty(folder: Path) -> Path:
@@ -67,43 +68,45 @@ def _garbage(folder: Path) -> Path:
 
 
 @pytest.mark.parametrize(
-    ("make", "what"),
+    ("make", "message"),
     [
         (_empty, "empty"),
         (_text, "not a PDF"),
-        (pdfs.truncated, "cut off"),
+        (pdfs.truncated, "incomplete"),
         (pdfs.encrypted, "password"),
-        (pdfs.half_encrypted, "password"),
+        (pdfs.empty_owner_password, "password"),
         (pdfs.without_pages, "no pages"),
         (_garbage, "damaged"),
         (lambda folder: folder / "gone.pdf", "cannot be read"),
     ],
 )
-def test_a_file_that_cannot_be_handed_in_is_refused_saying_why_and_what_to_do(
-    tmp_path: Path, make: Callable[[Path], Path], what: str
+def test_invalid_pdf_is_rejected_with_reason_and_remedy(
+    tmp_path: Path, make: Callable[[Path], Path], message: str
 ) -> None:
     path = make(tmp_path)
-    with pytest.raises(BadFile, match=what) as caught:
-        asyncio.run(preflight.inspect(path))
-    assert caught.value.where == path.name
-    assert caught.value.next_step
+    with pytest.raises(InvalidFileError, match=message) as caught:
+        asyncio.run(preflight.inspect_file(path))
+    assert caught.value.location == path.name
+    assert caught.value.hint
 
 
-def test_a_file_over_the_limit_is_refused_before_it_is_opened(tmp_path: Path) -> None:
+def test_oversized_file_is_rejected_before_opening(tmp_path: Path) -> None:
     path = pdfs.sample(tmp_path)
-    with pytest.raises(BadFile, match="more than the limit"):
-        asyncio.run(preflight.inspect(path, limit=path.stat().st_size - 1))
+    with pytest.raises(InvalidFileError, match="maximum size"):
+        asyncio.run(preflight.inspect_file(path, limit=path.stat().st_size - 1))
 
 
 @pytest.mark.parametrize(
-    "bounds", [Bounds(0.0, 1 << 40, poll_s=0.001), Bounds(60.0, 1, poll_s=0.001)], ids=["time", "memory"]
+    "limits",
+    [ResourceLimits(0.0, 1 << 40, poll_s=0.001), ResourceLimits(60.0, 1, poll_s=0.001)],
+    ids=["time", "memory"],
 )
-def test_a_pdf_that_exceeds_the_resource_limits_is_rejected(tmp_path: Path, bounds: Bounds) -> None:
-    with pytest.raises(BadFile, match="too much time or memory"):
-        asyncio.run(preflight.inspect(pdfs.sample(tmp_path), bounds=bounds))
+def test_a_pdf_that_exceeds_the_resource_limits_is_rejected(tmp_path: Path, limits: ResourceLimits) -> None:
+    with pytest.raises(InvalidFileError, match="too much time or memory"):
+        asyncio.run(preflight.inspect_file(pdfs.sample(tmp_path), resource_limits=limits))
 
 
-def test_files_of_every_kind_and_folders_are_taken_and_what_cannot_be_is_told(tmp_path: Path) -> None:
+def test_mixed_selection_reports_accepted_and_rejected_files(tmp_path: Path) -> None:
     project = tmp_path / "game"
     (project / "levels").mkdir(parents=True)
     (project / "main.py").write_text("print('%PDF-')")
@@ -113,72 +116,70 @@ def test_files_of_every_kind_and_folders_are_taken_and_what_cannot_be_is_told(tm
     (project / "__pycache__" / "main.pyc").write_bytes(b"made again at each run")
     (tmp_path / "other").mkdir()
     twin = pdfs.sample(tmp_path / "other", "Plan.pdf")
-    chosen = [
+    paths = [
         pdfs.sample(tmp_path, "plan.pdf"),
         twin,
         project,
         pdfs.truncated(tmp_path),
         tmp_path / "gone.txt",
     ]
-    found = asyncio.run(preflight.inspect_all(chosen))
-    files = {each.file.name: each.path for each in found if isinstance(each, preflight.Preflight)}
+    results = asyncio.run(preflight.inspect_all(paths))
+    files = {result.file.name: result.path for result in results if isinstance(result, preflight.CheckedFile)}
     assert files == {
-        "plan.pdf": chosen[0],
+        "plan.pdf": paths[0],
         "Plan (2).pdf": twin,
         "game/main.py": project / "main.py",
         "game/__init__.py": project / "__init__.py",
         "game/levels/1.json": project / "levels" / "1.json",
     }
-    refused = {each.where: each.what for each in found if isinstance(each, BadFile)}
-    assert refused == {
-        "truncated.pdf": "The PDF is cut off: its end is missing.",
+    rejected = {result.location: result.message for result in results if isinstance(result, InvalidFileError)}
+    assert rejected == {
+        "truncated.pdf": "The PDF is incomplete.",
         "gone.txt": "The file cannot be read.",
     }
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="elsewhere no file is at hand that grows when it is read")
-def test_a_file_that_changes_while_it_is_read_is_told() -> None:
-    with pytest.raises(BadFile, match="changed while it was read"):
-        asyncio.run(preflight.inspect(Path("/proc/self/maps")))
+@pytest.mark.skipif(sys.platform != "linux", reason="needs a file in /proc that grows while it is read")
+def test_file_modified_during_read_is_reported() -> None:
+    with pytest.raises(InvalidFileError, match="changed while it was being read"):
+        asyncio.run(preflight.inspect_file(Path("/proc/self/maps")))
 
 
-def test_files_that_were_chosen_before_are_looked_at_again(tmp_path: Path) -> None:
+def test_previously_selected_files_are_checked_again(tmp_path: Path) -> None:
     for name in ("a.txt", "b.txt", "__init__.py"):
         (tmp_path / name).write_text("")
     (tmp_path / "a.txt").write_text("one")
     (tmp_path / "b.txt").write_text("two")
-    before = [asyncio.run(preflight.inspect(tmp_path / name)) for name in ("a.txt", "b.txt")]
+    before = [asyncio.run(preflight.inspect_file(tmp_path / name)) for name in ("a.txt", "b.txt")]
     (tmp_path / "a.txt").write_text("three")
     (tmp_path / "b.txt").unlink()
     new = preflight.CandidateFile("__init__.py", tmp_path / "__init__.py")
-    changed, gone, added = preflight.inspect_candidates([new], beside=before)
-    assert isinstance(changed, preflight.Preflight)
+    changed, deleted, added = preflight.inspect_candidates([new], existing=before)
+    assert isinstance(changed, preflight.CheckedFile)
     assert changed.file.sha256 == sha256_of(tmp_path / "a.txt")
-    assert isinstance(gone, BadFile)
-    assert isinstance(added, preflight.Preflight), "an empty file belongs to others that have content"
+    assert isinstance(deleted, InvalidFileError)
+    assert isinstance(added, preflight.CheckedFile), "an empty file is allowed alongside non-empty ones"
 
 
-def test_a_pdf_that_ends_the_child_does_not_hide_what_others_are(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    class Child(bounded.Child):
-        """Dies of the second file."""
+def test_subprocess_crash_affects_only_one_pdf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    class CrashingProcess(limited_process.LimitedProcess):
+        """Crashes on the second file."""
 
-        def ask(self, request: bytes) -> bytes:
+        def call(self, request: bytes) -> bytes:
             if request.endswith(b"1.pdf"):
                 self.close()
-            return super().ask(request)
+            return super().call(request)
 
-    monkeypatch.setattr(preflight, "Child", Child)
-    found = asyncio.run(preflight.inspect_all([pdfs.sample(tmp_path, f"{n}.pdf") for n in range(4)]))
-    assert [isinstance(each, BadFile) or each.pages for each in found] == [1, True, 1, 1]
+    monkeypatch.setattr(preflight, "LimitedProcess", CrashingProcess)
+    results = asyncio.run(preflight.inspect_all([pdfs.sample(tmp_path, f"{n}.pdf") for n in range(4)]))
+    assert [isinstance(result, InvalidFileError) or result.pages for result in results] == [1, True, 1, 1]
 
 
-def test_too_many_files_are_refused_before_any_is_read(tmp_path: Path) -> None:
+def test_too_many_files_are_rejected_before_any_is_read(tmp_path: Path) -> None:
     (tmp_path / "many").mkdir()
     for number in range(101):
         (tmp_path / "many" / f"{number}.txt").touch()
-    with pytest.raises(BadInput, match="These are 101 files, more than 100"):
+    with pytest.raises(InvalidInputError, match="You selected 101 files. The maximum is 100"):
         asyncio.run(preflight.inspect_all([tmp_path / "many"]))
-    with pytest.raises(BadFile, match="empty"):
-        asyncio.run(preflight.inspect(tmp_path / "many" / "1.txt"))
+    with pytest.raises(InvalidFileError, match="empty"):
+        asyncio.run(preflight.inspect_file(tmp_path / "many" / "1.txt"))

@@ -1,21 +1,21 @@
-"""Rosters: what spreadsheets write is read, and what cannot be used is named by its line."""
+"""Importing rosters from spreadsheets, with errors reported by line number."""
 
 import pytest
 
-from lms_desktop.client.files.roster import MAX_ROWS, read_roster
-from lms_desktop.csvfile import MAX_BYTES, BadTable
+from lms_desktop.client.files.roster_import import MAX_ROWS, read_roster
+from lms_desktop.formats.csv_table import MAX_BYTES, CsvFormatError
 from lms_desktop.school import limits
 from lms_desktop.school.people import Role
 
 
 def _people(text: str, *, encoding: str = "utf-8") -> list[tuple[int, str, str]]:
     preview = read_roster(text.encode(encoding))
-    assert preview.bad == ()
-    return [(person.line, person.name, person.login) for person in preview.people]
+    assert preview.invalid == ()
+    return [(person.line, person.name, person.username) for person in preview.people]
 
 
 def _problems(text: str, *taken: str) -> list[tuple[int, str]]:
-    return [(row.line, row.problem) for row in read_roster(text.encode(), taken).bad]
+    return [(row.line, row.problem) for row in read_roster(text.encode(), taken).invalid]
 
 
 PLAIN = [(2, "Ann Lee", "ann"), (3, "Bo Chan", "bo")]
@@ -25,7 +25,7 @@ PLAIN = [(2, "Ann Lee", "ann"), (3, "Bo Chan", "bo")]
 @pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_separators_line_ends_and_byte_order_marks(separator: str, newline: str, encoding: str) -> None:
-    rows = [["name", "login"], ["Ann Lee", "ann"], ["Bo Chan", "bo"]]
+    rows = [["name", "username"], ["Ann Lee", "ann"], ["Bo Chan", "bo"]]
     text = newline.join(separator.join(row) for row in rows) + newline
     assert _people(text, encoding=encoding) == PLAIN
 
@@ -42,24 +42,24 @@ def test_columns_in_any_order_and_by_their_usual_names(text: str) -> None:
     assert _people(text) == PLAIN
 
 
-def test_columns_that_mean_nothing_are_told() -> None:
+def test_unknown_columns_are_reported() -> None:
     assert read_roster(b"name,login,Email,,House\nAnn,ann,,,\n").ignored == ("Email", "House")
 
 
 def test_roles_are_read_and_blank_means_student() -> None:
     preview = read_roster(b"name,login,role\nA,a,Teacher\nB,b,\nC,c,ADMINISTRATOR\nD,d,pupil\n")
     assert [person.role for person in preview.people] == [Role.INSTRUCTOR, Role.STUDENT, Role.ADMINISTRATOR]
-    (bad,) = preview.bad
+    (bad,) = preview.invalid
     assert bad.line == 5
     assert "role “pupil” is not" in bad.problem
 
 
-def test_quotes_hold_separators_and_lines_are_counted_through_them() -> None:
+def test_quoted_fields_may_contain_separators_and_newlines() -> None:
     text = 'name,login\n"Lee, Ann ""Annie""",ann\n"Chan\nBo",bo\nZoe,zoe\n'
     assert _people(text) == [(2, 'Lee, Ann "Annie"', "ann"), (3, "Chan Bo", "bo"), (5, "Zoe", "zoe")]
 
 
-def test_blank_rows_are_passed_over() -> None:
+def test_blank_rows_are_skipped() -> None:
     assert _people("\n\nname,login\n\nAnn Lee,ann\n,\n  ,  \nBo Chan,bo\n\n") == [
         (5, "Ann Lee", "ann"),
         (8, "Bo Chan", "bo"),
@@ -68,17 +68,17 @@ def test_blank_rows_are_passed_over() -> None:
 
 def test_names_in_any_script() -> None:
     names = ["李小龍", "محمد علي", "Đỗ Thị Hà", "Œuvré-O’Neil", "नमस्ते"]
-    text = "name,login\n" + "".join(f"{name},u{place}\n" for place, name in enumerate(names))
+    text = "name,login\n" + "".join(f"{name},u{index}\n" for index, name in enumerate(names))
     assert [name for _, name, _ in _people(text)] == names
     assert _people("name,login\nZoe\u0308,zoe") == [(2, "Zoë", "zoe")]
 
 
-def test_duplicates_are_named_with_the_line_of_the_first() -> None:
+def test_duplicate_reports_the_line_of_the_first_occurrence() -> None:
     text = "name,login\nAnn Lee,ann\nAnn Two,ANN\nBo,bo\nAnn Three,ann\n"
     assert _problems(text, "bo") == [
-        (3, "the login ann is already in line 2"),
-        (4, "the login bo is already in the school"),
-        (5, "the login ann is already in line 2"),
+        (3, "the username ann is already on line 2"),
+        (4, "the username bo already exists"),
+        (5, "the username ann is already on line 2"),
     ]
 
 
@@ -94,37 +94,35 @@ def test_duplicates_are_named_with_the_line_of_the_first() -> None:
         ('name,login\n"Ruiz, Ana",aruiz\n"Lind, Bo",bo\n', [(2, "Ana Ruiz", "aruiz"), (3, "Bo Lind", "bo")]),
     ],
 )
-def test_what_spreadsheets_and_school_systems_write_above_the_rows(
-    text: str, people: list[tuple[int, str, str]]
-) -> None:
+def test_common_header_variants_are_recognised(text: str, people: list[tuple[int, str, str]]) -> None:
     assert _people(text) == people
 
 
-def test_a_login_without_its_zeros_is_the_person_who_has_them() -> None:
+def test_username_without_leading_zeros_matches_existing_person() -> None:
     rows = "name,login\nAna Ruiz,123\nBo Lind,0045\nKim,7\nKim,07\n"
     preview = read_roster(rows.encode(), {"00123", "45", "045"})
-    assert [person.login for person in preview.people] == ["7"]
-    assert [(row.problem, row.known) for row in preview.bad] == [
-        ("the login 123 is 00123 in the school, but for zeros in front", "00123"),
-        ("the login 0045 is 045, 45 in the school, but for zeros in front", ""),
-        ("the login 07 is already in line 4, but for zeros in front", ""),
+    assert [person.username for person in preview.people] == ["7"]
+    assert [(row.problem, row.existing_username) for row in preview.invalid] == [
+        ("the username 123 differs from the existing 00123 only in leading zeros", "00123"),
+        ("the username 0045 differs from the existing 045, 45 only in leading zeros", ""),
+        ("the username 07 differs from line 4 only in leading zeros", ""),
     ]
 
 
 @pytest.mark.parametrize(
-    "login", ["2.02101E+11", "2,02101E+11", "2E+11", "20210100124.0", '"20210100124,00"']
+    "username", ["2.02101E+11", "2,02101E+11", "2E+11", "20210100124.0", '"20210100124,00"']
 )
-def test_a_login_that_a_spreadsheet_has_changed_is_refused_with_what_to_do(login: str) -> None:
-    ((_line, problem),) = _problems(f"name;login\nAna Ruiz;{login}\n")
-    assert "a spreadsheet has changed the login" in problem
-    assert "format that column as text" in problem
+def test_username_mangled_by_spreadsheet_is_rejected_with_a_remedy(username: str) -> None:
+    ((_line, problem),) = _problems(f"name;login\nAna Ruiz;{username}\n")
+    assert "a spreadsheet changed the username" in problem
+    assert "Format the column as text" in problem
 
 
-def test_exports_of_school_systems_bring_in_nobody_wrong() -> None:
+def test_lms_exports_skip_placeholder_and_inactive_users() -> None:
     def read(text: str) -> tuple[list[tuple[str, str, Role]], list[int]]:
         preview = read_roster(text.encode())
-        people = [(person.name, person.login, person.role) for person in preview.people]
-        return people, [row.line for row in preview.bad]
+        people = [(person.name, person.username, person.role) for person in preview.people]
+        return people, [row.line for row in preview.invalid]
 
     student, instructor = Role.STUDENT, Role.INSTRUCTOR
     canvas = (
@@ -151,19 +149,19 @@ def test_exports_of_school_systems_bring_in_nobody_wrong() -> None:
     assert read(oneroster) == ([("Mia Larsen", "mia", student)], [3, 4, 5])
 
 
-def test_each_bad_row_says_what_is_wrong_and_the_others_stay() -> None:
+def test_invalid_rows_are_explained_and_valid_rows_imported() -> None:
     long = "x" * 300
     text = f"name,login\n,nobody\nAnn,\nBo,b o\n{long},long\nA\0nn,nul\nZoe,zoe,,extra\nOk,ok\n"
     preview = read_roster(text.encode())
-    assert [person.login for person in preview.people] == ["ok"]
-    problems = {row.line: row.problem for row in preview.bad}
-    assert problems[2] == "the name is missing"
-    assert problems[3] == "the login is missing"
-    assert problems[4].startswith("the login must be 1 to 64 of a-z")
-    assert problems[5] == f"the name is longer than {limits.NAME} characters"
-    assert problems[6] == "the name has a control character"
-    assert problems[7] == "the row has 4 columns, the first row has 2"
-    assert preview.bad[5].text == "Zoe, zoe, , extra"
+    assert [person.username for person in preview.people] == ["ok"]
+    problems = {row.line: row.problem for row in preview.invalid}
+    assert problems[2] == "the name is required"
+    assert problems[3] == "the username is required"
+    assert problems[4].startswith("the username must be 1 to 64 of a-z")
+    assert problems[5] == f"the name is longer than {limits.MAX_NAME_LENGTH} characters"
+    assert problems[6] == "the name contains an invalid character"
+    assert problems[7] == "the row has 4 columns, but the header has 2"
+    assert preview.invalid[5].text == "Zoe, zoe, , extra"
 
 
 @pytest.mark.parametrize(
@@ -171,11 +169,11 @@ def test_each_bad_row_says_what_is_wrong_and_the_others_stay() -> None:
     [
         (b"", r"empty"),
         (b"\xef\xbb\xbf\n \n", r"empty"),
-        (b"name,mail\nAnn,a@x.org", r"Line 1: the column login is missing.*name,login"),
-        (b"\nlogin\nann", r"Line 2: the column name is missing"),
-        (b"first name,login\nAnn,ann", r"the column name is missing"),
-        (b"Ann Lee,ann\n", r"the columns name and login are missing"),
-        (b"name,login,Username\nAnn,ann,ann", r"“login” and “Username” mean the same"),
+        (b"name,mail\nAnn,a@x.org", r"Line 1: the column username is missing.*name,username"),
+        (b"\nlogin\nann", r"Line 2: the column name is required"),
+        (b"first name,login\nAnn,ann", r"the column name is required"),
+        (b"Ann Lee,ann\n", r"the columns name and username are missing"),
+        (b"name,login,Username\nAnn,ann,ann", r"“login” and “Username” are duplicate"),
         (b"sourcedId,username,givenName,familyName\nu4,tea,Tea,Cher", r"OneRoster .* roles\.csv"),
         (b"name,login\nAnn,ann\nZo\xeb,zoe\n", r"Line 3 is not UTF-8 text.*CSV UTF-8"),
         (b'name,login\nAnn,ann\n"Zoe,zoe\n', r"Line 3 cannot be read.*quotation marks"),
@@ -184,11 +182,11 @@ def test_each_bad_row_says_what_is_wrong_and_the_others_stay() -> None:
         (b"name,login\n" + b"x" * 200_000 + b",x\n", r"Line 2 cannot be read"),
     ],
 )
-def test_a_file_that_cannot_be_used_says_where_and_what_to_do(data: bytes, message: str) -> None:
-    with pytest.raises(BadTable, match=message):
+def test_unusable_file_reports_location_and_remedy(data: bytes, message: str) -> None:
+    with pytest.raises(CsvFormatError, match=message):
         read_roster(data)
 
 
-def test_a_big_roster_is_read_whole() -> None:
+def test_large_roster_is_read_completely() -> None:
     text = "name,login\n" + "".join(f"Student {n},s{n}\n" for n in range(5_000))
     assert len(read_roster(text.encode()).people) == 5_000

@@ -1,30 +1,38 @@
-"""What is typed is found whatever its case and accents, the best first, within bounds."""
+"""Search ignores case and accents, ranks the best match first and limits its results."""
 
 import asyncio
 from typing import Any, cast
 
-from lms_desktop.client.home.search import AT_MOST, SearchEntry, SearchKind, compared, find, gather, plain
+from lms_desktop.client.home.search import (
+    MAX_RESULTS,
+    SearchEntry,
+    SearchKind,
+    build_index,
+    find_matches,
+    index_entries,
+    normalize_text,
+)
 from lms_desktop.school.people import Role
-from tests.client.desk import Desk
-from tests.school.world import Class
+from tests.client.fake_session import FakeSession
+from tests.school.world import Classroom
 
 
 def entry(title: str, text: str = "", kind: SearchKind = SearchKind.ASSIGNMENT) -> SearchEntry:
     return SearchEntry(kind, hash((title, text)) & 0xFFFF, 1, "Algorithms", title, text, False)
 
 
-def titles(words: str, *entries: SearchEntry) -> list[str]:
-    return [found.entry.title for found in find(compared(entries), words)]
+def titles(query: str, *entries: SearchEntry) -> list[str]:
+    return [match.entry.title for match in find_matches(index_entries(entries), query)]
 
 
 def test_case_accents_and_ligatures_make_no_difference() -> None:
-    assert plain("ÜBUNG ﬁn Straße") == plain("ubung fin STRASSE")
+    assert normalize_text("ÜBUNG ﬁn Straße") == normalize_text("ubung fin STRASSE")
     assert titles("ubung", entry("Große Übung")) == ["Große Übung"]
     assert titles("ΑΛΓ", entry("Αλγόριθμοι")) == ["Αλγόριθμοι"]
     assert titles("בדיקה", entry("בדיקה 1")) == ["בדיקה 1"]
 
 
-def test_all_words_must_be_there_and_titles_come_before_texts() -> None:
+def test_all_terms_must_match_and_titles_rank_first() -> None:
     first, second = entry("Sorting lists"), entry("Reading", "How sorting works")
     third = entry("Bubble sorting")
     assert titles("sorting", second, third, first) == ["Sorting lists", "Bubble sorting", "Reading"]
@@ -33,34 +41,36 @@ def test_all_words_must_be_there_and_titles_come_before_texts() -> None:
     assert titles("algorithms reading", second, third) == ["Reading"], "the course counts too"
 
 
-def test_the_excerpt_shows_where_the_text_has_the_word() -> None:
-    (found,) = find(
-        compared([entry("Reading", "a " * 100 + "the <b>needle</b>\nis here " + "b " * 100)]), "needle"
+def test_excerpt_surrounds_the_match() -> None:
+    (match,) = find_matches(
+        index_entries([entry("Reading", "a " * 100 + "the <b>needle</b>\nis here " + "b " * 100)]), "needle"
     )
-    assert "<b>needle</b> is here" in found.excerpt
-    assert found.excerpt.startswith("… ")
-    assert found.excerpt.endswith(" …")
-    assert find(compared([entry("Needle")]), "needle")[0].excerpt == ""
+    assert "<b>needle</b> is here" in match.excerpt
+    assert match.excerpt.startswith("… ")
+    assert match.excerpt.endswith(" …")
+    assert find_matches(index_entries([entry("Needle")]), "needle")[0].excerpt == ""
 
 
-def test_nothing_grows_without_bounds() -> None:
-    many = compared([entry(f"Work {number}") for number in range(3 * AT_MOST)])
-    assert len(find(many, "work")) == AT_MOST
-    assert find(many, "") == ()
-    assert find(many, "\x00\u202e ") == ()
-    assert find(many, "w " * 10_000) != ()
+def test_results_and_query_length_are_limited() -> None:
+    many = index_entries([entry(f"Work {number}") for number in range(3 * MAX_RESULTS)])
+    assert len(find_matches(many, "work")) == MAX_RESULTS
+    assert find_matches(many, "") == ()
+    assert find_matches(many, "\x00\u202e ") == ()
+    assert find_matches(many, "w " * 10_000) != ()
 
 
-def test_who_teaches_finds_their_students_and_an_assistant_those_of_the_group() -> None:
-    class_ = Class()
+def test_instructor_finds_all_students_and_assistant_only_their_group() -> None:
+    class_ = Classroom()
     world, course = class_.world, class_.course
-    assistant = world.person("tom", Role.INSTRUCTOR, "Tom Assist")
-    world.group(class_.teacher, course, [assistant], class_.ann)
-    world.group(class_.teacher, course, [], class_.bo)
+    assistant = world.add_person("tom", Role.INSTRUCTOR, "Tom Assist")
+    world.add_group(class_.instructor, course, [assistant], class_.ann)
+    world.add_group(class_.instructor, course, [], class_.bo)
 
     def people(person: int, role: Role = Role.INSTRUCTOR) -> list[tuple[str, bool]]:
-        found = asyncio.run(gather(cast(Any, Desk(world, person, role))))
-        return [(one.entry.title, one.entry.staff) for one in found if one.entry.kind is SearchKind.PERSON]
+        index = asyncio.run(build_index(cast(Any, FakeSession(world, person, role))))
+        return [
+            (item.entry.title, item.entry.is_staff) for item in index if item.entry.kind is SearchKind.PERSON
+        ]
 
-    assert people(class_.teacher) == [("Ann Lee", True), ("Bo Chan", True)]
+    assert people(class_.instructor) == [("Ann Lee", True), ("Bo Chan", True)]
     assert people(assistant) == [("Ann Lee", True)]

@@ -1,11 +1,11 @@
-"""What opens a door is never shown by a repr: logs and crash reports print those."""
+"""Secrets never appear in a repr, which logs and crash reports print."""
 
 import dataclasses
 
 import pytest
 
-from lms_desktop.client.files.documents import Slip
-from lms_desktop.client.machines.setup import Founded
+from lms_desktop.client.files.printouts import PrintableInvitation
+from lms_desktop.client.machines.setup import CreatedSchool
 from lms_desktop.client.session import Role
 from lms_desktop.client.signin import FirstSignIn
 from lms_desktop.config import Provisioning, Seed
@@ -14,7 +14,7 @@ from lms_desktop.config import Provisioning, Seed
 @pytest.mark.parametrize(
     "holder",
     [
-        Slip("Mia", "mia", Role.STUDENT, "six secret words", "School"),
+        PrintableInvitation("Mia", "mia", Role.STUDENT, "six secret words", "School"),
         Provisioning(bytes(32), (Seed("host", 1, 2, b"k" * 32),), b"six secret words".ljust(32)),
     ],
 )
@@ -22,7 +22,7 @@ def test_the_secret_is_not_in_the_repr(holder: object) -> None:
     assert "six secret words" not in repr(holder)
 
 
-@pytest.mark.parametrize("kind", [Founded, FirstSignIn])
+@pytest.mark.parametrize("kind", [CreatedSchool, FirstSignIn])
 def test_a_passphrase_is_left_out_of_the_repr(kind: type) -> None:
     fields = {field.name: field for field in dataclasses.fields(kind)}
     assert not fields["passphrase"].repr

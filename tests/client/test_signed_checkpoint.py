@@ -1,4 +1,4 @@
-"""What a member of staff saw, signed into a real node's ledger; sessions that saw another school."""
+"""Staff checkpoints committed to a real node's ledger, and sessions that have seen a fork."""
 
 import asyncio
 import time
@@ -10,34 +10,36 @@ from typing import TypeVar
 import pytest
 
 from lms_desktop.client.checkpoint import LedgerState
-from lms_desktop.client.errors import NodeRefused
-from lms_desktop.client.link import Link
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Person, School, Session
 from lms_desktop.client.timeouts import UNATTENDED
-from lms_desktop.doctor.command import examine
-from lms_desktop.school.ledger import CheckpointRow
+from lms_desktop.doctor.checks import run_checks
+from lms_desktop.school.audit import CheckpointRow
+from lms_desktop.school.lifecycle import SchoolEdit
 from lms_desktop.school.people import Role
-from lms_desktop.school.school import SchoolEdit
-from tests.node.processes import Lab, lab, until
+from tests.node.processes import ProcessCluster, process_cluster, until
 
 T = TypeVar("T")
 RENAME = SchoolEdit("Lake College", "Europe/Oslo")
 
 
 @pytest.fixture
-def one(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    with lab(tmp_path_factory.mktemp("lab"), "A") as opened:
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ProcessCluster]:
+    with process_cluster(tmp_path_factory.mktemp("lab"), "A") as opened:
         yield opened
 
 
 @pytest.fixture
-def session(one: Lab, tmp_path: Path) -> Iterator[Session]:
-    """The administrator's, with a user folder of its own."""
-    link = Link(one.machines[0].data, UNATTENDED)
+def session(cluster: ProcessCluster, tmp_path: Path) -> Iterator[Session]:
+    """The administrator's session, with its own user folder."""
+    link = NodeClient(cluster.machines[0].data, UNATTENDED)
     link.start()
     person = Person(1, "ada", "Ada Admin", Role.ADMINISTRATOR, 1)
-    made = Session(link, School(one.cluster_id, "Hill School", "Europe/Oslo"), person, one.keys, tmp_path)
-    yield made
+    admin = Session(
+        link, School(cluster.cluster_id, "Hill School", "Europe/Oslo"), person, cluster.keys, tmp_path
+    )
+    yield admin
     link.close()
 
 
@@ -49,51 +51,51 @@ def run(work: Awaitable[T]) -> T:
 
 
 def signed(session: Session) -> list[CheckpointRow]:
-    return run(session.query(CheckpointRow, "checkpoint"))
+    return run(session.query(CheckpointRow, "get_latest_checkpoint"))
 
 
-def test_staff_sign_what_they_saw_once_a_day(session: Session) -> None:
-    run(session.checkpoints.look())
+def test_staff_sign_one_checkpoint_per_day(session: Session) -> None:
+    run(session.checkpoints.check())
     run(session.sign_checkpoint())
     until(lambda: signed(session))
     (row,) = signed(session)
-    seen = session.checkpoints.seen
+    seen = session.checkpoints.highest_seen
     assert seen is not None
     assert (row.epoch, row.index, row.head, row.author) == (seen.epoch, seen.index, seen.head, 1)
     run(session.sign_checkpoint())
-    assert session.checkpoints.standing is LedgerState.WHOLE
-    assert run(session.checkpoints.due(int(time.time() * 1000))) is None
+    assert session.checkpoints.state is LedgerState.CURRENT
+    assert run(session.checkpoints.position_to_sign(int(time.time() * 1000))) is None
 
 
-def test_a_session_that_saw_another_school_hands_nothing_over(session: Session) -> None:
-    run(session.checkpoints.look())
-    seen = session.checkpoints.seen
+def test_session_that_detects_a_fork_sends_nothing(session: Session) -> None:
+    run(session.checkpoints.check())
+    seen = session.checkpoints.highest_seen
     assert seen is not None
-    session.checkpoints._seen = replace(seen, head=bytes(32))
-    assert run(session.checkpoints.look()) is LedgerState.DIFFERENT
-    with pytest.raises(NodeRefused, match="records differ"):
+    session.checkpoints._highest_seen = replace(seen, head=bytes(32))
+    assert run(session.checkpoints.check()) is LedgerState.DIVERGED
+    with pytest.raises(NodeRequestError, match="does not match your previous session"):
         run(session.send(RENAME, label="Name"))
-    assert not run(session.outbox()), "nothing was kept for later either"
+    assert not run(session.outbox()), "nothing is queued in the outbox"
 
 
-def test_a_checkpoint_that_the_class_refuses_stops_the_session_and_alarms_the_machine(
-    one: Lab, session: Session
+def test_rejected_checkpoint_blocks_the_session_and_raises_an_alarm(
+    cluster: ProcessCluster, session: Session
 ) -> None:
-    (machine,) = one.machines
-    run(session.checkpoints.look())
-    seen = session.checkpoints.seen
+    (machine,) = cluster.machines
+    run(session.checkpoints.check())
+    seen = session.checkpoints.highest_seen
     assert seen is not None
-    session.checkpoints._seen = replace(seen, head=bytes(32))  # as the machine that was used before showed it
+    session.checkpoints._highest_seen = replace(seen, head=bytes(32))  # as seen on a forked machine
 
-    def told() -> bool:
+    def has_warning() -> bool:
         run(session.sign_checkpoint())
-        return bool(session.checkpoints.words())
+        return bool(session.checkpoints.warning())
 
-    until(told)
-    assert "The school's computers have other records" in session.checkpoints.words()
-    assert run(session.checkpoints.look()) is LedgerState.DIFFERENT, "whatever this machine says now"
-    with pytest.raises(NodeRefused, match="The school's computers have other records"):
+    until(has_warning)
+    assert "does not match the school network" in session.checkpoints.warning()
+    assert run(session.checkpoints.check()) is LedgerState.DIVERGED, "regardless of the local ledger"
+    with pytest.raises(NodeRequestError, match="does not match the school network"):
         run(session.send(RENAME, label="Name"))
-    assert "was shown other records of this school" in until(lambda: machine.alarm)
-    (finding,) = (each for each in examine(machine.data) if each.area == "fork")
+    assert "was shown data that does not match" in until(lambda: machine.alarm)
+    (finding,) = (finding for finding in run_checks(machine.data) if finding.area == "fork")
     assert "doctor" in finding.fix

@@ -8,16 +8,16 @@ from typing import Any
 
 import pytest
 
-from lms_desktop.client.errors import DocumentFailed
-from lms_desktop.client.work import private, working_copies
-from lms_desktop.trust.errors import SealError
+from lms_desktop.client.errors import FileWriteError
+from lms_desktop.client.submissions import temp_files, working_copies
+from lms_desktop.trust.errors import DecryptionError
 from lms_desktop.trust.file_encryption import decrypt_file, encrypt_file
-from lms_desktop.trust.primitives import SEAL_OVERHEAD, SealingKey
+from lms_desktop.trust.primitives import AEAD_OVERHEAD, EncryptionKey
 from tests.client.folders import write_tree
 
 
 def user(data: Path, number: int, key: int) -> Any:
-    keys = SimpleNamespace(sealing=SealingKey(bytes([key]) * 32))
+    keys = SimpleNamespace(encryption=EncryptionKey(bytes([key]) * 32))
     return SimpleNamespace(private=data / "private" / str(number), keys=keys)
 
 
@@ -27,7 +27,7 @@ def sweep(data: Path) -> None:
 
 def restored(session: Any) -> dict[str, bytes]:
     working_copies.restore(session)
-    return {file.name: file.path.read_bytes() for file in working_copies.edited(session)}
+    return {file.name: file.path.read_bytes() for file in working_copies.list_edited_files(session)}
 
 
 def readable(data: Path, secret: bytes) -> bool:
@@ -42,7 +42,7 @@ def mia(tmp_path: Path) -> Any:
 @pytest.fixture
 def sheet(mia: Any) -> Path:
     folder = working_copies.create(mia, b"assignment")
-    working_copies.add(folder, "week/planets.txt", b"????")
+    working_copies.add_file(folder, "week/planets.txt", b"????")
     return folder / "week" / "planets.txt"
 
 
@@ -51,15 +51,15 @@ def test_edited_and_new_files_are_encrypted_to_their_owner(tmp_path: Path, mia: 
     sheet.write_bytes(b"Mars")
     os.utime(sheet, ns=(before.st_atime_ns, before.st_mtime_ns))  # same size, same time
     sheet.with_name("saved as.txt").write_bytes(b"Mars, Venus")
-    private.clean(mia.private)
+    temp_files.remove_temp_files(mia.private)
     sweep(tmp_path)
     assert not readable(tmp_path, b"Mars")
     assert not readable(tmp_path, b"planets")
-    with pytest.raises(DocumentFailed):
+    with pytest.raises(FileWriteError):
         working_copies.restore(user(tmp_path, 1, 3))
     for stranger in (user(tmp_path, 2, 2), user(tmp_path, 1, 3)):
         assert restored(stranger) == {}
-        private.clean(stranger.private)
+        temp_files.remove_temp_files(stranger.private)
     for _sign_in in range(2):
         assert restored(mia) == {"week/planets.txt": b"Mars", "week/saved as.txt": b"Mars, Venus"}
         sweep(tmp_path)
@@ -92,14 +92,16 @@ def test_exporting_a_file_ends_reminders_of_earlier_versions(tmp_path: Path, mia
         os.utime(sheet, (second, second))
         sweep(tmp_path)
     working_copies.restore(mia)
-    latest, earlier = working_copies.edited(mia)
+    latest, earlier = working_copies.list_edited_files(mia)
     assert not earlier.exported
     working_copies.export(mia, [latest], tmp_path / "stick")
     sweep(tmp_path)
     working_copies.restore(mia)
-    assert [file.exported for file in working_copies.edited(mia)] == [True, True]
+    assert [file.exported for file in working_copies.list_edited_files(mia)] == [True, True]
     earlier.path.write_bytes(b"Mars, Earth")
-    assert [file.path for file in working_copies.edited(mia) if not file.exported] == [earlier.path]
+    assert [file.path for file in working_copies.list_edited_files(mia) if not file.exported] == [
+        earlier.path
+    ]
 
 
 @pytest.mark.parametrize("name", [".~lock.planets.txt#", "~$anets.txt"])
@@ -131,29 +133,29 @@ def test_file_stays_if_it_cannot_be_encrypted(tmp_path: Path, sheet: Path) -> No
 
 def test_opening_again_keeps_the_edits(mia: Any, sheet: Path) -> None:
     sheet.write_bytes(b"Mars")
-    assert working_copies.add(working_copies.create(mia, b"assignment"), "week/planets.txt", b"????")
+    assert working_copies.add_file(working_copies.create(mia, b"assignment"), "week/planets.txt", b"????")
     assert sheet.read_bytes() == b"Mars"
 
 
 def test_planted_file_cannot_leave_its_folder(tmp_path: Path, mia: Any, sheet: Path) -> None:
     with next(tmp_path.rglob("owner")).with_name("planted.enc").open("wb") as sink:
-        encrypt_file(mia.keys.sealing.public, b"../outside", io.BytesIO(b"payload"), sink)
+        encrypt_file(mia.keys.encryption.public, b"../outside", io.BytesIO(b"payload"), sink)
     assert restored(mia) == {}
     assert not readable(tmp_path, b"payload")
 
 
 @pytest.mark.parametrize("size", [0, 1 << 20, (1 << 20) + 1])
 def test_encryption_round_trips_and_detects_truncation(mia: Any, size: int) -> None:
-    key, encrypted, plain = mia.keys.sealing, io.BytesIO(), io.BytesIO()
+    key, encrypted, plain = mia.keys.encryption, io.BytesIO(), io.BytesIO()
     encrypt_file(key.public, b"name", io.BytesIO(bytes(size)), encrypted)
     assert decrypt_file(key, io.BytesIO(encrypted.getvalue()), plain) == b"name"
     assert plain.getvalue() == bytes(size)
-    with pytest.raises(SealError):
-        decrypt_file(key, io.BytesIO(encrypted.getvalue()[:-SEAL_OVERHEAD]), plain)
+    with pytest.raises(DecryptionError):
+        decrypt_file(key, io.BytesIO(encrypted.getvalue()[:-AEAD_OVERHEAD]), plain)
 
 
 def test_edited_file_keeps_its_siblings_until_it_is_deleted(tmp_path: Path, mia: Any, sheet: Path) -> None:
-    working_copies.add(sheet.parents[1], "week/look.css", b"color: red")
+    working_copies.add_file(sheet.parents[1], "week/look.css", b"color: red")
     sheet.write_bytes(b"Mars")
     for _sign_in in range(2):
         sweep(tmp_path)
@@ -163,8 +165,8 @@ def test_edited_file_keeps_its_siblings_until_it_is_deleted(tmp_path: Path, mia:
     sweep(tmp_path)
     sheet.with_name("look.css").write_bytes(b"blue")
     assert restored(mia) == {"week/planets.txt": b"Mars", "week/look.css": b"blue"}
-    working_copies.add(sheet.parents[1], "unchanged.txt", b"as given")
-    working_copies.delete(working_copies.edited(mia))
+    working_copies.add_file(sheet.parents[1], "unchanged.txt", b"as given")
+    working_copies.delete(working_copies.list_edited_files(mia))
     sweep(tmp_path)
     assert not list(tmp_path.rglob("*.enc"))
 
@@ -173,7 +175,7 @@ def test_edits_that_a_key_reset_made_unreadable_are_reported_once(tmp_path: Path
     sheet.write_bytes(b"Mars")
     sweep(tmp_path)
     reset = user(tmp_path, 1, 3)
-    with pytest.raises(DocumentFailed, match="passphrase was reset"):
+    with pytest.raises(FileWriteError, match="passphrase was reset"):
         working_copies.restore(reset)
     assert restored(reset) == {}
 
@@ -190,7 +192,7 @@ def test_generated_files_are_listed_last_and_need_no_reminder(mia: Any, sheet: P
     sheet.write_bytes(b"Mars")
     os.utime(sheet, (1_700_000_000, 1_700_000_000))
     write_tree(sheet.parent, "__pycache__/a.pyc .idea/workspace.xml Thumbs.db")
-    files = working_copies.edited(mia)
+    files = working_copies.list_edited_files(mia)
     assert files[0].path == sheet
     assert [file.needs_reminder for file in files] == [True, False, False, False]
 

@@ -1,4 +1,4 @@
-"""A class on real node processes: a school, an instructor, students, a course with one assignment."""
+"""A test classroom on real node processes: an instructor, students, a course and an assignment."""
 
 import asyncio
 import hashlib
@@ -11,23 +11,23 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from lms_desktop import verify
+from lms_desktop.cli import verify
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course
-from lms_desktop.client.files.files import StoredFiles
+from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.people import people
-from lms_desktop.client.session import Sent, Session
-from lms_desktop.client.work import receipts, submit
-from lms_desktop.client.work.assignment import assignment_page
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.submissions import receipts, submit
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import ADMINISTRATOR, INSTRUCTOR, STUDENTS, DemoSchool
-from lms_desktop.demo.seats import Seat
 from lms_desktop.node.blobs.store import stored_path
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.assignments import Assignment, AssignmentRow
 from lms_desktop.school.courses import Course
 from lms_desktop.trust.manifest import Manifest
-from tests.patience import WAIT_S as WAIT_S
-from tests.templates import Template, Templates
+from tests.support.templates import Template, Templates
+from tests.support.timeouts import WAIT_S as WAIT_S
 
 HOUR_MS = 60 * 60 * 1000
 DAY_MS = 24 * HOUR_MS
@@ -39,7 +39,7 @@ T = TypeVar("T")
 
 @dataclass
 class Classroom:
-    """Everyone is signed in: the administrator on the first seat, the students on the last one."""
+    """Signed-in sessions: the staff on the first machine and the students on the last."""
 
     school: DemoSchool
     admin: Session
@@ -48,52 +48,56 @@ class Classroom:
     course: int
     assignment: int
 
-    def passphrase(self, login: str) -> str:
-        """The passphrase that a person was shown last: who is invited anew is in `people` once more."""
-        return _passphrase(self.school, login)
+    def passphrase(self, username: str) -> str:
+        """Return a person's latest passphrase. Re-invited people appear in `people` more than once."""
+        return _passphrase(self.school, username)
 
 
-def _passphrase(school: DemoSchool, login: str) -> str:
-    return next(person.passphrase for person in reversed(school.people) if person.login == login)
+def _passphrase(school: DemoSchool, username: str) -> str:
+    return next(person.passphrase for person in reversed(school.people) if person.username == username)
 
 
-async def sign_in(school: DemoSchool, login: str, seat: Seat | None = None) -> Session:
-    """Sign in one of the school's people, by default on the first seat."""
-    seat = seat or school.seats[0]
+async def sign_in(school: DemoSchool, username: str, machine: DemoNode | None = None) -> Session:
+    """Sign in one of the school's people, by default on the first machine."""
+    machine = machine or school.nodes[0]
     return await signin.sign_in(
-        seat.link, login=login, passphrase=_passphrase(school, login), user_data=seat.user_data
+        machine.link, username=username, passphrase=_passphrase(school, username), user_data=machine.user_data
     )
 
 
-async def open_classroom(school: DemoSchool, *, students: int = 1) -> Classroom:
-    """Found the school on the seats of `school` and fill it."""
-    admin = await school.found()
-    slips = [await people.add_person(admin, person=person) for person in (INSTRUCTOR, *STUDENTS[:students])]
-    first, last = school.seats[0], school.seats[-1]
-    instructor = await school.first_sign_in(first, slips[0])
-    pupils = [await school.first_sign_in(last, slip) for slip in slips[1:]]
-    made = await course.create_course(instructor, COURSE)
-    await course.enrol(instructor, course=made.made, students=tuple(one.person.number for one in pupils))
-    room = Classroom(school, admin, instructor, pupils, made.made, 0)
-    room.assignment = await new_assignment(room)
-    return room
+async def create_classroom(school: DemoSchool, *, students: int = 1) -> Classroom:
+    """Bootstrap the cluster and add the people, course and assignment."""
+    admin = await school.create_cluster()
+    invitations = [
+        await people.add_person(admin, person=person) for person in (INSTRUCTOR, *STUDENTS[:students])
+    ]
+    first, last = school.nodes[0], school.nodes[-1]
+    instructor = await school.first_sign_in(first, invitations[0])
+    sessions = [await school.first_sign_in(last, invitation) for invitation in invitations[1:]]
+    created = await course.create_course(instructor, COURSE)
+    await course.enrol(
+        instructor, course=created.record_id, students=tuple(student.person.number for student in sessions)
+    )
+    classroom = Classroom(school, admin, instructor, sessions, created.record_id, 0)
+    classroom.assignment = await new_assignment(classroom)
+    return classroom
 
 
 @asynccontextmanager
-async def classroom(
-    folder: Path, seats: tuple[str, ...] = ("A",), *, students: int = 1
+async def temporary_classroom(
+    folder: Path, machines: tuple[str, ...] = ("A",), *, students: int = 1
 ) -> AsyncIterator[Classroom]:
-    """A classroom whose machines are stopped at the end."""
-    school = DemoSchool(folder, seats)
+    """Create a classroom and stop its nodes on exit."""
+    school = DemoSchool(folder, machines)
     try:
-        yield await open_classroom(school, students=students)
+        yield await create_classroom(school, students=students)
     finally:
         school.close()
 
 
 @dataclass(frozen=True)
 class SavedClassroom:
-    """What a template keeps of a `Classroom`."""
+    """The state needed to reopen a `Classroom` from a template."""
 
     usernames: tuple[str, ...]
     course: int
@@ -102,22 +106,24 @@ class SavedClassroom:
 
 def classroom_template(
     name: str,
-    seats: tuple[str, ...] = ("A",),
+    machines: tuple[str, ...] = ("A",),
     *,
     students: int = 1,
     prepare: Callable[[Classroom], Awaitable[None]] | None = None,
 ) -> Template[SavedClassroom]:
-    """Return a template of `open_classroom`, plus whatever `prepare` adds to it."""
+    """Return a template of `create_classroom`, plus whatever `prepare` adds to it."""
 
     async def build(school: DemoSchool) -> SavedClassroom:
-        room = await open_classroom(school, students=students)
+        classroom = await create_classroom(school, students=students)
         if prepare is not None:
-            await prepare(room)
+            await prepare(classroom)
         return SavedClassroom(
-            tuple(student.person.login for student in room.students), room.course, room.assignment
+            tuple(student.person.username for student in classroom.students),
+            classroom.course,
+            classroom.assignment,
         )
 
-    return Template(f"classroom-{name}", build, seats)
+    return Template(f"classroom-{name}", build, machines)
 
 
 ONE_NODE = classroom_template("one-node", students=2)
@@ -131,59 +137,59 @@ def copy_classroom(
     """Start a private copy of a classroom and sign everyone in."""
 
     async def enter(school: DemoSchool, saved: SavedClassroom) -> Classroom:
-        admin, instructor = [await sign_in(school, person.login) for person in (ADMINISTRATOR, INSTRUCTOR)]
-        students = [await sign_in(school, username, school.seats[-1]) for username in saved.usernames]
+        admin, instructor = [await sign_in(school, person.username) for person in (ADMINISTRATOR, INSTRUCTOR)]
+        students = [await sign_in(school, username, school.nodes[-1]) for username in saved.usernames]
         return Classroom(school, admin, instructor, students, saved.course, saved.assignment)
 
     with templates.copy(template, command=command) as (school, saved):
         yield asyncio.run(enter(school, saved))
 
 
-async def new_assignment(room: Classroom, *, due_in_ms: int = DAY_MS, paths: Sequence[Path] = ()) -> int:
-    """Set an assignment and wait until it has come to the students' machine."""
+async def new_assignment(classroom: Classroom, *, due_in_ms: int = DAY_MS, paths: Sequence[Path] = ()) -> int:
+    """Create an assignment, wait until it replicates to the students' machine, and return its ID."""
     sent = await course.add_assignment(
-        room.instructor,
-        course=room.course,
+        classroom.instructor,
+        course=classroom.course,
         content=Assignment(
             f"Work {time.monotonic_ns()}",
-            "Hand in a PDF.",
+            "Submit a PDF.",
             None,
             int(time.time() * 1000) + due_in_ms,
-            room.instructor.zone,
+            classroom.instructor.zone,
             POINTS,
         ),
         paths=paths,
     )
 
     async def arrived() -> bool:
-        return bool(await room.students[0].query(AssignmentRow, "assignment", sent.made))
+        return bool(await classroom.students[0].query(AssignmentRow, "get_assignment", sent.record_id))
 
     await eventually(arrived)
-    return sent.made
+    return sent.record_id
 
 
-async def edit_from(staff: Session, seen: AssignmentRow, title: str, due_ms: int) -> Sent:
-    """Change title and due time of an assignment that this person saw as `seen`."""
+async def edit_from_revision(staff: Session, base: AssignmentRow, title: str, due_ms: int) -> WriteResult:
+    """Change an assignment's title and due date, based on the revision in `base`."""
     return await course.edit_assignment(
         staff,
-        assignment=seen.assignment,
-        replaces=seen.revision,
-        content=replace(seen.content, title=title, due=due_ms),
+        assignment=base.assignment,
+        replaces=base.revision,
+        content=replace(base.content, title=title, due=due_ms),
     )
 
 
-async def eventually(look: Callable[[], Awaitable[T | None]], *, timeout_s: float = WAIT_S) -> T:
-    """Look again until there is something (not None, not False), with a deadline."""
+async def eventually(probe: Callable[[], Awaitable[T | None]], *, timeout_s: float = WAIT_S) -> T:
+    """Poll until `probe` returns a truthy value, and return it. Raises TimeoutError."""
     async with asyncio.timeout(timeout_s):
         while True:
-            if found := await look():
-                return found
+            if result := await probe():
+                return result
             await asyncio.sleep(0.05)
 
 
-def holds(seat: Seat, manifest: bytes) -> bool:
-    """Whether all of a file is on this machine's disk."""
-    blobs = seat.data / "blobs"
+def has_blob(machine: DemoNode, manifest: bytes) -> bool:
+    """Return whether a blob's manifest and all its chunks are on the machine's disk."""
+    blobs = machine.data / "blobs"
     path = stored_path(blobs, "manifests", manifest)
     return path.is_file() and all(
         stored_path(blobs, "chunks", chunk).is_file() for chunk in Manifest.decode(path.read_bytes()).hashes
@@ -191,47 +197,47 @@ def holds(seat: Seat, manifest: bytes) -> bool:
 
 
 def sha256_of(path: Path) -> bytes:
-    """SHA-256 of a file."""
+    """Return a file's SHA-256 digest."""
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").digest()
 
 
-async def hand_in(
+async def submit_file(
     session: Session, assignment: int, path: Path, *, until: ItemState = ItemState.ACCEPTED
 ) -> OutboxItem:
-    """Hand in a file and wait until it is as far as `until`."""
-    checked = await submit.check(session, assignment=assignment, paths=[path])
-    item = await submit.submit(session, assignment=assignment, checked=checked)
-    return await submit.follow(session, item=item, until=until)
+    """Submit a file and wait until it reaches the state `until`."""
+    prepared = await submit.prepare_submission(session, assignment=assignment, paths=[path])
+    item = await submit.submit_files(session, assignment=assignment, prepared=prepared)
+    return await submit.wait_for_submission(session, item=item, until=until)
 
 
-async def only_file(work: StoredFiles) -> bytes:
-    """The one file that was handed in, or came back."""
-    (file,) = work.files
-    return await work.read(file)
+async def read_single_file(files: StoredFiles) -> bytes:
+    """Return the content of a submission or returned file set that has exactly one file."""
+    (file,) = files.files
+    return await files.read(file)
 
 
-async def exactly_one(
+async def assert_submitted_once(
     lab: Classroom, student: Session, assignment: int, item: OutboxItem, path: Path
 ) -> None:
-    """The item becomes safe as the only version, with the file handed in and a receipt that is true."""
-    item = await submit.follow(student, item=item)
-    assert item.state is ItemState.SAFE
-    page = await assignment_page(student, assignment=assignment)
+    """Assert that the item becomes durable as the only version, with the right file and a valid receipt."""
+    item = await submit.wait_for_submission(student, item=item)
+    assert item.state is ItemState.DURABLE
+    page = await load_assignment_details(student, assignment=assignment)
     assert [version.number for version in page.versions] == [1]
     version = page.versions[0]
-    opened = await only_file(await submit.open_version(student, version=version))
-    assert hashlib.sha256(opened).digest() == sha256_of(path)
-    receipt = await receipts.receipt(student, version=version, safe=True, timeout_s=WAIT_S)
+    content = await read_single_file(await submit.open_own_submission(student, version=version))
+    assert hashlib.sha256(content).digest() == sha256_of(path)
+    receipt = await receipts.load_receipt(student, version=version, wait_until_durable=True, timeout_s=WAIT_S)
     assert [file.sha256 for file in receipt.details.files] == [sha256_of(path)]
     saved = path.with_name("receipt.pdf")
-    saved.write_bytes(await receipts.receipt_pdf(student, receipt=receipt))
-    judge, *_, own = lab.school.seats
+    saved.write_bytes(await receipts.render_receipt_pdf(student, receipt=receipt))
+    verifier, *_, own = lab.school.nodes
     accepted = (await own.status()).applied
 
-    async def reached() -> bool:
-        return (await judge.status()).applied >= accepted
+    async def has_caught_up() -> bool:
+        return (await verifier.status()).applied >= accepted
 
-    await eventually(reached)  # it may be the machine that was killed, and still be catching up
-    told = await asyncio.to_thread(verify.main, [str(saved), "--data", str(judge.data)])
-    assert told == verify.TRUE
+    await eventually(has_caught_up)  # The verifier may have been killed and still be catching up.
+    exit_status = await asyncio.to_thread(verify.main, [str(saved), "--data", str(verifier.data)])
+    assert exit_status == verify.EXIT_VALID

@@ -1,4 +1,4 @@
-"""A grade that is being typed survives the death of the app: it lies sealed on the disk at each key."""
+"""A grade draft survives an app crash, because every keystroke is saved to disk, encrypted."""
 
 import asyncio
 import os
@@ -7,69 +7,69 @@ import sys
 from pathlib import Path
 
 from lms_desktop.client import signin
-from lms_desktop.client.grading import grading
+from lms_desktop.client.grading import grades
 from lms_desktop.client.session import Session
 from lms_desktop.demo.school import INSTRUCTOR
-from lms_desktop.processes import child_environment
+from lms_desktop.system.subprocesses import subprocess_environment
 from tests.client import pdfs
-from tests.e2e.lab import WAIT_S, Classroom, eventually, hand_in, new_assignment
+from tests.e2e.lab import WAIT_S, Classroom, eventually, new_assignment, submit_file
 
 
-def test_what_was_typed_is_there_after_the_app_was_killed(room: Classroom, tmp_path: Path) -> None:
-    asyncio.run(_run(room, tmp_path))
+def test_grade_draft_survives_app_kill(classroom: Classroom, tmp_path: Path) -> None:
+    asyncio.run(_run(classroom, tmp_path))
 
 
-async def _run(room: Classroom, folder: Path) -> None:
-    assignment = await new_assignment(room)
-    await hand_in(room.students[0], assignment, pdfs.sample(folder))
-    await eventually(lambda: _row(room.instructor, assignment))
-    passphrase = room.passphrase(INSTRUCTOR.login)
-    seat = room.school.seats[0]
-    told = (INSTRUCTOR.login, passphrase, str(assignment), "13.5", "half a thought")
-    app = await asyncio.to_thread(_start, seat.data, seat.user_data, "\n".join(told))
+async def _run(classroom: Classroom, folder: Path) -> None:
+    assignment = await new_assignment(classroom)
+    await submit_file(classroom.students[0], assignment, pdfs.sample(folder))
+    await eventually(lambda: _row(classroom.instructor, assignment))
+    passphrase = classroom.passphrase(INSTRUCTOR.username)
+    machine = classroom.school.nodes[0]
+    inputs = (INSTRUCTOR.username, passphrase, str(assignment), "13.5", "half a thought")
+    app = await asyncio.to_thread(_start, machine.data, machine.user_data, "\n".join(inputs))
     with app:
         try:
             assert app.stdout is not None
-            said = await asyncio.wait_for(asyncio.to_thread(app.stdout.readline), WAIT_S)
-            assert said.strip() == "typed"
+            output = await asyncio.wait_for(asyncio.to_thread(app.stdout.readline), WAIT_S)
+            assert output.strip() == "typed"
         finally:
             app.kill()
 
-    seen = await _row(room.instructor, assignment)
-    assert seen is not None
-    assert seen.written is None, "the class had nothing of it"
-    again = await signin.sign_in(
-        seat.link, login=INSTRUCTOR.login, passphrase=passphrase, user_data=seat.user_data
+    committed = await _row(classroom.instructor, assignment)
+    assert committed is not None
+    assert committed.saved_grade is None, "the draft must not have reached the cluster"
+    session = await signin.sign_in(
+        machine.link, username=INSTRUCTOR.username, passphrase=passphrase, user_data=machine.user_data
     )
-    row = await _row(again, assignment)
+    row = await _row(session, assignment)
     assert row is not None
-    assert row.unsaved
-    assert row.value is not None
-    assert (row.value.points, row.value.feedback) == (1350, "half a thought")
-    drafts = [path.read_bytes() for path in seat.user_data.rglob("*.draft")]
+    assert row.has_local_draft
+    assert row.latest_grade is not None
+    assert (row.latest_grade.points, row.latest_grade.feedback) == (1350, "half a thought")
+    drafts = [path.read_bytes() for path in machine.user_data.rglob("*.draft")]
     assert drafts
-    assert not any(b"half a thought" in draft for draft in drafts), "sealed on the disk"
+    assert not any(b"half a thought" in draft for draft in drafts), "drafts must be encrypted"
 
 
-async def _row(session: Session, assignment: int) -> grading.StudentRow | None:
-    room = await grading.grading_room(session, assignment=assignment)
-    return next((row for row in room.rows if row.counting is not None), None)
+async def _row(session: Session, assignment: int) -> grades.GradingRow | None:
+    roster = await grades.load_grading_roster(session, assignment=assignment)
+    return next((row for row in roster.rows if row.current_version is not None), None)
 
 
-def _start(data: Path, user_data: Path, told: str) -> "subprocess.Popen[str]":
+def _start(data: Path, user_data: Path, inputs: str) -> "subprocess.Popen[str]":
     environment = {
-        **child_environment(),
+        **subprocess_environment(),
         "QT_QPA_PLATFORM": os.environ.get("QT_QPA_PLATFORM", "offscreen"),
         "LMS_DESKTOP_USER_DATA": str(user_data),
     }
     app = subprocess.Popen(
-        [sys.executable, "-m", "tests.e2e.app_that_grades", "--data", str(data), "--attach"],
+        [sys.executable, "-m", "tests.e2e.scripted_grading_app", "--data", str(data), "--attach"],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         env=environment,
         text=True,
     )
     assert app.stdin is not None
-    app.stdin.write(told)
+    app.stdin.write(inputs)
     app.stdin.close()
     return app

@@ -1,5 +1,4 @@
-"""A restore of what is damaged, cut off, foreign, altered or of another format: refused in words, and the new
-machine is as before."""
+"""Restoring a corrupt, truncated, forged or incompatible backup fails clearly and changes nothing."""
 
 import asyncio
 import shutil
@@ -12,229 +11,234 @@ from msgspec.structs import replace
 
 from lms_desktop.backup import folder as folders
 from lms_desktop.backup import format as layout
-from lms_desktop.backup.format import BackupList, BackupPart, PartKind
+from lms_desktop.backup.format import BackupIndex, BackupPart, PartKind
 from lms_desktop.client import signin
-from lms_desktop.client.errors import BadFile, BadInput, ClientError, NodeRefused
+from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInputError, NodeRequestError
 from lms_desktop.client.machines import restore, setup
-from lms_desktop.client.machines.setup import Stage
+from lms_desktop.client.machines.setup import SetupStage
 from lms_desktop.client.people.people import add_person
 from lms_desktop.config import Provisioning, Seed
+from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
-from lms_desktop.demo.seats import Seat, make_seats
-from lms_desktop.protocol.local import BeginRestore, JoinSchool, RestoreEntries
+from lms_desktop.protocol.local import JoinSchool, RestoreEntries, StartRestore
 from lms_desktop.trust.keyring import RecoveryKey
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.trust.wire import encode
-from tests.e2e.kit import recovery_key
+from tests.e2e.recovery_kit import read_recovery_key
 from tests.e2e.test_restore import back_up
-from tests.templates import Template, Templates
+from tests.support.templates import Template, Templates
 
-STRANGER = SigningKey(bytes([8]) * 32)
+UNKNOWN_SIGNER = SigningKey(bytes([8]) * 32)
 
 
-async def _found_and_back_up(school: DemoSchool) -> str:
+async def _bootstrap_and_back_up(school: DemoSchool) -> str:
     """Return the recovery key."""
-    admin = await school.found()
+    admin = await school.create_cluster()
     await add_person(admin, person=INSTRUCTOR)
     (school.folder / "share").mkdir()
     await back_up(admin, school.folder / "share")
-    return recovery_key(school.folder / "recovery-kit.pdf")
+    return read_recovery_key(school.folder / "recovery-kit.pdf")
 
 
 @dataclass
 class Backup:
-    """A good backup, the machine that it is to be restored on, and what that takes."""
+    """A valid backup, its credentials and a fresh machine to restore it on."""
 
     share: Path
     key: str
     passphrase: str
-    seat: Seat
+    machine: DemoNode
 
-    def bring_back(self, share: Path, key: str | None = None) -> restore.Restored:
-        async def run() -> restore.Restored:
-            return await restore.restore(
-                self.seat.link,
-                backup=the_list(share),
+    def restore_from(self, share: Path, key: str | None = None) -> restore.RestoreResult:
+        async def run() -> restore.RestoreResult:
+            return await restore.restore_school(
+                self.machine.link,
+                backup=list_path(share),
                 recovery_key=key or self.key,
-                login="ines",
+                username="ines",
                 passphrase=self.passphrase,
-                progress=lambda done, total: None,
+                on_progress=lambda done, total: None,
             )
 
         return asyncio.run(run())
 
 
 @pytest.fixture
-def good(templates: Templates, tmp_path: Path) -> Iterator[Backup]:
-    with templates.copy(Template("backed-up", _found_and_back_up)) as (school, key):
+def valid_backup(templates: Templates, tmp_path: Path) -> Iterator[Backup]:
+    with templates.copy(Template("backed-up", _bootstrap_and_back_up)) as (school, key):
         share, passphrase = school.folder / "share", school.people[0].passphrase
-    (seat,) = make_seats(tmp_path / "new", ("N",))
+    (machine,) = create_demo_nodes(tmp_path / "new", ("N",))
     try:
-        asyncio.run(seat.restart())
-        yield Backup(share, key, passphrase, seat)
+        asyncio.run(machine.restart())
+        yield Backup(share, key, passphrase, machine)
     finally:
-        seat.close()
+        machine.close()
 
 
-def stage(seat: Seat) -> Stage:
-    async def run() -> Stage:
-        return (await setup.stage(seat.link)).stage
+def stage(machine: DemoNode) -> SetupStage:
+    async def run() -> SetupStage:
+        return (await setup.get_setup_status(machine.link)).stage
 
     return asyncio.run(run())
 
 
-def the_list(share: Path) -> Path:
+def list_path(share: Path) -> Path:
     return next(share.glob("*/*.list"))
 
 
-def cut_off(share: Path, _key: RecoveryKey) -> None:
-    path = the_list(share)
+def truncate_list(share: Path, _key: RecoveryKey) -> None:
+    path = list_path(share)
     path.write_bytes(path.read_bytes()[:-100])
 
 
-def newer(share: Path, _key: RecoveryKey) -> None:
-    path = the_list(share)
+def bump_format_version(share: Path, _key: RecoveryKey) -> None:
+    path = list_path(share)
     path.write_bytes(path.read_bytes().replace(b"LMS backup 1", b"LMS backup 3", 1))
 
 
-def damaged(share: Path, _key: RecoveryKey) -> None:
+def flip_bit(share: Path, _key: RecoveryKey) -> None:
     victim = next(share.glob("*/parts/*/*"))
     data = victim.read_bytes()
     victim.write_bytes(data[:-1] + bytes([data[-1] ^ 1]))
 
 
-def lacking(share: Path, _key: RecoveryKey) -> None:
+def delete_part(share: Path, _key: RecoveryKey) -> None:
     next(share.glob("*/parts/*/*")).unlink()
 
 
 def rewrite(
-    share: Path, key: RecoveryKey, change: Callable[[BackupList, bytes], bytes], signer: SigningKey
+    share: Path, key: RecoveryKey, change: Callable[[BackupIndex, bytes], bytes], signer: SigningKey
 ) -> None:
-    """What somebody who holds the recovery key could make of a backup: other entries, signed by `signer`."""
-    path = the_list(share)
-    backup = folders.read_list(path)
+    """Forge a backup as a holder of the recovery key could: change its entries and sign it again."""
+    path = list_path(share)
+    backup = folders.read_index(path)
     header = backup.header
     (part,) = [part for part in backup.parts if part.kind is PartKind.ENTRIES]
-    content = change(backup, folders.open_part(path.parent, header, part, key.sealing))
-    sealed = layout.seal_part(header.recovery_public, header.cluster_id, part.kind, part.name, content)
-    other = BackupPart(part.kind, part.name, layout.part_hash(sealed), len(sealed))
+    content = change(backup, folders.read_decrypted_part(path.parent, header, part, key.encryption))
+    encrypted = layout.encrypt_part(header.recovery_public, header.cluster_id, part.kind, part.name, content)
+    other = BackupPart(part.kind, part.name, layout.part_hash(encrypted), len(encrypted))
     target = folders.part_path(path.parent, other.hash)
     target.parent.mkdir(exist_ok=True)
-    target.write_bytes(sealed)
-    parts = [other if each == part else each for each in backup.parts]
-    path.write_bytes(layout.encode_list(replace(header, machine_public=signer.public), parts, signer))
+    target.write_bytes(encrypted)
+    parts = [other if existing == part else existing for existing in backup.parts]
+    path.write_bytes(layout.encode_index(replace(header, machine_public=signer.public), parts, signer))
 
 
-def signed_by_a_stranger(share: Path, key: RecoveryKey) -> None:
-    rewrite(share, key, lambda backup, content: content, STRANGER)
+def sign_with_unknown_key(share: Path, key: RecoveryKey) -> None:
+    rewrite(share, key, lambda backup, content: content, UNKNOWN_SIGNER)
 
 
-def altered(share: Path, key: RecoveryKey) -> None:
-    def change(backup: BackupList, content: bytes) -> bytes:
-        found = layout.decode_entries(content)
-        *rows, last = found.entries
+def alter_last_entry(share: Path, key: RecoveryKey) -> None:
+    def change(backup: BackupIndex, content: bytes) -> bytes:
+        batch = layout.decode_entries(content)
+        *rows, last = batch.entries
         other = replace(last, payload=last.payload[:-1] + bytes([last.payload[-1] ^ 1]))
-        return encode(replace(found, entries=(*rows, other)))
+        return encode(replace(batch, entries=(*rows, other)))
 
-    rewrite(share, key, change, STRANGER)
-
-
-def ending_early(share: Path, key: RecoveryKey) -> None:
-    def change(backup: BackupList, content: bytes) -> bytes:
-        found = layout.decode_entries(content)
-        return encode(replace(found, entries=found.entries[:-1]))
-
-    rewrite(share, key, change, STRANGER)
+    rewrite(share, key, change, UNKNOWN_SIGNER)
 
 
-def beginning_late(share: Path, key: RecoveryKey) -> None:
-    def change(backup: BackupList, content: bytes) -> bytes:
-        found = layout.decode_entries(content)
-        return encode(replace(found, first=found.first + 1, entries=found.entries[1:]))
+def drop_last_entry(share: Path, key: RecoveryKey) -> None:
+    def change(backup: BackupIndex, content: bytes) -> bytes:
+        batch = layout.decode_entries(content)
+        return encode(replace(batch, entries=batch.entries[:-1]))
 
-    rewrite(share, key, change, STRANGER)
+    rewrite(share, key, change, UNKNOWN_SIGNER)
+
+
+def drop_first_entry(share: Path, key: RecoveryKey) -> None:
+    def change(backup: BackupIndex, content: bytes) -> bytes:
+        batch = layout.decode_entries(content)
+        return encode(replace(batch, first=batch.first + 1, entries=batch.entries[1:]))
+
+    rewrite(share, key, change, UNKNOWN_SIGNER)
 
 
 @pytest.mark.parametrize(
-    ("spoil", "error", "words"),
+    ("corrupt", "error", "message"),
     [
-        (cut_off, BadFile, "damaged"),
-        (newer, BadFile, "newer"),
-        (damaged, BadFile, "damaged"),
-        (lacking, BadFile, "missing"),
-        (signed_by_a_stranger, BadFile, "not made by a machine of the school"),
-        (altered, BadFile, "not those that its list names"),
-        (ending_early, BadFile, "not those that its list names"),
-        (beginning_late, NodeRefused, "Entry 1 is missing"),
+        (truncate_list, InvalidFileError, "damaged"),
+        (bump_format_version, InvalidFileError, "newer"),
+        (flip_bit, InvalidFileError, "damaged"),
+        (delete_part, InvalidFileError, "missing"),
+        (sign_with_unknown_key, InvalidFileError, "not made by one of the school's computers"),
+        (alter_last_entry, InvalidFileError, "do not match its index"),
+        (drop_last_entry, InvalidFileError, "do not match its index"),
+        (drop_first_entry, NodeRequestError, "Entry 1 is missing"),
     ],
 )
-def test_a_backup_that_is_not_right_is_not_restored(
-    good: Backup,
+def test_invalid_backup_is_rejected(
+    valid_backup: Backup,
     tmp_path: Path,
-    spoil: Callable[[Path, RecoveryKey], None],
+    corrupt: Callable[[Path, RecoveryKey], None],
     error: type[ClientError],
-    words: str,
+    message: str,
 ) -> None:
     share = tmp_path / "share"
-    shutil.copytree(good.share, share)
-    spoil(share, RecoveryKey.parse(good.key))
-    with pytest.raises(error, match=words):
-        good.bring_back(share)
-    assert stage(good.seat) is Stage.NO_SCHOOL
-    assert good.bring_back(good.share).epoch == 2, "the failed attempt does not block the next one"
+    shutil.copytree(valid_backup.share, share)
+    corrupt(share, RecoveryKey.parse(valid_backup.key))
+    with pytest.raises(error, match=message):
+        valid_backup.restore_from(share)
+    assert stage(valid_backup.machine) is SetupStage.NO_SCHOOL
+    assert valid_backup.restore_from(valid_backup.share).epoch == 2, (
+        "the failed attempt does not block the next one"
+    )
 
 
-def test_another_schools_recovery_key(good: Backup) -> None:
-    with pytest.raises(BadInput, match="another school"):
-        good.bring_back(good.share, RecoveryKey.generate().text)
-    assert stage(good.seat) is Stage.NO_SCHOOL
+def test_recovery_key_of_another_school_is_rejected(valid_backup: Backup) -> None:
+    with pytest.raises(InvalidInputError, match="different school"):
+        valid_backup.restore_from(valid_backup.share, RecoveryKey.generate().text)
+    assert stage(valid_backup.machine) is SetupStage.NO_SCHOOL
 
 
-def test_a_node_that_dies_in_mid_restore_begins_anew_and_the_good_backup_then_comes_back(
-    good: Backup,
+def test_restore_can_be_retried_after_a_node_crash(
+    valid_backup: Backup,
 ) -> None:
-    backup = folders.read_list(the_list(good.share))
-    school, key = the_list(good.share).parent, RecoveryKey.parse(good.key).sealing
+    backup = folders.read_index(list_path(valid_backup.share))
+    school, key = list_path(valid_backup.share).parent, RecoveryKey.parse(valid_backup.key).encryption
 
-    async def die() -> None:
-        link = good.seat.link
-        await link.call(BeginRestore())
+    async def crash_during_restore() -> None:
+        link = valid_backup.machine.link
+        await link.call(StartRestore())
         for part in backup.parts:
             if part.kind is PartKind.ENTRIES:
-                content = folders.open_part(school, backup.header, part, key)
+                content = folders.read_decrypted_part(school, backup.header, part, key)
                 reached = await link.call(RestoreEntries(content))
-                assert await link.call(RestoreEntries(content)) == reached, "every request may be repeated"
+                assert await link.call(RestoreEntries(content)) == reached, "requests must be idempotent"
         file = Provisioning(bytes(32), (Seed("127.0.0.1", 1, 2, bytes(32)),), bytes(32))
-        with pytest.raises(NodeRefused, match="brought back"):
+        with pytest.raises(NodeRequestError, match="being restored"):
             await link.call(JoinSchool(file.to_json()))
-        good.seat.kill()
-        await good.seat.restart()
+        valid_backup.machine.kill()
+        await valid_backup.machine.restart()
 
-    asyncio.run(die())
-    assert stage(good.seat) is Stage.NO_SCHOOL
-    assert good.bring_back(good.share).epoch == 2
-    assert stage(good.seat) is Stage.READY
+    asyncio.run(crash_during_restore())
+    assert stage(valid_backup.machine) is SetupStage.NO_SCHOOL
+    assert valid_backup.restore_from(valid_backup.share).epoch == 2
+    assert stage(valid_backup.machine) is SetupStage.READY
 
 
-def test_a_restored_school_is_backed_up_and_restored_once_more(good: Backup, tmp_path: Path) -> None:
-    """Its ledger has a restart in it."""
-    good.bring_back(good.share)
+def test_restored_school_can_be_backed_up_and_restored_again(valid_backup: Backup, tmp_path: Path) -> None:
+    """The second backup's log spans two epochs."""
+    valid_backup.restore_from(valid_backup.share)
     share = tmp_path / "share"
     share.mkdir()
-    (third,) = make_seats(tmp_path / "third", ("O",))
+    (third,) = create_demo_nodes(tmp_path / "third", ("O",))
 
     async def run() -> None:
         admin = await signin.sign_in(
-            good.seat.link, login="ines", passphrase=good.passphrase, user_data=good.seat.user_data
+            valid_backup.machine.link,
+            username="ines",
+            passphrase=valid_backup.passphrase,
+            user_data=valid_backup.machine.user_data,
         )
         await back_up(admin, share)
         third.start()
-        await third.ready()
+        await third.wait_until_ready()
 
     asyncio.run(run())
-    good.seat = third
+    valid_backup.machine = third
     try:
-        assert good.bring_back(share).epoch == 3
-        assert stage(third) is Stage.READY
+        assert valid_backup.restore_from(share).epoch == 3
+        assert stage(third) is SetupStage.READY
     finally:
         third.close()

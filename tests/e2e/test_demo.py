@@ -17,9 +17,9 @@ import psutil
 import pytest
 from PIL import Image
 
-from lms_desktop import verify
-from lms_desktop.processes import child_environment
+from lms_desktop.cli import verify
 from lms_desktop.resources import resource
+from lms_desktop.system.subprocesses import subprocess_environment
 
 SCREENSHOTS = ["1-course", "2-submitted", "3-failover", "4-grading", "5-graded", "6-tutor"]
 posix_only = pytest.mark.skipif(sys.platform == "win32", reason="uses POSIX signals or paths")
@@ -33,7 +33,7 @@ def start(
     (folder / "tmp").mkdir(exist_ok=True)
     fonts = folder / "fonts.conf"
     fonts.write_text(f"<fontconfig><cachedir>{folder / 'fonts'}</cachedir></fontconfig>")
-    environment = child_environment() | {"TMPDIR": str(folder / "tmp"), "FONTCONFIG_FILE": str(fonts)}
+    environment = subprocess_environment() | {"TMPDIR": str(folder / "tmp"), "FONTCONFIG_FILE": str(fonts)}
     if sys.platform == "linux":  # elsewhere there is always a display, and only "offscreen" hides it
         for name in ("DISPLAY", "WAYLAND_DISPLAY", "QT_QPA_PLATFORM"):
             environment.pop(name, None)
@@ -77,7 +77,7 @@ def materials(tmp_path: Path) -> str:
     return str(folder)
 
 
-def test_without_a_display_the_scenario_survives_the_leader_and_saves_its_evidence(tmp_path: Path) -> None:
+def test_headless_demo_survives_leader_failure_and_saves_artifacts(tmp_path: Path) -> None:
     earlier = tmp_path / "demo-output" / "run-1" / "receipt.pdf"
     earlier.parent.mkdir(parents=True)
     earlier.write_text("from an earlier run")
@@ -182,15 +182,15 @@ def test_ctrl_c_stops_the_scenario_and_all_its_processes(tmp_path: Path, moment:
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
-        (["--keep", "file/below"], "Nothing can be written there"),
-        (["--keep", "school"], "holds a school already"),
-        (["--windowed"], "Qt does not start here"),
+        (["--keep", "file/below"], "Cannot write to this folder"),
+        (["--keep", "school"], "already contains a school"),
+        (["--windowed"], "Qt failed to start"),
         (["--output", "file"], "Choose another folder with --output"),
         (["--materials", "missing"], "The folder cannot be read"),
         (["--materials", "school"], "The folder has no usable files"),
     ],
 )
-def test_unusable_arguments_are_refused_before_any_node_starts(
+def test_invalid_arguments_are_rejected_before_any_node_starts(
     tmp_path: Path, arguments: list[str], message: str
 ) -> None:
     (tmp_path / "file").touch()
@@ -205,7 +205,7 @@ def test_unusable_arguments_are_refused_before_any_node_starts(
 @posix_only
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["SIGTERM", "SIGKILL"])
-def test_the_nodes_end_with_the_windowed_demo_however_it_ends(tmp_path: Path, name: str) -> None:
+def test_nodes_exit_when_the_windowed_demo_is_terminated_or_killed(tmp_path: Path, name: str) -> None:
     with start(tmp_path, "--windowed", QT_QPA_PLATFORM="offscreen") as demo:
         while len(list(tmp_path.glob("tmp/lms-demo-*/*/machine/link.json"))) < 3:
             assert demo.poll() is None

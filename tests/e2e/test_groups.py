@@ -1,4 +1,4 @@
-"""An assistant's keys open what is of the group's students alone, until they assist no more."""
+"""A teaching assistant can decrypt only their group's work, and nothing new after leaving it."""
 
 import asyncio
 from pathlib import Path
@@ -8,143 +8,147 @@ from unittest.mock import AsyncMock
 import pytest
 
 from lms_desktop.client.courses import extensions, staff
-from lms_desktop.client.courses.course import assignment_row, course_page
-from lms_desktop.client.courses.overrides import overrides
-from lms_desktop.client.errors import CannotOpen, Refused
-from lms_desktop.client.files.roster import NewPerson
-from lms_desktop.client.grading import grading
+from lms_desktop.client.courses.course import get_assignment, load_course_details
+from lms_desktop.client.courses.overrides import load_overrides
+from lms_desktop.client.encryption import GradeContent, SubmissionContent
+from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
+from lms_desktop.client.files.roster_import import NewPerson
+from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
-from lms_desktop.client.questions import questions
-from lms_desktop.client.sealed import GradeContent, WorkDetails
-from lms_desktop.client.session import Role, Sent, Session
+from lms_desktop.client.questions import discussions
+from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.resources import resource
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.submissions import SubmissionRow
-from tests.e2e.lab import Classroom, classroom, hand_in, new_assignment
+from tests.e2e.lab import Classroom, new_assignment, submit_file, temporary_classroom
 
-WORK = resource("courses", "reefs.pdf")
+SUBMISSION_PDF = resource("courses", "reefs.pdf")
 TOM = NewPerson("tom", "Tom Assist", Role.INSTRUCTOR)
 
 
-async def opened(session: Session, assignment: int) -> set[str]:
-    """Who handed in the work of an assignment that this person's keys open."""
-    rows = await session.query(SubmissionRow, "assignment_submissions", assignment, ())
-    details = await session.opener.open_all_as_staff(rows, WorkDetails)
-    logins = {one.person: one.login for one in await people.people(session)}
+async def readable_usernames(session: Session, assignment: int) -> set[str]:
+    """Return the usernames whose submissions this session can decrypt."""
+    rows = await session.query(SubmissionRow, "list_assignment_submissions", assignment, ())
+    details = await session.decryptor.decrypt_all_as_staff(rows, SubmissionContent)
+    usernames = {item.person: item.username for item in await people.list_accounts(session)}
     pairs = zip(rows, details, strict=True)
-    return {logins[row.student] for row, one in pairs if not isinstance(one, CannotOpen)}
+    return {usernames[row.student] for row, item in pairs if not isinstance(item, CannotDecryptError)}
 
 
-async def assistant(room: Classroom) -> Session:
-    """Tom, who signs in for the first time and teaches nothing yet."""
-    return await room.school.first_sign_in(
-        room.school.seats[0], await people.add_person(room.admin, person=TOM)
+async def add_assistant(classroom: Classroom) -> Session:
+    """Create and sign in Tom, who has no course yet."""
+    return await classroom.school.first_sign_in(
+        classroom.school.nodes[0], await people.add_person(classroom.admin, person=TOM)
     )
 
 
-async def save(room: Classroom, author: Session, students: list[Session], assistants: list[Session]) -> None:
-    """Make the course's one group, or change it; the author's app then does what waits for it."""
+async def save_group(
+    classroom: Classroom, author: Session, students: list[Session], assistants: list[Session]
+) -> None:
+    """Create or update the course's only group, then rewrap keys as its author."""
     await staff.save_group(
         author,
-        course=room.course,
-        group=next(iter((await course_page(author, course=room.course)).groups), None),
+        course=classroom.course,
+        group=next(iter((await load_course_details(author, course=classroom.course)).groups), None),
         title="Monday",
         students=[student.person.number for student in students],
-        assistants=[each.person.number for each in assistants],
+        assistants=[assistant.person.number for assistant in assistants],
     )
     await Rewrapper(author).run()
 
 
-async def work(room: Classroom) -> int:
-    """A new assignment that all students hand in to."""
-    assignment = await new_assignment(room)
-    for student in room.students:
-        await hand_in(student, assignment, WORK)
+async def submitted_assignment(classroom: Classroom) -> int:
+    """Create an assignment and submit it for every student."""
+    assignment = await new_assignment(classroom)
+    for student in classroom.students:
+        await submit_file(student, assignment, SUBMISSION_PDF)
     return assignment
 
 
-def test_an_assistant_opens_grades_and_answers_the_group_alone(tmp_path: Path) -> None:
+def test_assistant_reads_grades_and_replies_only_within_their_group(tmp_path: Path) -> None:
     async def run() -> None:
-        async with classroom(tmp_path, students=2) as room:
-            course, teacher, (mia, yusuf) = room.course, room.instructor, room.students
-            tom = await assistant(room)
+        async with temporary_classroom(tmp_path, students=2) as classroom:
+            course, instructor, (mia, yusuf) = classroom.course, classroom.instructor, classroom.students
+            tom = await add_assistant(classroom)
 
-            async def excuse(assignment: int, excused: bool, *students: Session) -> None:
+            async def set_exempt(assignment: int, exempt: bool, *students: Session) -> None:
                 numbers = [student.person.number for student in students]
-                await extensions.excuse(
-                    teacher, assignment=assignment, students=numbers, excused=excused, reason="Ill"
+                await extensions.set_exemption(
+                    instructor, assignment=assignment, students=numbers, exempt=exempt, reason="Ill"
                 )
 
-            before = await work(room)
-            await excuse(before, True, mia, yusuf)
-            await save(room, teacher, [mia], [tom])
-            assignment = await work(room)
+            before = await submitted_assignment(classroom)
+            await set_exempt(before, True, mia, yusuf)
+            await save_group(classroom, instructor, [mia], [tom])
+            assignment = await submitted_assignment(classroom)
             for student in (mia, yusuf):
-                await questions.ask_instructor(student, course=course, text=f"From {student.person.name}")
-            for each in (before, assignment):
-                assert await opened(tom, each) == {"mia"}
-                assert await opened(teacher, each) == {"mia", "yusuf"}
+                await discussions.ask_instructor(student, course=course, text=f"From {student.person.name}")
+            for assignment_id in (before, assignment):
+                assert await readable_usernames(tom, assignment_id) == {"mia"}
+                assert await readable_usernames(instructor, assignment_id) == {"mia", "yusuf"}
 
-            await excuse(assignment, True, mia, yusuf)
-            known = (await overrides(tom)).in_force
-            assert known.keys() == {(before, mia.person.number), (assignment, mia.person.number)}
-            await excuse(assignment, False, mia)
+            await set_exempt(assignment, True, mia, yusuf)
+            active = (await load_overrides(tom)).effective
+            assert active.keys() == {(before, mia.person.number), (assignment, mia.person.number)}
+            await set_exempt(assignment, False, mia)
 
-            (row,) = (await grading.grading_room(tom, assignment=assignment)).rows
-            await grading.save_draft(tom, assignment=assignment, row=row, points=1500, feedback="Good.")
-            await grading.release(tom, preview=await grading.release_preview(tom, assignment=assignment))
-            (card,) = await questions.course_questions(tom)
+            (row,) = (await grades.load_grading_roster(tom, assignment=assignment)).rows
+            await grades.save_grade_draft(tom, assignment=assignment, row=row, points=1500, feedback="Good.")
+            await grades.release_grades(tom, preview=await grades.preview_release(tom, assignment=assignment))
+            (card,) = await discussions.list_course_threads(tom)
             assert card.text == "From Mia Larsen"
-            await questions.reply(tom, question=card.question, text="On Friday.")
-            seen = await questions.thread(teacher, question=card.question)
-            assert [post.text for post in seen.posts] == ["From Mia Larsen", "On Friday."]
-            mias, yusufs = (await grading.grading_room(teacher, assignment=assignment)).rows
-            assert (mias.shown, yusufs.shown) == (GradeContent(1500, "Good."), None)
+            await discussions.post_reply(tom, question=card.question, text="On Friday.")
+            thread = await discussions.load_thread(instructor, question=card.question)
+            assert [post.text for post in thread.posts] == ["From Mia Larsen", "On Friday."]
+            mias, yusufs = (await grades.load_grading_roster(instructor, assignment=assignment)).rows
+            assert (mias.released_grade, yusufs.released_grade) == (GradeContent(1500, "Good."), None)
 
-            await staff.set_staff(teacher, course=course, people=[room.admin.person.number])
-            room.instructor = room.admin
-            after = await work(room)
-            assert await opened(tom, after) == {"mia"}
-            assert await opened(room.admin, after) == {"mia", "yusuf"}
-            assert await opened(teacher, after) == set(), "who left the staff opens nothing new"
+            await staff.set_staff(instructor, course=course, people=[classroom.admin.person.number])
+            classroom.instructor = classroom.admin
+            after = await submitted_assignment(classroom)
+            assert await readable_usernames(tom, after) == {"mia"}
+            assert await readable_usernames(classroom.admin, after) == {"mia", "yusuf"}
+            assert await readable_usernames(instructor, after) == set(), "former staff must not read new work"
 
-            await save(room, room.admin, [mia, yusuf], [])
-            last = await work(room)
-            assert await opened(tom, last) == set(), "nor does who assists no more"
-            assert await opened(tom, after) == {"mia"}, "but what they were shown"
-            assert await opened(room.admin, last) == {"mia", "yusuf"}
+            await save_group(classroom, classroom.admin, [mia, yusuf], [])
+            last = await submitted_assignment(classroom)
+            assert await readable_usernames(tom, last) == set(), "former assistants must not read new work"
+            assert await readable_usernames(tom, after) == {"mia"}, "earlier work stays readable"
+            assert await readable_usernames(classroom.admin, last) == {"mia", "yusuf"}
 
     asyncio.run(run())
 
 
-def test_work_of_who_had_not_heard_of_the_group_is_handed_to_it_though_something_else_is_refused(
+def test_rewrap_for_group_continues_after_a_rejected_override(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def run() -> None:
-        async with classroom(tmp_path) as room:
-            teacher, (mia,) = room.instructor, room.students
-            tom, me = await assistant(room), mia.person.number
-            full, other = room.assignment, await new_assignment(room)
-            for each in (full, other):
-                await extensions.excuse(teacher, assignment=each, students=[me], excused=True, reason="Ill")
-            everybody = await teacher.opener.staff_reader(room.course)
-            title = (await assignment_row(teacher, full)).content.title
-            send = teacher.send
+        async with temporary_classroom(tmp_path) as classroom:
+            instructor, (mia,) = classroom.instructor, classroom.students
+            tom, student = await add_assistant(classroom), mia.person.number
+            full, other = classroom.assignment, await new_assignment(classroom)
+            for assignment_id in (full, other):
+                await extensions.set_exemption(
+                    instructor, assignment=assignment_id, students=[student], exempt=True, reason="Ill"
+                )
+            staff_key = await instructor.decryptor.staff_recipient(classroom.course)
+            title = (await get_assignment(instructor, full)).content.title
+            send = instructor.send
 
-            async def refusing(what: Any, *, label: str, **more: Any) -> Sent:
+            async def rejecting_send(command: Any, *, label: str, **options: Any) -> WriteResult:
                 if title in label:
-                    raise Refused(Outcome.TOO_MANY_OVERRIDES, "This assignment has too many.")
-                return await send(what, label=label, **more)
+                    raise CommandRejectedError(Outcome.TOO_MANY_OVERRIDES, "This assignment has too many.")
+                return await send(command, label=label, **options)
 
-            monkeypatch.setattr(teacher, "send", refusing)
-            await save(room, teacher, [mia], [tom])
-            assert (await overrides(tom)).in_force.keys() == {(other, me)}
+            monkeypatch.setattr(instructor, "send", rejecting_send)
+            await save_group(classroom, instructor, [mia], [tom])
+            assert (await load_overrides(tom)).effective.keys() == {(other, student)}
 
-            monkeypatch.setattr(mia.opener, "staff_reader", AsyncMock(return_value=everybody))
-            await hand_in(mia, other, WORK)
-            assert await opened(tom, other) == set()
-            await Rewrapper(teacher).run()
-            assert await opened(tom, other) == {"mia"}
+            monkeypatch.setattr(mia.decryptor, "staff_recipient", AsyncMock(return_value=staff_key))
+            await submit_file(mia, other, SUBMISSION_PDF)
+            assert await readable_usernames(tom, other) == set()
+            await Rewrapper(instructor).run()
+            assert await readable_usernames(tom, other) == {"mia"}
 
     asyncio.run(run())

@@ -1,4 +1,4 @@
-"""What an administrator does to machines: keepers, removal, and the end of a node, by signed commands."""
+"""Machine administration with signed commands: storage nodes, removal, upgrades and shutdown."""
 
 import asyncio
 import sys
@@ -6,115 +6,121 @@ from functools import partial
 
 import pytest
 
-from lms_desktop.client.errors import NodeRefused, Refused
-from lms_desktop.client.home.today import administrator_today
+from lms_desktop.client.errors import CommandRejectedError, NodeRequestError
+from lms_desktop.client.home.dashboard import load_administrator_overview
 from lms_desktop.client.machines import machines
 from lms_desktop.client.people import audit
-from lms_desktop.demo.seats import Seat
-from lms_desktop.protocol.local import ItemState, MachineSeen, StopNode
-from lms_desktop.school.ledger import Filter
-from lms_desktop.school.machines import MachineSet
+from lms_desktop.demo.nodes import DemoNode
+from lms_desktop.protocol.local import ItemState, MachineInfo, StopNode
+from lms_desktop.school.audit import AuditFilter
+from lms_desktop.school.machines import MachineUpdate
 from lms_desktop.school.outcomes import Outcome
 from tests.e2e.lab import WAIT_S, Classroom, eventually, new_assignment
 
 
-async def row_of(lab: Classroom, name: str) -> MachineSeen:
-    page = await machines.machines_page(lab.admin)
+async def row_of(lab: Classroom, name: str) -> MachineInfo:
+    page = await machines.load_overview(lab.admin)
     return next(row for row in page.machines if row.name == name)
 
 
-async def leading(lab: Classroom) -> int | None:
-    """The machine that leads those that are left, None while they choose one."""
-    page = await machines.machines_page(lab.admin)
+async def current_leader(lab: Classroom) -> int | None:
+    """Return the leader's machine ID, or None during an election."""
+    page = await machines.load_overview(lab.admin)
     return next((row.machine for row in page.machines if page.status.quorum and row.role == "leader"), None)
 
 
-def test_keepers_are_tagged_and_a_removed_machine_is_out_for_good(lab: Classroom) -> None:
+def test_storage_node_tagging_and_permanent_removal(lab: Classroom) -> None:
     async def run() -> None:
-        a, b, _ = lab.school.seats
+        a, b, _ = lab.school.nodes
         machine = (await row_of(lab, "B")).machine
-        assert (await row_of(lab, "B")).keeper
-        await machines.set_keeper(lab.admin, machine=machine, keeper=False)
-        assert not (await row_of(lab, "B")).keeper
-        await machines.set_keeper(lab.admin, machine=machine, keeper=True)
-        with pytest.raises(Refused) as caught:
+        assert (await row_of(lab, "B")).storage_node
+        await machines.set_storage_node(lab.admin, machine=machine, storage_node=False)
+        assert not (await row_of(lab, "B")).storage_node
+        await machines.set_storage_node(lab.admin, machine=machine, storage_node=True)
+        with pytest.raises(CommandRejectedError) as caught:
             await machines.remove_machine(lab.students[0], machine=machine)
         assert caught.value.code == Outcome.NOT_ADMINISTRATOR
 
         await machines.remove_machine(lab.admin, machine=machine)
         row = await row_of(lab, "B")
         assert (row.role, row.online) == ("removed", False)
-        today = await administrator_today(lab.admin)
-        assert (today.machines, today.machines_online, today.keepers) == (2, 2, 2), "it counts no more"
-        leader = await eventually(lambda: leading(lab))
-        with pytest.raises(NodeRefused, match="no longer a keeper"):  # no majority would be left to go on
+        dashboard = await load_administrator_overview(lab.admin)
+        assert (dashboard.machines, dashboard.machines_online, dashboard.storage_nodes) == (2, 2, 2), (
+            "a removed machine must not be counted"
+        )
+        leader = await eventually(lambda: current_leader(lab))
+        with pytest.raises(NodeRequestError, match="Stop using it for storage"):  # That would lose the quorum.
             await machines.remove_machine(lab.admin, machine=leader)
 
-        sent = await machines.set_keeper(lab.admin, machine=(await row_of(lab, "A")).machine, keeper=True)
-        item = await lab.admin.follow(sent.item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
-        assert item.index is not None, "the class goes on without it, though it may have led"
+        sent = await machines.set_storage_node(
+            lab.admin, machine=(await row_of(lab, "A")).machine, storage_node=True
+        )
+        item = await lab.admin.wait_for_state(sent.item, until=ItemState.ACCEPTED, timeout_s=WAIT_S)
+        assert item.index is not None, "the cluster must continue even if it was the leader"
         assert (await a.status()).applied >= item.index
         assert await new_assignment(lab), "the student's machine follows"
         assert (await b.status()).applied < item.index
 
         await machines.rename_machine(lab.admin, machine=(await row_of(lab, "A")).machine, name="Desk")
-        await machines.set_gpu_host(lab.admin, machine=(await row_of(lab, "C")).machine, on=True)
-        await machines.set_gpu_host(lab.admin, machine=(await row_of(lab, "C")).machine, on=False)
-        told = await audit.page(lab.admin, Filter(kinds=(MachineSet.KIND, MachineSet.KIND)))
-        who = lab.admin.person.name
-        assert [entry.sentence for entry in told.entries if not entry.refused][:7] == [
-            f"{who} ended the duty of the machine C as a GPU host.",
-            f"{who} made the machine C a GPU host.",
-            f"{who} gave a machine the name Desk.",
-            f"{who} made the machine A a keeper.",
-            f"{who} removed the machine B from the school for good.",
-            f"{who} made the machine B a keeper.",
-            f"{who} ended the duty of the machine B as a keeper.",
+        await machines.set_gpu_host(lab.admin, machine=(await row_of(lab, "C")).machine, enabled=True)
+        await machines.set_gpu_host(lab.admin, machine=(await row_of(lab, "C")).machine, enabled=False)
+        log_page = await audit.fetch_page(
+            lab.admin, AuditFilter(kinds=(MachineUpdate.KIND, MachineUpdate.KIND))
+        )
+        author = lab.admin.person.name
+        assert [entry.message for entry in log_page.entries if not entry.is_rejected][:7] == [
+            f"{author} removed the GPU host role from C.",
+            f"{author} made C a GPU host.",
+            f"{author} renamed a computer to Desk.",
+            f"{author} made A a storage computer.",
+            f"{author} permanently removed computer B.",
+            f"{author} made B a storage computer.",
+            f"{author} removed the storage role from B.",
         ]
 
     asyncio.run(run())
 
 
-def test_new_functions_wait_for_machines_that_are_named_or_for_an_administrator(lab: Classroom) -> None:
+def test_rules_upgrade_waits_for_outdated_machines_unless_forced(lab: Classroom) -> None:
     async def waits_for(*names: str) -> bool:
-        return (await machines.machines_page(lab.admin)).outdated == names
+        return (await machines.load_overview(lab.admin)).outdated == names
 
     async def run() -> None:
-        a, b, c = lab.school.seats
+        a, b, c = lab.school.nodes
         assert await waits_for()
         a.kill()
         a.command = (sys.executable, "-m", "tests.node.next_version")
         a.start()
-        await a.ready()
+        await a.wait_until_ready()
         await eventually(partial(waits_for, "B", "C"))
-        with pytest.raises(Refused):
-            await machines.raise_rules(lab.students[0])
-        await machines.raise_rules(lab.admin)
+        with pytest.raises(CommandRejectedError):
+            await machines.upgrade_rules_version(lab.students[0])
+        await machines.upgrade_rules_version(lab.admin)
         await eventually(partial(waits_for))
-        for seat in (b, c):
-            await eventually(partial(_is_told, seat, "Update this machine"))
+        for computer in (b, c):
+            await eventually(partial(_has_alarm, computer, "Install the latest version"))
 
     asyncio.run(run())
 
 
-async def _is_told(seat: Seat, words: str) -> bool:
-    return words in (await seat.status()).alarm
+async def _has_alarm(computer: DemoNode, text: str) -> bool:
+    return text in (await computer.status()).alarm_text
 
 
-def test_only_an_administrators_order_stops_a_node(lab: Classroom) -> None:
+def test_only_an_administrator_can_stop_a_node(lab: Classroom) -> None:
     async def run() -> None:
-        a, *_ = lab.school.seats
-        with pytest.raises(NodeRefused, match="administrator") as caught:
-            await lab.instructor.order(StopNode())
+        a, *_ = lab.school.nodes
+        with pytest.raises(NodeRequestError, match="administrator") as caught:
+            await lab.instructor.send_admin_request(StopNode())
         assert caught.value.code == "not_allowed"
-        assert a.alive
+        assert a.is_alive
         await machines.stop_node(lab.admin)
 
         async def stopped() -> bool:
-            return not a.alive
+            return not a.is_alive
 
         await eventually(stopped)
         await a.restart()
-        assert await new_assignment(lab), "what was written before and after is there"
+        assert await new_assignment(lab), "writes must work after the restart"
 
     asyncio.run(run())

@@ -4,74 +4,81 @@ import asyncio
 from pathlib import Path
 
 from lms_desktop.client.courses import course, drafts, extensions
-from lms_desktop.client.recovery import restoring
+from lms_desktop.client.recovery import restorer
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.assignments import Assignment, AssignmentRow
 from lms_desktop.school.materials import Material, MaterialRow, Solutions
-from lms_desktop.school.tutor import TutorMode, TutorSet, TutorSettingRow
-from tests.e2e.lab import DAY_MS, WAIT_S, Classroom, classroom, eventually, hand_in
-from tests.e2e.test_orphans import listed
-from tests.orphans import abandoned_history, session_at
+from lms_desktop.school.tutor import TutorConfigure, TutorMode, TutorSettingRow
+from tests.e2e.lab import DAY_MS, WAIT_S, Classroom, eventually, submit_file, temporary_classroom
+from tests.e2e.test_orphans import wait_for_lost_changes
+from tests.support.orphans import abandoned_history, session_at
 
 
 async def essay(staff: Session) -> Assignment:
     return Assignment("Essay", "Write.", None, await staff.now_ms() + DAY_MS, staff.zone, 2000)
 
 
-async def submit_essay(room: Classroom, assignment: int) -> OutboxItem:
-    path = room.school.folder / "essay.txt"
+async def submit_essay(classroom: Classroom, assignment: int) -> OutboxItem:
+    path = classroom.school.folder / "essay.txt"
     path.write_text("my essay")
-    return await hand_in(room.students[0], assignment, path)
+    return await submit_file(classroom.students[0], assignment, path)
 
 
-async def assert_resubmitted(room: Classroom, item: OutboxItem) -> None:
-    student = room.students[0]
+async def assert_resubmitted(classroom: Classroom, item: OutboxItem) -> None:
+    student = classroom.students[0]
     (current,) = (other for other in await student.outbox() if other.key == item.key)
-    assert (await student.follow(current, until=ItemState.ACCEPTED, timeout_s=WAIT_S)).code == 0
+    assert (await student.wait_for_state(current, until=ItemState.ACCEPTED, timeout_s=WAIT_S)).code == 0
 
 
 def test_a_scheduled_test_returns_with_its_work_solutions_and_tutor_setting(tmp_path: Path) -> None:
     async def scenario() -> None:
-        async with classroom(tmp_path) as room:
-            staff = room.instructor
-            async with abandoned_history(room):
+        async with temporary_classroom(tmp_path) as classroom:
+            staff = classroom.instructor
+            async with abandoned_history(classroom):
                 content = await essay(staff)
-                first = (await drafts.keep(staff, course=room.course, content=content)).made
+                first = (await drafts.save_draft(staff, course=classroom.course, content=content)).record_id
                 await staff.send(
-                    TutorSet(room.course, first, None, TutorMode.OFF, None, None, None, ""), label=""
+                    TutorConfigure(classroom.course, first, None, TutorMode.OFF, None, None, None, ""),
+                    label="",
                 )
-                (draft,) = await drafts.drafts(staff, course=room.course)
+                (draft,) = await drafts.list_drafts(staff, course=classroom.course)
                 now = await staff.now_ms()
                 test = (
-                    await drafts.keep(staff, course=room.course, content=content, at=now, draft=draft)
-                ).made
-                copied = (await drafts.keep_copy(staff, course=room.course, content=content, at=now)).made
-                await eventually(lambda: staff.query(AssignmentRow, "assignment", copied))
-                items = [await submit_essay(room, assignment) for assignment in (test, copied)]
-                await extensions.extend(
+                    await drafts.save_draft(
+                        staff, course=classroom.course, content=content, publish_at=now, draft=draft
+                    )
+                ).record_id
+                copied = (
+                    await drafts.copy_as_draft(
+                        staff, course=classroom.course, content=content, publish_at=now
+                    )
+                ).record_id
+                await eventually(lambda: staff.query(AssignmentRow, "get_assignment", copied))
+                items = [await submit_essay(classroom, assignment) for assignment in (test, copied)]
+                await extensions.grant_extension(
                     staff,
                     assignment=copied,
                     students=[items[0].author],
                     due_ms=content.due + DAY_MS,
                     reason="Ill",
                 )
-                answers = Material("Answers", text="42", solutions=Solutions(copied))
-                await drafts.publish(staff, course=room.course, content=answers)
-                (draft,) = await drafts.drafts(staff, course=room.course)
-                await drafts.publish(staff, course=room.course, content=answers, draft=draft)
+                answers = Material("Answered", text="42", solutions=Solutions(copied))
+                await drafts.publish(staff, course=classroom.course, content=answers)
+                (draft,) = await drafts.list_drafts(staff, course=classroom.course)
+                await drafts.publish(staff, course=classroom.course, content=answers, draft=draft)
 
-            own = await listed(staff, 7)
+            own = await wait_for_lost_changes(staff, 7)
             assert own[1].summary == "Tutor settings were changed."
-            assert await restoring.restore(staff, [own[5]]), "solutions need their assignment"
-            assert await restoring.restore(staff, own, resubmission_s=WAIT_S) == {}
+            assert await restorer.restore_changes(staff, [own[5]]), "solutions need their assignment"
+            assert await restorer.restore_changes(staff, own, resubmission_s=WAIT_S) == {}
             for item in items:
-                await assert_resubmitted(room, item)
-            (setting,) = await staff.query(TutorSettingRow, "stored_tutor_settings", room.course)
+                await assert_resubmitted(classroom, item)
+            (setting,) = await staff.query(TutorSettingRow, "list_stored_tutor_settings", classroom.course)
             assert (setting.assignment, setting.mode) == (test, TutorMode.OFF)
-            (material,) = await staff.query(MaterialRow, "materials", room.course, staff.person.number)
+            (material,) = await staff.query(MaterialRow, "list_materials", classroom.course, staff.person.number)
             assert material.content.solutions == Solutions(
-                (await course.assignment_row(staff, copied)).stable_id
+                (await course.get_assignment(staff, copied)).stable_id
             )
 
     asyncio.run(scenario())
@@ -79,33 +86,38 @@ def test_a_scheduled_test_returns_with_its_work_solutions_and_tutor_setting(tmp_
 
 def test_work_waits_for_the_reopening_of_its_assignment(tmp_path: Path) -> None:
     async def scenario() -> None:
-        async with classroom(tmp_path) as room:
-            staff = room.instructor
-            other = (await course.add_assignment(staff, course=room.course, content=await essay(staff))).made
-            await extensions.close_assignment(staff, assignment=room.assignment)
-            async with abandoned_history(room):
-                await extensions.close_assignment(staff, assignment=room.assignment, closed=False)
-                item, later = await submit_essay(room, room.assignment), await submit_essay(room, other)
-            await assert_resubmitted(room, later)
-            assert await restoring.restore(staff, await listed(staff, 1)) == {}
-            await assert_resubmitted(room, item)
+        async with temporary_classroom(tmp_path) as classroom:
+            staff = classroom.instructor
+            other = (
+                await course.add_assignment(staff, course=classroom.course, content=await essay(staff))
+            ).record_id
+            await extensions.close_assignment(staff, assignment=classroom.assignment)
+            async with abandoned_history(classroom):
+                await extensions.close_assignment(staff, assignment=classroom.assignment, closed=False)
+                item, later = (
+                    await submit_essay(classroom, classroom.assignment),
+                    await submit_essay(classroom, other),
+                )
+            await assert_resubmitted(classroom, later)
+            assert await restorer.restore_changes(staff, await wait_for_lost_changes(staff, 1)) == {}
+            await assert_resubmitted(classroom, item)
 
     asyncio.run(scenario())
 
 
 def test_an_assignment_that_fails_to_restore_keeps_its_id_for_the_next_attempt(tmp_path: Path) -> None:
     async def scenario() -> None:
-        async with classroom(tmp_path) as room:
-            staff = await session_at(room.school, room.school.seats[0])
-            async with abandoned_history(room):
+        async with temporary_classroom(tmp_path) as classroom:
+            staff = await session_at(classroom.school, classroom.school.nodes[0])
+            async with abandoned_history(classroom):
                 first, _second = [
-                    await course.add_assignment(staff, course=room.course, content=await essay(staff))
+                    await course.add_assignment(staff, course=classroom.course, content=await essay(staff))
                     for _ in range(2)
                 ]
-                item = await submit_essay(room, first.made)
-            own = await listed(staff, 2)
-            await restoring.restore(staff, own[1:])
-            assert await restoring.restore(staff, own) == {}
-            await assert_resubmitted(room, item)
+                item = await submit_essay(classroom, first.record_id)
+            own = await wait_for_lost_changes(staff, 2)
+            await restorer.restore_changes(staff, own[1:])
+            assert await restorer.restore_changes(staff, own) == {}
+            await assert_resubmitted(classroom, item)
 
     asyncio.run(scenario())

@@ -1,4 +1,4 @@
-"""People: a list with bad rows, names of every kind, administrators by invitation, roles, and the audit."""
+"""Roster import, unusual names, roles, duplicate usernames and the audit log."""
 
 import asyncio
 from dataclasses import replace
@@ -7,16 +7,16 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client import signin
-from lms_desktop.client.errors import BadFile, BadInput, Refused, SignInFailed
-from lms_desktop.client.files.roster import NewPerson
+from lms_desktop.client.errors import CommandRejectedError, InvalidFileError, InvalidInputError, SignInError
+from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.people import audit, people
 from lms_desktop.client.session import Role, Session
 from lms_desktop.demo.school import DemoSchool
-from lms_desktop.school.ledger import Filter
+from lms_desktop.school.audit import AuditFilter
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people import AccountRow, PersonAdd
-from lms_desktop.trust.keyring import invitation_key, new_invitation
-from tests.bench.people import BAD, roster
+from lms_desktop.trust.keyring import derive_invitation_key, generate_invitation_code
+from tests.bench.people import INVALID_ROWS, make_roster_csv
 
 STUDENTS = 2_000
 ARABIC = "ليلى حسن"
@@ -24,70 +24,77 @@ MARKUP = "<b>Bobby</b> & <img src=x onerror=alert(1)>"
 FORMULA = '=HYPERLINK("http://evil.example")'
 
 
-async def by_login(session: Session, login: str) -> AccountRow:
-    return next(row for row in await people.people(session) if row.login == login)
+async def by_username(session: Session, username: str) -> AccountRow:
+    return next(row for row in await people.list_accounts(session) if row.username == username)
 
 
-def test_a_list_with_bad_rows_is_imported_and_each_is_named(tmp_path: Path) -> None:
+def test_roster_import_reports_each_invalid_row(tmp_path: Path) -> None:
     school = DemoSchool(tmp_path / "school", ("A",))
 
     async def run() -> None:
-        admin = await school.found()
+        admin = await school.create_cluster()
         path = tmp_path / "students.csv"
-        path.write_text(roster(STUDENTS), encoding="utf-8-sig")
+        path.write_text(make_roster_csv(STUDENTS), encoding="utf-8-sig")
         preview = await people.preview_roster(admin, path=path)
-        assert len(preview.roster.people) == STUDENTS - BAD
+        assert len(preview.roster.people) == STUDENTS - INVALID_ROWS
         lines = path.read_text("utf-8-sig").splitlines()
-        bad = {row.line: row.problem for row in preview.roster.bad}
-        assert len(bad) == BAD
+        bad = {row.line: row.problem for row in preview.roster.invalid}
+        assert len(bad) == INVALID_ROWS
         for line, message in bad.items():
-            name, login, role = lines[line - 1].split(",")
+            name, username, role = lines[line - 1].split(",")
             reason = (
-                "login is missing"
-                if not login
+                "username is required"
+                if not username
                 else "name"
                 if not name
                 else "headmaster"
                 if role
-                else f"{login} is already in line"
+                else f"{username} is already on line"
             )
             assert reason in message, (line, lines[line - 1], message)
         await people.add_person(admin, person=NewPerson("student.7", "Taken Meanwhile"))
-        told: list[int] = []
-        done = await people.import_roster(admin, preview=preview, on_progress=told.append)
-        ((refused, why),) = done.refused
-        assert (refused.login, done.waiting) == ("student.7", 0)
-        assert why
-        assert len(done.slips) == STUDENTS - BAD - 1
-        assert told[-1] == STUDENTS - BAD
-        assert len({slip.words for slip in done.slips}) == len(done.slips)
-        pdf = await people.save_slips(
-            admin, slips=done.slips[:40], destination=tmp_path / "slips.pdf", per_page=3
+        progress: list[int] = []
+        result = await people.import_roster(admin, preview=preview, on_progress=progress.append)
+        ((rejected, error),) = result.rejected
+        assert (rejected.username, result.pending) == ("student.7", 0)
+        assert error
+        assert len(result.invitations) == STUDENTS - INVALID_ROWS - 1
+        assert progress[-1] == STUDENTS - INVALID_ROWS
+        assert len({invitation.code for invitation in result.invitations}) == len(result.invitations)
+        pdf = await people.save_invitations(
+            admin, invitations=result.invitations[:40], destination=tmp_path / "invitations.pdf", per_page=3
         )
         assert pdf.read_bytes().startswith(b"%PDF")
-        again = await people.preview_roster(admin, path=path)
-        assert not again.roster.people, "the same list again adds nobody twice"
+        second_preview = await people.preview_roster(admin, path=path)
+        assert not second_preview.roster.people, "importing again must not add duplicates"
 
-        # As after an import that was cut off: they are in the school, and nobody has their slips.
-        assert len(again.awaited) == STUDENTS - BAD
-        renewed = await people.invite_many(admin, people=again.awaited[:120])
-        assert len(renewed.slips) == 120
-        old = next(slip for slip in done.slips if slip.login == renewed.slips[0].login)
-        seat = school.seats[0]
-        with pytest.raises(SignInFailed, match="newer slip"):
-            await signin.open_invitation(seat.link, words=old.words, user_data=seat.user_data)
-        await school.first_sign_in(seat, renewed.slips[0])
-        assert len(people.never_signed_in(await people.people(admin))) == STUDENTS - BAD - 1
+        # As after an interrupted import: the accounts exist, but their invitations were lost.
+        assert len(second_preview.already_invited) == STUDENTS - INVALID_ROWS
+        renewed = await people.reinvite_all(admin, people=second_preview.already_invited[:120])
+        assert len(renewed.invitations) == 120
+        old = next(
+            invitation
+            for invitation in result.invitations
+            if invitation.username == renewed.invitations[0].username
+        )
+        machine = school.nodes[0]
+        with pytest.raises(SignInError, match="replaced by a newer one"):
+            await signin.open_invitation(machine.link, code=old.code, user_data=machine.user_data)
+        await school.first_sign_in(machine, renewed.invitations[0])
+        assert (
+            len(people.filter_never_signed_in(await people.list_accounts(admin)))
+            == STUDENTS - INVALID_ROWS - 1
+        )
 
-        for name, content, words in (
-            ("latin.csv", "name,login\nJosé Núñez,jose\n".encode("latin-1"), "UTF-8"),
-            ("long.csv", b"name,login\n" + b"x" * 10_000_000 + b",y\n", "larger than 4 MB"),
-            ("field.csv", b"name,login\n" + b"x" * 1_000_000 + b",y\n", "Line 2"),
+        for name, content, expected in (
+            ("latin.csv", "name,username\nJosé Núñez,jose\n".encode("latin-1"), "UTF-8"),
+            ("long.csv", b"name,username\n" + b"x" * 10_000_000 + b",y\n", "larger than 4 MB"),
+            ("field.csv", b"name,username\n" + b"x" * 1_000_000 + b",y\n", "Line 2"),
             ("empty.csv", b"", "empty"),
         ):
             file = tmp_path / name
             file.write_bytes(content)
-            with pytest.raises(BadFile, match=words):
+            with pytest.raises(InvalidFileError, match=expected):
                 await people.preview_roster(admin, path=file)
 
     try:
@@ -96,54 +103,56 @@ def test_a_list_with_bad_rows_is_imported_and_each_is_named(tmp_path: Path) -> N
         school.close()
 
 
-def test_names_roles_administrators_and_what_the_audit_says(tmp_path: Path) -> None:
+def test_name_and_role_changes_are_validated_and_audited(tmp_path: Path) -> None:
     school = DemoSchool(tmp_path / "school", ("A",))
 
     async def run() -> None:
-        admin = await school.found()
-        for login, name in (("leila", ARABIC), ("bobby", MARKUP), ("eve", FORMULA)):
-            await people.add_person(admin, person=NewPerson(login, name))
-            assert (await by_login(admin, login)).name == name
+        admin = await school.create_cluster()
+        for username, name in (("leila", ARABIC), ("bobby", MARKUP), ("eve", FORMULA)):
+            await people.add_person(admin, person=NewPerson(username, name))
+            assert (await by_username(admin, username)).name == name
         for name in ("x" * 300, "two\nlines", "bell\a", "\u202eevil", "   "):
-            with pytest.raises(BadInput):
+            with pytest.raises(InvalidInputError):
                 await people.add_person(admin, person=NewPerson("someone", name))
 
-        with pytest.raises(Refused) as caught:
+        with pytest.raises(CommandRejectedError) as caught:
             await people.set_role(admin, person=admin.person.number, role=Role.INSTRUCTOR)
         assert caught.value.code == Outcome.LAST_ADMINISTRATOR
-        slip = await people.add_person(admin, person=NewPerson("nora", "Nora Second", Role.ADMINISTRATOR))
-        second = await school.first_sign_in(school.seats[0], slip)
-        leila = await by_login(second, "leila")
-        with pytest.raises(BadInput, match="already has this login"):
-            await people.rename(second, person=leila.person, name="Leila", login="Bobby ")
-        await people.rename(second, person=leila.person, name="Leila  Hassan", login="leila")
+        invitation = await people.add_person(
+            admin, person=NewPerson("nora", "Nora Second", Role.ADMINISTRATOR)
+        )
+        second = await school.first_sign_in(school.nodes[0], invitation)
+        leila = await by_username(second, "leila")
+        with pytest.raises(InvalidInputError, match="already in use"):
+            await people.rename(second, person=leila.person, name="Leila", username="Bobby ")
+        await people.rename(second, person=leila.person, name="Leila  Hassan", username="leila")
         await people.set_role(second, person=leila.person, role=Role.INSTRUCTOR)
-        leila = await by_login(admin, "leila")
+        leila = await by_username(admin, "leila")
         assert (leila.name, leila.role) == ("Leila Hassan", Role.INSTRUCTOR)
         await people.set_active(second, person=leila.person, active=False)
-        assert not (await by_login(admin, "leila")).active
+        assert not (await by_username(admin, "leila")).active
         await people.set_role(second, person=admin.person.number, role=Role.INSTRUCTOR)
-        with pytest.raises(Refused) as caught:
-            await people.rename(admin, person=leila.person, name="Anything", login="leila")
+        with pytest.raises(CommandRejectedError) as caught:
+            await people.rename(admin, person=leila.person, name="Anything", username="leila")
         assert caught.value.code == Outcome.NOT_ADMINISTRATOR
 
-        about_leila = await audit.page(second, Filter(person=leila.person))
-        sentences = [entry.sentence for entry in about_leila.entries]
+        about_leila = await audit.fetch_page(second, AuditFilter(person=leila.person))
+        sentences = [entry.message for entry in about_leila.entries]
         assert any("Nora Second" in sentence and "Leila Hassan" in sentence for sentence in sentences)
-        assert not (await audit.page(second, Filter(kinds=audit.GROUPS["Grades"]))).entries
-        everything = await audit.page(second, Filter())
-        assert everything.entries[0].refused, "the newest is what was refused"
-        assert (await audit.page(second, Filter(until=1))).entries == ()
-        first = await audit.page(second, Filter(), rows=3)
-        assert first.older is not None
-        rest = await audit.page(second, Filter(), before=first.older, rows=3)
+        assert not (await audit.fetch_page(second, AuditFilter(kinds=audit.CATEGORIES["Grades"]))).entries
+        everything = await audit.fetch_page(second, AuditFilter())
+        assert everything.entries[0].is_rejected, "the newest entry is the rejected command"
+        assert (await audit.fetch_page(second, AuditFilter(until=1))).entries == ()
+        first = await audit.fetch_page(second, AuditFilter(), limit=3)
+        assert first.next_cursor is not None
+        rest = await audit.fetch_page(second, AuditFilter(), before=first.next_cursor, limit=3)
         assert rest.entries[0].position < first.entries[-1].position
 
-        eve = await by_login(second, "eve")
-        await people.rename(second, person=eve.person, name="=1+1", login="eve.new")
-        written = await audit.export(second, Filter(), destination=tmp_path / "audit.csv")
+        eve = await by_username(second, "eve")
+        await people.rename(second, person=eve.person, name="=1+1", username="eve.new")
+        written = await audit.export_csv(second, AuditFilter(), destination=tmp_path / "audit.csv")
         rows = written.read_text("utf-8-sig").splitlines()
-        count = len((await audit.page(second, Filter(), rows=999)).entries)
+        count = len((await audit.fetch_page(second, AuditFilter(), limit=999)).entries)
         assert len(rows) == count + 1
         cells = [cell.strip('"') for row in rows for cell in row.split(",")]
         assert not [cell for cell in cells if cell.startswith("=")]
@@ -154,36 +163,41 @@ def test_names_roles_administrators_and_what_the_audit_says(tmp_path: Path) -> N
         school.close()
 
 
-def test_two_people_with_one_login_each_sign_in_and_one_gets_another(tmp_path: Path) -> None:
-    """As two administrators can give it at one moment, on machines that do not hear each other."""
+def test_users_with_a_duplicate_username_can_sign_in_and_be_renamed(tmp_path: Path) -> None:
+    """Two administrators on partitioned machines can assign the same username concurrently."""
     school = DemoSchool(tmp_path / "school", ("A",))
-    seat = school.seats[0]
+    machine = school.nodes[0]
 
-    async def enter(login: str, passphrase: str) -> Session:
-        return await signin.sign_in(seat.link, login=login, passphrase=passphrase, user_data=seat.user_data)
+    async def enter(username: str, passphrase: str) -> Session:
+        return await signin.sign_in(
+            machine.link, username=username, passphrase=passphrase, user_data=machine.user_data
+        )
 
     async def run() -> None:
-        admin = await school.found()
-        slip = await people.add_person(admin, person=NewPerson("mia", "Mia Larsen"))
-        with pytest.raises(BadInput, match="already has this login"):
+        admin = await school.create_cluster()
+        invitation = await people.add_person(admin, person=NewPerson("mia", "Mia Larsen"))
+        with pytest.raises(InvalidInputError, match="already in use"):
             await people.add_person(admin, person=NewPerson("MIA", "Mia Berg"))
-        words = new_invitation()
-        key = invitation_key(admin.cluster_id, words).public
+        code = generate_invitation_code()
+        key = derive_invitation_key(admin.cluster_id, code).public
         await admin.send(PersonAdd("Mia Berg", "mia", Role.STUDENT, key), label="")
-        with pytest.raises(signin.FirstTime):
-            await enter("mia", words)
-        await school.first_sign_in(seat, slip)
-        await school.first_sign_in(seat, replace(slip, words=words))
+        with pytest.raises(signin.InvitationRequiredError):
+            await enter("mia", code)
+        await school.first_sign_in(machine, invitation)
+        await school.first_sign_in(machine, replace(invitation, code=code))
         larsen, berg = (person.passphrase for person in school.people[-2:])
         assert (await enter("mia", larsen)).person.name == "Mia Larsen"
         mia = (await enter("mia", berg)).person
         assert mia.name == "Mia Berg"
-        with pytest.raises(SignInFailed, match="passphrase is not right"):
+        with pytest.raises(SignInError, match="Incorrect passphrase"):
             await enter("mia", "tulip waffle abacus zoom kayak")
-        assert [row.login for row in await people.people(admin) if row.shares_login] == ["mia", "mia"]
-        await people.rename(admin, person=mia.number, name=mia.name, login="mia.berg")
+        assert [row.username for row in await people.list_accounts(admin) if row.shares_username] == [
+            "mia",
+            "mia",
+        ]
+        await people.rename(admin, person=mia.number, name=mia.name, username="mia.berg")
         assert (await enter("mia.berg", berg)).person.number == mia.number
-        assert not any(row.shares_login for row in await people.people(admin))
+        assert not any(row.shares_username for row in await people.list_accounts(admin))
 
     try:
         asyncio.run(run())

@@ -1,39 +1,45 @@
-"""What a release shows to students is what its preview showed to staff."""
+"""A release publishes exactly the grades that its preview showed."""
 
 import asyncio
 from pathlib import Path
 
 import pytest
 
-from lms_desktop.client.errors import Refused
-from lms_desktop.client.grading import grading
-from lms_desktop.client.work.assignment import assignment_page
+from lms_desktop.client.errors import CommandRejectedError
+from lms_desktop.client.grading import grades
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school.outcomes import Outcome
 from tests.client import pdfs
-from tests.e2e.lab import Classroom, eventually, hand_in, new_assignment
+from tests.e2e.lab import Classroom, eventually, new_assignment, submit_file
 
 
-def test_a_grade_written_after_the_preview_is_not_released_by_it(room: Classroom, tmp_path: Path) -> None:
+def test_a_grade_written_after_the_preview_is_not_released_by_it(
+    classroom: Classroom, tmp_path: Path
+) -> None:
     async def run() -> None:
-        assignment, staff, student = await new_assignment(room), room.instructor, room.students[0]
-        await hand_in(student, assignment, pdfs.sample(tmp_path))
+        assignment, staff, student = (
+            await new_assignment(classroom),
+            classroom.instructor,
+            classroom.students[0],
+        )
+        await submit_file(student, assignment, pdfs.sample(tmp_path))
 
-        async def arrived() -> grading.StudentRow | None:
-            rows = (await grading.grading_room(staff, assignment=assignment)).rows
-            return next((row for row in rows if row.counting is not None), None)
+        async def arrived() -> grades.GradingRow | None:
+            rows = (await grades.load_grading_roster(staff, assignment=assignment)).rows
+            return next((row for row in rows if row.current_version is not None), None)
 
-        async def draft(points: int) -> grading.ReleasePreview:
+        async def draft(points: int) -> grades.ReleasePreview:
             row = await eventually(arrived)
-            await grading.save_draft(staff, assignment=assignment, row=row, points=points, feedback="")
-            return await grading.release_preview(staff, assignment=assignment)
+            await grades.save_grade_draft(staff, assignment=assignment, row=row, points=points, feedback="")
+            return await grades.preview_release(staff, assignment=assignment)
 
-        seen = await draft(700)
+        stale = await draft(700)
         newer = await draft(100)
-        with pytest.raises(Refused) as refused:
-            await grading.release(staff, preview=seen)
-        assert refused.value.code == Outcome.NOT_CURRENT
-        page = await assignment_page(student, assignment=assignment)
+        with pytest.raises(CommandRejectedError) as caught:
+            await grades.release_grades(staff, preview=stale)
+        assert caught.value.code == Outcome.NOT_CURRENT
+        page = await load_assignment_details(student, assignment=assignment)
         assert page.grade is None
-        await grading.release(staff, preview=newer)
+        await grades.release_grades(staff, preview=newer)
 
     asyncio.run(run())

@@ -1,4 +1,4 @@
-"""A machine goes to sleep in the middle of a hand-in, app and node: it wakes, and the hand-in goes on."""
+"""A submission resumes after the app and its node are suspended mid-upload."""
 
 import asyncio
 import contextlib
@@ -12,19 +12,19 @@ from pathlib import Path
 import pytest
 
 from lms_desktop.client import signin
-from lms_desktop.client.machines.machines import machines_page
-from lms_desktop.client.work import submit
+from lms_desktop.client.machines.machines import load_overview
+from lms_desktop.client.submissions import submit
 from lms_desktop.demo.school import STUDENTS
-from lms_desktop.processes import child_environment
+from lms_desktop.system.subprocesses import subprocess_environment
 from tests.client import pdfs
 from tests.client.pdfs import grow_pdf
-from tests.e2e.app_that_hands_in import COMMAND, QUICKLY
-from tests.e2e.lab import Classroom, eventually, exactly_one, new_assignment
-from tests.e2e.node_that_kills import ORDER
+from tests.e2e.fault_injecting_node import TRIGGER_FILE
+from tests.e2e.lab import Classroom, assert_submitted_once, eventually, new_assignment
+from tests.e2e.submit_client import COMMAND, FAST_KDF_ARGUMENT
 
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.skipif(os.name != "posix", reason="a process is put to sleep by a signal"),
+    pytest.mark.skipif(os.name != "posix", reason="suspends processes with POSIX signals"),
 ]
 CHUNKS = 6
 SEED = 1_913
@@ -32,57 +32,55 @@ ASLEEP_MS = 3_000  # several election timeouts
 
 
 @pytest.mark.parametrize("point", ["chunk-stored 2", "outbox-after-fsync 0"], ids=["saving", "sending"])
-def test_a_machine_that_sleeps_in_mid_upload_goes_on(
-    faulty_lab: Classroom, tmp_path: Path, point: str
-) -> None:
+def test_upload_resumes_after_machine_sleeps(faulty_lab: Classroom, tmp_path: Path, point: str) -> None:
     async def run() -> None:
-        first, *_others, own = faulty_lab.school.seats
+        first, *_others, own = faulty_lab.school.nodes
         assignment = await new_assignment(faulty_lab)
         extra = random.Random(SEED).randbytes(CHUNKS << 20)
         path = grow_pdf(pdfs.sample(tmp_path), tmp_path / "work.pdf", extra)
-        login = STUDENTS[0].login
+        username = STUDENTS[0].username
         app = await asyncio.create_subprocess_exec(
             *COMMAND,
-            QUICKLY,
+            FAST_KDF_ARGUMENT,
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.DEVNULL,
-            env=child_environment(),
+            env=subprocess_environment(),
         )
-        order = own.folder / ORDER
-        order.write_text(f"{point} {app.pid},{own.pid} SIGSTOP")
+        trigger = own.folder / TRIGGER_FILE
+        trigger.write_text(f"{point} {app.pid},{own.pid} SIGSTOP")
         task = {
             "data": str(own.data),
             "user_data": str(own.user_data),
-            "login": login,
-            "passphrase": faulty_lab.passphrase(login),
+            "username": username,
+            "passphrase": faulty_lab.passphrase(username),
             "assignment": assignment,
             "path": str(path),
         }
-        handing_in = asyncio.create_task(app.communicate(json.dumps(task).encode() + os.linesep.encode()))
+        submit_task = asyncio.create_task(app.communicate(json.dumps(task).encode() + os.linesep.encode()))
         try:
 
             async def asleep() -> bool:
-                assert not handing_in.done(), f"the app ended ({app.returncode}) before the machine slept"
-                machines = (await machines_page(faulty_lab.admin)).machines
-                (heard,) = [row.last_seen_ms or 0 for row in machines if row.name == own.name]
-                return not order.exists() and time.time() * 1000 - heard > ASLEEP_MS
+                assert not submit_task.done(), f"the app ended ({app.returncode}) before the machine slept"
+                machines = (await load_overview(faulty_lab.admin)).machines
+                (last_seen_ms,) = [row.last_seen_ms or 0 for row in machines if row.name == own.name]
+                return not trigger.exists() and time.time() * 1000 - last_seen_ms > ASLEEP_MS
 
             await eventually(asleep)
-            assert not handing_in.done()
-            assert (await first.status()).quorum, "the class goes on without the machine"
+            assert not submit_task.done()
+            assert (await first.status()).quorum, "the cluster must keep its quorum"
         finally:
-            order.unlink(missing_ok=True)
+            trigger.unlink(missing_ok=True)
             for pid in (own.pid, app.pid):
-                with contextlib.suppress(ProcessLookupError):  # what failed above may be that it ended
+                with contextlib.suppress(ProcessLookupError):  # It may have exited if the test failed.
                     os.kill(pid or app.pid, signal.SIGCONT)
-        await handing_in
-        assert app.returncode == 0, "the hand-in did not become safe"
+        await submit_task
+        assert app.returncode == 0, "the submission did not become durable"
         session = await signin.sign_in(
-            own.link, login=login, passphrase=faulty_lab.passphrase(login), user_data=own.user_data
+            own.link, username=username, passphrase=faulty_lab.passphrase(username), user_data=own.user_data
         )
-        assert not await submit.unfinished(session)
-        (item,) = [one for one in await session.outbox() if one.manifest is not None][-1:]
-        await exactly_one(faulty_lab, session, assignment, item, path)
+        assert not await submit.list_pending_uploads(session)
+        (item,) = [queued for queued in await session.outbox() if queued.manifest is not None][-1:]
+        await assert_submitted_once(faulty_lab, session, assignment, item, path)
         session.sign_out()
 
     asyncio.run(run())

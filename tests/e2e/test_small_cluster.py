@@ -8,73 +8,79 @@ import pytest
 
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
-from lms_desktop.client.work import receipts, submit
-from lms_desktop.client.work.assignment import assignment_page
-from lms_desktop.demo.seats import close_seats, make_seats
-from lms_desktop.node.recovery.aside import waiting_work
+from lms_desktop.client.submissions import receipts, submit
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.demo.nodes import close_nodes, create_demo_nodes
+from lms_desktop.node.recovery.archive import count_unsynced_work
 from lms_desktop.protocol.local import ItemState
-from tests.e2e.lab import classroom, eventually, hand_in, holds
+from tests.e2e.lab import eventually, has_blob, submit_file, temporary_classroom
 
 
 @pytest.mark.parametrize("still_in_outbox", [True, False])
-def test_work_finishes_with_its_true_number_of_copies_and_spreads_later(
+def test_submission_reports_its_replica_count_and_replicates_to_new_nodes(
     tmp_path: Path, still_in_outbox: bool
 ) -> None:
-    joiners = make_seats(tmp_path / "later", ("B", "C"))
+    joiners = create_demo_nodes(tmp_path / "later", ("B", "C"))
     essay = tmp_path / "essay.txt"
     essay.write_text("my essay")
 
     async def scenario() -> None:
-        async with classroom(tmp_path / "school") as room:
-            (student,), (first,) = room.students, room.school.seats
-            item = await hand_in(student, room.assignment, essay)
+        async with temporary_classroom(tmp_path / "school") as classroom:
+            (student,), (first,) = classroom.students, classroom.school.nodes
+            item = await submit_file(student, classroom.assignment, essay)
             assert item.manifest is not None
-            (version,) = (await assignment_page(student, assignment=room.assignment)).versions
+            (version,) = (await load_assignment_details(student, assignment=classroom.assignment)).versions
 
-            async def rests_on(names: str, state: ItemState) -> bool:
-                receipt = await receipts.receipt(student, version=version)
-                return (receipt.holders, receipt.state) == (
+            async def is_stored_on(names: str, state: ItemState) -> bool:
+                receipt = await receipts.load_receipt(student, version=version)
+                return (receipt.stored_on, receipt.state) == (
                     tuple(names),
                     state,
                 ) and not await student.pending()
 
-            await eventually(lambda: rests_on("A", ItemState.ACCEPTED))
+            await eventually(lambda: is_stored_on("A", ItemState.ACCEPTED))
             first.stop()
-            assert waiting_work(first.data) == 1, "a reset would delete the only copy"
+            assert count_unsynced_work(first.data) == 1, "a reset would delete the only copy"
             if not still_in_outbox:
                 (first.data / "outbox.db").unlink()
             await first.restart()
             assert not await student.pending()
 
-            file = await machines.make_provisioning(room.admin, destination=tmp_path / "provisioning.json")
-            for seat, names, state in zip(
-                joiners, ("AB", "ABC"), (ItemState.ACCEPTED, ItemState.SAFE), strict=True
+            file = await machines.create_provisioning_file(
+                classroom.admin, destination=tmp_path / "provisioning.json"
+            )
+            for machine, names, state in zip(
+                joiners, ("AB", "ABC"), (ItemState.ACCEPTED, ItemState.DURABLE), strict=True
             ):
-                await seat.restart()
-                await setup.join_school(seat.link, provisioning=file)
-                await eventually(partial(rests_on, names, state))
-                assert holds(seat, item.manifest)
+                await machine.restart()
+                await setup.join_school(machine.link, provisioning=file)
+                await eventually(partial(is_stored_on, names, state))
+                assert has_blob(machine, item.manifest)
             if still_in_outbox:
-                assert (await submit.follow(student, item=item)).state is ItemState.SAFE
+                assert (await submit.wait_for_submission(student, item=item)).state is ItemState.DURABLE
 
     try:
         asyncio.run(scenario())
     finally:
-        close_seats(joiners)
+        close_nodes(joiners)
 
 
-def test_work_spreads_after_its_author_got_new_keys(tmp_path: Path) -> None:
-    (joiner,) = make_seats(tmp_path / "later", ("B",))
+def test_submission_replicates_after_its_authors_key_reset(tmp_path: Path) -> None:
+    (joiner,) = create_demo_nodes(tmp_path / "later", ("B",))
     essay = tmp_path / "essay.txt"
     essay.write_text("my essay")
 
     async def scenario() -> None:
-        async with classroom(tmp_path / "school") as room:
-            item = await hand_in(room.students[0], room.assignment, essay)
-            (account,) = (row for row in await people.people(room.admin) if row.person == item.author)
-            invitation = await people.invite_again(room.admin, person=account)
-            student = await room.school.first_sign_in(room.school.seats[0], invitation)
-            file = await machines.make_provisioning(room.admin, destination=tmp_path / "provisioning.json")
+        async with temporary_classroom(tmp_path / "school") as classroom:
+            item = await submit_file(classroom.students[0], classroom.assignment, essay)
+            (account,) = (
+                row for row in await people.list_accounts(classroom.admin) if row.person == item.author
+            )
+            invitation = await people.reinvite(classroom.admin, person=account)
+            student = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+            file = await machines.create_provisioning_file(
+                classroom.admin, destination=tmp_path / "provisioning.json"
+            )
             await joiner.restart()
             await setup.join_school(joiner.link, provisioning=file)
 
@@ -86,4 +92,4 @@ def test_work_spreads_after_its_author_got_new_keys(tmp_path: Path) -> None:
     try:
         asyncio.run(scenario())
     finally:
-        close_seats([joiner])
+        close_nodes([joiner])

@@ -1,63 +1,71 @@
-"""A course's next key generation: a newcomer reads the past, who left reads nothing that comes after."""
+"""Course key rotation: new staff can read earlier items, and former staff cannot read later ones."""
 
 import asyncio
 
 import pytest
 
 from lms_desktop.client.courses import course
-from lms_desktop.client.errors import Refused
-from lms_desktop.client.grading import grading
-from lms_desktop.client.sealed import GradeContent, Reader, new_generation
+from lms_desktop.client.encryption import GradeContent, Recipient, create_key_generation
+from lms_desktop.client.errors import CommandRejectedError
+from lms_desktop.client.grading import grades
 from lms_desktop.client.session import Session
-from lms_desktop.school.courses import CourseStaff
-from lms_desktop.school.school import SchoolRow
+from lms_desktop.school.courses import CourseSetStaff
+from lms_desktop.school.lifecycle import SchoolRow
 from tests.e2e.lab import Classroom, eventually, new_assignment
 
 
-async def hand_over(room: Classroom, author: Session, number: int, staff: tuple[Session, ...]) -> None:
-    """Make generation `number` of the course's key for these members of staff."""
-    readers = {one.person.number: Reader(one.person.key, one.keys.sealing.public) for one in staff}
-    recovery = Reader(1, (await author.query(SchoolRow, "school"))[0].recovery)
-    previous = await author.opener.course_key(room.course, number - 1)
-    generation = new_generation(author.cluster_id, room.course, number, readers, recovery, previous)
-    await author.send(CourseStaff(room.course, generation), label="New staff")
+async def rotate_course_key(
+    classroom: Classroom, author: Session, number: int, staff: tuple[Session, ...]
+) -> None:
+    """Create generation `number` of the course key for these staff members."""
+    readers = {
+        member.person.number: Recipient(member.person.key, member.keys.encryption.public) for member in staff
+    }
+    recovery = Recipient(1, (await author.query(SchoolRow, "get_school"))[0].recovery)
+    previous = await author.decryptor.course_key(classroom.course, number - 1)
+    generation = create_key_generation(
+        author.cluster_id, classroom.course, number, readers, recovery, previous
+    )
+    await author.send(CourseSetStaff(classroom.course, generation), label="New staff")
 
 
-async def first(session: Session, assignment: int) -> grading.StudentRow:
-    return (await grading.grading_room(session, assignment=assignment)).rows[0]
+async def first_row(session: Session, assignment: int) -> grades.GradingRow:
+    return (await grades.load_grading_roster(session, assignment=assignment)).rows[0]
 
 
-def test_a_newcomer_opens_the_past_and_who_left_does_not_open_what_follows(room: Classroom) -> None:
+def test_new_staff_read_earlier_grades_and_former_staff_cannot_read_later_ones(classroom: Classroom) -> None:
     async def run() -> None:
-        instructor, substitute = room.instructor, room.admin
-        before, after = await new_assignment(room), await new_assignment(room)
+        instructor, substitute = classroom.instructor, classroom.admin
+        before, after = await new_assignment(classroom), await new_assignment(classroom)
 
         async def grade(session: Session, assignment: int, feedback: str) -> None:
-            row = await first(session, assignment)
-            await grading.save_draft(session, assignment=assignment, row=row, points=700, feedback=feedback)
+            row = await first_row(session, assignment)
+            await grades.save_grade_draft(
+                session, assignment=assignment, row=row, points=700, feedback=feedback
+            )
 
         await grade(instructor, before, "Written before")
-        row = await first(substitute, before)
-        assert row.written is not None
-        assert row.problem, "an administrator is no staff of the course"
+        row = await first_row(substitute, before)
+        assert row.saved_grade is not None
+        assert row.decryption_error, "an administrator is not course staff"
 
-        await hand_over(room, instructor, 2, (instructor, substitute))
-        assert (await first(substitute, before)).written == GradeContent(700, "Written before")
+        await rotate_course_key(classroom, instructor, 2, (instructor, substitute))
+        assert (await first_row(substitute, before)).saved_grade == GradeContent(700, "Written before")
 
-        await hand_over(room, substitute, 3, (substitute,))
+        await rotate_course_key(classroom, substitute, 3, (substitute,))
         await grade(substitute, after, "Written after")
 
-        async def arrived() -> grading.StudentRow | None:
-            row = await first(instructor, after)
-            return row if row.written else None
+        async def arrived() -> grades.GradingRow | None:
+            row = await first_row(instructor, after)
+            return row if row.saved_grade else None
 
         row = await eventually(arrived)
-        assert row.problem, "who left holds no key of the new generation"
-        assert (await first(instructor, before)).written == GradeContent(700, "Written before")
-        with pytest.raises(Refused, match="Only an instructor of this course"):
+        assert row.decryption_error, "former staff must not have the new key"
+        assert (await first_row(instructor, before)).saved_grade == GradeContent(700, "Written before")
+        with pytest.raises(CommandRejectedError, match="Only an instructor in this course"):
             await course.archive_assignment(instructor, assignment=after)
 
-        await hand_over(room, substitute, 4, (instructor, substitute))
-        assert (await first(instructor, after)).written == GradeContent(700, "Written after")
+        await rotate_course_key(classroom, substitute, 4, (instructor, substitute))
+        assert (await first_row(instructor, after)).saved_grade == GradeContent(700, "Written after")
 
     asyncio.run(run())

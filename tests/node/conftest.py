@@ -5,20 +5,20 @@ from pathlib import Path
 
 import pytest
 
-from tests.node.ledger_kit import Replica
-from tests.node.processes import Lab, lab
+from tests.node.log_builder import LedgerReplica
+from tests.node.processes import ProcessCluster, process_cluster
 
 
 @pytest.fixture(autouse=True)
 def _close_replicas() -> Iterator[None]:
     yield
-    Replica.close_all()
+    LedgerReplica.close_all()
 
 
 @pytest.fixture
-def three(tmp_path: Path) -> Iterator[Lab]:
+def three_nodes(tmp_path: Path) -> Iterator[ProcessCluster]:
     """Three node processes that have all applied the configuration that makes them voters."""
-    with lab(tmp_path / "three", "ABC") as cluster:
+    with process_cluster(tmp_path / "three", "ABC") as cluster:
         cluster.add_person(cluster.leader(), "barrier")
-        cluster.agree()
+        cluster.wait_for_convergence()
         yield cluster

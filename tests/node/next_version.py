@@ -1,24 +1,34 @@
-"""LMS Desktop as the next version may be: with later rules, a kind and a field more, a rule that changed,
-and a table more. `python -m tests.node.next_version NODE-ARGUMENTS` is its node."""
+"""A simulated next release, with a new rules version, command, field and table and a changed rule.
+
+Run its node with `python -m tests.node.next_version NODE-ARGUMENTS`.
+"""
 
 import sys
 from typing import Annotated
 from unittest.mock import patch
 
-from lms_desktop.node import node, school_node, service
-from lms_desktop.node.feed import gossip
+from lms_desktop.cli.node import parse_options
+from lms_desktop.node import cluster_member, node, service
+from lms_desktop.node.replication import gossip
+from lms_desktop.school.lifecycle import SchoolEdit
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people import require_administrator
-from lms_desktop.school.rulebook import KINDS, CommandContext, Done, newest_rules, rule, tables
-from lms_desktop.school.schema import Command, Database, Since, Text, line
-from lms_desktop.school.school import SchoolEdit
+from lms_desktop.school.rules import (
+    COMMAND_SPECS,
+    CommandContext,
+    RuleResult,
+    register_tables,
+    rule,
+    supported_rules_version,
+)
+from lms_desktop.school.schema import Command, Database, Since, Text, single_line
 
 VERSION = "99.0"
-NEXT = newest_rules() + 1
+NEXT = supported_rules_version() + 1
 
 
 class Note(Command):
-    """A kind of the next version: anybody writes a note."""
+    """A command that only the next version knows."""
 
     text: Text
 
@@ -27,34 +37,36 @@ Note.KIND = 170
 
 
 class NewSchoolEdit(SchoolEdit):
-    """A kind of this version, to which the next one adds a field."""
+    """An existing command with a field added in the next version."""
 
-    motto: Annotated[str, line(100, empty=True), Since(NEXT)] = ""
+    motto: Annotated[str, single_line(100, allow_empty=True), Since(NEXT)] = ""
 
 
-def _note(db: Database, command: Note, ctx: CommandContext) -> Done:
+def _note(db: Database, command: Note, ctx: CommandContext) -> RuleResult:
     db.execute("INSERT INTO school_notes VALUES (?, ?)", (ctx.index, command.text))
-    return Done((ctx.index,), Changes.SCHOOL)
+    return RuleResult((ctx.index,), Changes.SCHOOL)
 
 
-def _school_edit(db: Database, command: NewSchoolEdit, ctx: CommandContext) -> Done:
-    """From that version on a name is written in capitals, and the motto after it."""
+def _school_edit(db: Database, command: NewSchoolEdit, ctx: CommandContext) -> RuleResult:
+    """Apply the changed rule, which appends the motto to the name and upper-cases it."""
     require_administrator(db, ctx)
     name = f"{command.name} {command.motto}".strip().upper()
-    db.execute("UPDATE school_school SET name = ?, zone = ?", (name, command.zone))
-    return Done((name, command.zone), Changes.SCHOOL, subject=name)
+    db.execute("UPDATE school_settings SET name = ?, zone = ?", (name, command.zone))
+    return RuleResult((name, command.zone), Changes.SCHOOL, subject=name)
 
 
 def install() -> None:
-    """Make this process the next version."""
-    for shown in (gossip, node, school_node):
-        patch.object(shown, "__version__", VERSION).start()
-    tables("CREATE TABLE IF NOT EXISTS school_notes (position INTEGER PRIMARY KEY, text TEXT NOT NULL)")
+    """Patch this process to behave as the next version."""
+    for module in (gossip, node, cluster_member):
+        patch.object(module, "__version__", VERSION).start()
+    register_tables(
+        "CREATE TABLE IF NOT EXISTS school_notes (position INTEGER PRIMARY KEY, text TEXT NOT NULL)"
+    )
     rule(Note, Note.KIND, "{who} tried to write a note.", "{who} wrote a note.", since=NEXT)(_note)
-    KINDS[SchoolEdit.KIND].command = NewSchoolEdit
+    COMMAND_SPECS[SchoolEdit.KIND].command = NewSchoolEdit
     rule(NewSchoolEdit, since=NEXT)(_school_edit)
 
 
 if __name__ == "__main__":
     install()
-    sys.exit(service.main(sys.argv[1:]))
+    sys.exit(service.run(parse_options(sys.argv[1:])))

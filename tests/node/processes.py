@@ -1,5 +1,4 @@
-"""Node processes on loopback for tests, each with its data folder, and a plain client of their local
-links."""
+"""Real node subprocesses on loopback, with a minimal synchronous client for their local API."""
 
 import json
 import subprocess
@@ -14,49 +13,49 @@ from typing import TypeVar
 import msgspec
 import zmq
 
-from lms_desktop import files
-from lms_desktop.client.link import R
+from lms_desktop.client.node_client import R
 from lms_desktop.config import Provisioning, Seed
-from lms_desktop.demo.seats import free_ports, give_back
-from lms_desktop.protocol.calls import A, Request, read_answer
+from lms_desktop.demo.nodes import release_ports, reserve_ports
 from lms_desktop.protocol.local import (
     VERSION,
-    CarryOut,
-    FoundSchool,
-    GetDecision,
+    AdminRequest,
+    CreateSchool,
+    GetCommandResult,
+    GetIdentity,
+    GetStatus,
     Hello,
-    Identify,
     JoinSchool,
     NodeStatus,
-    Ordered,
+    RunAdminRequest,
     RunQuery,
-    Status,
     Submit,
-    replies_in,
+    decode_frame,
 )
+from lms_desktop.protocol.rpc import Request, ResponseT, decode_response
 from lms_desktop.school.machines import TokenAdd
 from lms_desktop.school.people import PersonAdd, PersonRename, Role, WrappedKeysSet
-from lms_desktop.school.queries import Arguments
-from lms_desktop.school.rulebook import newest_rules
+from lms_desktop.school.queries import QueryArgument
+from lms_desktop.school.rules import supported_rules_version
 from lms_desktop.school.schema import Command
+from lms_desktop.system import filesystem
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.genesis import FirstAdministrator, Genesis
-from lms_desktop.trust.keyring import PersonKeys, token_keys
-from lms_desktop.trust.primitives import CurveKeys, SealingKey, SigningKey, random_bytes
-from lms_desktop.trust.signed import Order
+from lms_desktop.trust.keyring import PersonKeys, derive_join_keys
+from lms_desktop.trust.primitives import CurveKeys, EncryptionKey, SigningKey, random_bytes
+from lms_desktop.trust.signed import SignedRequest
 from lms_desktop.trust.wire import encode
 
 WAIT_S = 90.0
-LOOK_MS = 200
+POLL_MS = 200
 T = TypeVar("T")
 
 
-class Refused(Exception):
-    """The node answered a call with an error code."""
+class CallRejectedError(Exception):
+    """The node replied with an error. The arguments are its code and message."""
 
 
-class Process:
-    """One machine: its folder, ports and, while it runs, its node process, which `module` runs."""
+class NodeProcess:
+    """One machine's data directory, ports and node subprocess, optionally launched through `module`."""
 
     def __init__(self, folder: Path, context: "zmq.Context[zmq.Socket[bytes]]", module: str = "") -> None:
         self.data = folder / "machine"
@@ -64,25 +63,33 @@ class Process:
         self.name = folder.name
         self._module = module
         self.host = "127.0.0.1"
-        self.port, self.files_port = free_ports(2)
+        self.port, self.files_port = reserve_ports(2)
         self._context = context
         self._process: subprocess.Popen[bytes] | None = None
         self._socket: zmq.Socket[bytes] | None = None
         self._link = b""
-        self._numbers = count(1)
+        self._call_ids = count(1)
 
     def start(
-        self, *more: str, ahead_ms: int = 0, module: str = "", program: Sequence[str] = ()
-    ) -> "Process":
-        """Start the node; `ahead_ms` turns its clock, `module` is another module that runs one, `program` the
-        command line of another `lms-desktop`."""
-        if self._process is not None:  # what a killed node left; another's that runs here stays
-            files.remove(self.data / "link.json", missing_ok=True)
-        launcher = ["-m", "tests.node.launch", str(ahead_ms)] if ahead_ms else ["-m", "lms_desktop", "node"]
+        self, *extra_args: str, ahead_ms: int = 0, module: str = "", program: Sequence[str] = ()
+    ) -> "NodeProcess":
+        """Start the node.
+
+        Args:
+            extra_args: Additional command-line arguments.
+            ahead_ms: The skew to add to its wall clock.
+            module: An alternative launcher module.
+            program: The command line of an alternative `lms-desktop` executable.
+        """
+        if self._process is not None:  # Remove only our own stale file, not another node's.
+            filesystem.remove(self.data / "link.json", missing_ok=True)
+        launcher = (
+            ["-m", "tests.node.launch_skewed", str(ahead_ms)] if ahead_ms else ["-m", "lms_desktop", "node"]
+        )
         launcher = ["-m", module or self._module] if module or self._module else launcher
         command = [*program, "node"] if program else [sys.executable, *launcher]
         self._process = subprocess.Popen(
-            [*command, *self.arguments, *more],
+            [*command, *self.arguments, *extra_args],
             stdin=subprocess.PIPE,
             stderr=subprocess.PIPE,
             cwd=Path(__file__).resolve().parents[2],
@@ -106,34 +113,34 @@ class Process:
         return self._process is not None and self._process.poll() is None
 
     def move(self, host: str) -> None:
-        """Give it another address, and other ports, before it is started again."""
+        """Assign a new host and new ports for the next start."""
         self.host = host
-        self.port, self.files_port = free_ports(2)
+        self.port, self.files_port = reserve_ports(2)
 
     def kill(self) -> None:
-        """Cut the power."""
+        """Kill the process to simulate a power cut."""
         self.process.kill()
-        self._gone()
+        self._reap()
 
     def stop(self) -> None:
-        """Ask it to end, as a service manager does."""
+        """Terminate the process gracefully, as a service manager would."""
         self.process.terminate()
-        self._gone()
+        self._reap()
 
-    def refusal(self) -> str:
-        """The last line on standard error of a node that does not start, though its input stays open."""
+    def startup_error(self) -> str:
+        """Wait for the node to fail while its stdin is open, and return the last line of stderr."""
         self.process.wait(WAIT_S)
         _, errors = self.process.communicate(timeout=WAIT_S)
         assert self.process.returncode in (1, 78), errors
         return errors.decode().strip().splitlines()[-1]
 
-    def end_input(self) -> None:
-        """What happens to an embedded node's standard input when its app ends."""
+    def close_stdin(self) -> None:
+        """Close stdin, as when an embedded node's app exits, and wait for the node to stop."""
         assert self.process.stdin is not None
         self.process.stdin.close()
         self.process.wait(WAIT_S)
 
-    def _gone(self) -> None:
+    def _reap(self) -> None:
         self.process.wait(WAIT_S)
         for stream in (self.process.stdin, self.process.stderr):
             if stream is not None:
@@ -142,40 +149,39 @@ class Process:
             self._socket.close(linger=0)
             self._socket = None
 
-    def call(self, request: Request[A], timeout_s: float = WAIT_S) -> A:
-        """Ask the node, again where it begins again meanwhile; raises Refused with the code it answered."""
-        return read_answer(request, self.ask(request, timeout_s))
+    def call(self, request: Request[ResponseT], timeout_s: float = WAIT_S) -> ResponseT:
+        """Send a request, resending it if the node restarts. Raises `CallRejectedError` on an error reply."""
+        return decode_response(request, self.call_raw(request, timeout_s))
 
-    def ask(self, request: object, timeout_s: float = WAIT_S) -> msgspec.Raw:
-        """`call` of what need not be a request."""
+    def call_raw(self, request: object, timeout_s: float = WAIT_S) -> msgspec.Raw:
+        """Like `call`, but send any encodable object and return the undecoded response."""
         deadline = time.monotonic() + timeout_s
         while time.monotonic() < deadline:
-            socket = self._socket if self._socket and not self._listens_anew() else self._connect()
-            number = next(self._numbers)
-            socket.send(VERSION + encode((number, request)))
-            while not self._listens_anew() and time.monotonic() < deadline:
-                if not socket.poll(LOOK_MS):
+            socket = self._socket if self._socket and not self._has_link_changed() else self._connect()
+            call_id = next(self._call_ids)
+            socket.send(VERSION + encode((call_id, request)))
+            while not self._has_link_changed() and time.monotonic() < deadline:
+                if not socket.poll(POLL_MS):
                     continue
-                for reply in replies_in(socket.recv()):
-                    if reply.number == number:
-                        if reply.refusal is not None:
-                            raise Refused(reply.refusal.code, reply.refusal.words)
-                        return reply.answer
-        raise TimeoutError(f"{self.name} did not answer {request}")
+                for reply in decode_frame(socket.recv()):
+                    if reply.number == call_id:
+                        if reply.error is not None:
+                            raise CallRejectedError(reply.error.code, reply.error.message)
+                        return reply.response
+        raise TimeoutError(f"{self.name} did not respond to {request}")
 
-    def rows(self, row: type[R], name: str, *arguments: Arguments) -> list[R]:
-        """The rows of a query, from its first page."""
-        return list(self.call(RunQuery(name, msgspec.Raw(encode(arguments)))).read(row))
+    def rows(self, row: type[R], name: str, *arguments: QueryArgument) -> list[R]:
+        """Run a query and return the rows of its first page."""
+        return list(self.call(RunQuery(name, msgspec.Raw(encode(arguments)))).decode_rows(row))
 
     def _read_link(self) -> bytes:
-        """Where the node listens for apps, as it says itself; empty while it does not."""
+        """Return the contents of `link.json`, or empty bytes if it does not exist."""
         try:
-            return files.read(self.data / "link.json")
+            return filesystem.read(self.data / "link.json")
         except FileNotFoundError:
             return b""
 
-    def _listens_anew(self) -> bool:
-        """Whether the node says that it listens elsewhere than this socket is connected to."""
+    def _has_link_changed(self) -> bool:
         return self._read_link() not in (b"", self._link)
 
     def _connect(self) -> zmq.Socket[bytes]:
@@ -199,38 +205,38 @@ class Process:
         return self.status.role
 
     @property
-    def votes(self) -> bool:
-        """Whether it is a voter. On a busy machine any voter may be elected at any time."""
+    def is_voter(self) -> bool:
+        """Whether the node is a voter. This includes the leader, which can change at any time."""
         return self.role in ("leader", "voter")
 
     @property
     def alarm(self) -> str:
-        return self.status.alarm
+        return self.status.alarm_text
 
     @property
     def status(self) -> NodeStatus:
-        return self.call(Status())
+        return self.call(GetStatus())
 
     @property
     def number(self) -> int | None:
-        """Its number in its school."""
+        """The machine ID, or None before joining."""
         return self.call(Hello("test", 1, 1)).machine
 
     @property
     def state(self) -> tuple[int, bytes, bytes]:
-        """Applied index, head, verdict digest."""
+        """(applied index, head hash, outcome digest)."""
         status = self.status
         return status.applied, status.head, status.digest
 
 
-class Lab:
-    """A school on several node processes, and its administrator's keys."""
+class ProcessCluster:
+    """A school that runs on node subprocesses, with its administrator's keys."""
 
     def __init__(self, folder: Path, names: str, module: str = "") -> None:
         self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         self.folder = folder
         self._module = module
-        self.machines = [Process(folder / name, self.context, module) for name in names]
+        self.machines = [NodeProcess(folder / name, self.context, module) for name in names]
         self.keys = PersonKeys.generate()
         self.genesis: Genesis | None = None
 
@@ -239,112 +245,116 @@ class Lab:
         assert self.genesis is not None
         return self.genesis.cluster_id
 
-    def add(self, name: str) -> Process:
-        """Another machine, not started."""
-        process = Process(self.folder / name, self.context, self._module)
+    def add(self, name: str) -> NodeProcess:
+        """Add a machine without starting it."""
+        process = NodeProcess(self.folder / name, self.context, self._module)
         self.machines.append(process)
         return process
 
-    def found(self, machine: Process, *refused: Command) -> None:
-        """Found a school on a running machine; with a command that is `refused` there is none."""
+    def create_school(self, machine: NodeProcess, *extra_commands: Command) -> None:
+        """Create the school on a running machine. This fails if any of `extra_commands` is rejected."""
         self.genesis = Genesis.create(
             self.keys.signing,
-            rules_version=newest_rules(),
+            rules_version=supported_rules_version(),
             school="Hill School",
             zone="Europe/Oslo",
-            administrator=FirstAdministrator(self.keys.signing.public, self.keys.sealing.public),
-            machine=machine.call(Identify()),
-            recovery_public=SealingKey.generate().public,
+            administrator=FirstAdministrator(self.keys.signing.public, self.keys.encryption.public),
+            machine=machine.call(GetIdentity()),
+            recovery_public=EncryptionKey.generate().public,
         )
-        commands = (PersonRename(1, "Ada Admin", "ada"), WrappedKeysSet(b"wrapped"), *refused)
-        machine.call(FoundSchool(self.genesis.raw, tuple(self.sign(command).raw for command in commands)))
+        commands = (PersonRename(1, "Ada Admin", "ada"), WrappedKeysSet(b"wrapped"), *extra_commands)
+        machine.call(CreateSchool(self.genesis.raw, tuple(self.sign(command).raw for command in commands)))
 
     def sign(self, command: Command) -> Envelope:
-        """The administrator's envelope, in a lane of its own."""
+        """Sign a command as the administrator, in a fresh client session."""
         return Envelope(1, random_bytes(16), 0, command.KIND, command.body()).sign(
             self.cluster_id, self.keys.signing
         )
 
-    def order(self, machine: Process, request: Ordered) -> CarryOut:
-        """The administrator's signed order to a running node."""
-        about = machine.call(Hello("test", 1, 1))
-        assert about.machine is not None
-        order = Order(1, about.machine, about.nonce, encode(request))
-        return CarryOut(order.sign(self.cluster_id, self.keys.signing).raw)
+    def unsigned(self, machine: NodeProcess, request: AdminRequest) -> RunAdminRequest:
+        """Sign a request as the administrator, for a running node's current boot."""
+        info = machine.call(Hello("test", 1, 1))
+        assert info.machine is not None
+        order = SignedRequest(1, info.machine, info.nonce, encode(request))
+        return RunAdminRequest(order.sign(self.cluster_id, self.keys.signing).raw)
 
-    def write(self, machine: Process, command: Command) -> int:
-        """Hand a command in on a machine and wait until it is applied there; returns the outcome's code."""
+    def write(self, machine: NodeProcess, command: Command) -> int:
+        """Submit a command on a machine, wait until it is applied there, and return the outcome code."""
         envelope = self.sign(command)
         machine.call(Submit(envelope.raw, None, ""))
-        outcome = until(lambda: machine.call(GetDecision(envelope.author, envelope.lane, envelope.seq)))
+        outcome = until(
+            lambda: machine.call(GetCommandResult(envelope.author, envelope.client_session, envelope.seq))
+        )
         return outcome.code
 
-    def add_person(self, machine: Process, login: str) -> None:
-        code = self.write(machine, PersonAdd(login, login, Role.STUDENT, SigningKey.generate().public))
+    def add_person(self, machine: NodeProcess, username: str) -> None:
+        code = self.write(machine, PersonAdd(username, username, Role.STUDENT, SigningKey.generate().public))
         assert code == 0
 
-    def provisioning(self, machine: Process, *, known: bool = True) -> bytes:
-        """A provisioning file with a new token; `known` False: one that the school never heard of."""
+    def provisioning(self, machine: NodeProcess, *, registered: bool = True) -> bytes:
+        """Return a provisioning file with a new join token, which is valid only if `registered`."""
         token = random_bytes(32)
-        signing, curve = token_keys(token)
-        if known:
+        signing, curve = derive_join_keys(token)
+        if registered:
             expires = time.time_ns() // 1_000_000 + 86_400_000
             assert self.write(machine, TokenAdd("lab", signing.public, curve.public, 10, expires)) == 0
         key = CurveKeys(bytes.fromhex(json.loads((machine.data / "machine.key").read_text())["curve"])).public
         seed = Seed("127.0.0.1", machine.port, machine.files_port, key)
         return Provisioning(self.cluster_id, (seed,), token).to_json()
 
-    def open(self) -> "Lab":
-        """Start all, found on the first, let the others join, and wait until all vote."""
+    def open(self) -> "ProcessCluster":
+        """Start all nodes, create the school on the first, and wait until the others are voters."""
         first, *others = [machine.start() for machine in self.machines]
-        self.found(first)
+        self.create_school(first)
         if others:
             file = self.provisioning(first)
             for other in others:
                 other.call(JoinSchool(file))
-            until(lambda: all(machine.votes for machine in self.machines))
+            until(lambda: all(machine.is_voter for machine in self.machines))
         return self
 
-    def leader(self) -> Process:
-        """The running machine that leads, once there is one."""
+    def leader(self) -> NodeProcess:
+        """Wait for a leader and return it."""
         return until(
-            lambda: next((each for each in self.machines if each.running and each.role == "leader"), None)
+            lambda: next(
+                (machine for machine in self.machines if machine.running and machine.role == "leader"), None
+            )
         )
 
-    def agree(self, at_least: int = 0) -> int:
-        """Wait until all running machines have the same applied index, head and digest; returns the index."""
+    def wait_for_convergence(self, at_least: int = 0) -> int:
+        """Wait until all running nodes have the same state, and return their applied index."""
 
-        def same() -> int:
+        def common_index() -> int:
             states = {machine.state for machine in self.machines if machine.running}
             applied, _, _ = states.pop()
             return 0 if states or applied < at_least else applied
 
-        return until(same)
+        return until(common_index)
 
     def close(self) -> None:
         for machine in self.machines:
             if machine.running:
                 machine.kill()
             elif machine._process is not None:
-                machine._gone()
-            give_back(machine.port, machine.files_port)
+                machine._reap()
+            release_ports(machine.port, machine.files_port)
         self.context.destroy(linger=0)
 
 
 @contextmanager
-def lab(folder: Path, names: str, module: str = "") -> Iterator[Lab]:
-    """Machines of these one-letter names, with a school on them."""
-    made = Lab(folder, names, module)
+def process_cluster(folder: Path, names: str, module: str = "") -> Iterator[ProcessCluster]:
+    """Run a school with one node per letter in `names`."""
+    cluster = ProcessCluster(folder, names, module)
     try:
-        yield made.open()
+        yield cluster.open()
     finally:
-        made.close()
+        cluster.close()
 
 
 def until(condition: Callable[[], T | None], seconds: float = WAIT_S) -> T:
-    """Wait until it gives something true, and return that; fails at the deadline."""
+    """Poll `condition` and return its first truthy result, or fail after `seconds`."""
     deadline = time.monotonic() + seconds
-    while not (found := condition()):
-        assert time.monotonic() < deadline, "the condition did not come true in time"
+    while not (result := condition()):
+        assert time.monotonic() < deadline, "timed out waiting for the condition"
         time.sleep(0.02)
-    return found
+    return result

@@ -1,5 +1,4 @@
-"""What a machine of the school could send to a real node's ports, and a program to its local link: dropped,
-counted, told by the doctor; the node goes on, and its memory stays."""
+"""Malformed input to a real node is dropped, counted and reported, without a crash or memory growth."""
 
 import json
 import random
@@ -12,17 +11,17 @@ import pytest
 import zmq
 from msgspec.structs import replace
 
-from lms_desktop.doctor.command import examine
-from lms_desktop.node.links import transport
+from lms_desktop.doctor.checks import run_checks
 from lms_desktop.node.machine import identity
-from lms_desktop.node.storage import storage
+from lms_desktop.node.storage import log_storage
+from lms_desktop.node.transport import peer_transport
 from lms_desktop.protocol import peers
-from lms_desktop.protocol.calls import Request, call
-from lms_desktop.protocol.local import ListDropped, Status, Submit
-from lms_desktop.protocol.peers import GetKnownRun, Header
+from lms_desktop.protocol.local import GetStatus, ListDropCounts, Submit
+from lms_desktop.protocol.peers import GetKnownBoot, Header
+from lms_desktop.protocol.rpc import Request, encode_call
 from lms_desktop.trust.primitives import CurveKeys, random_bytes
 from lms_desktop.trust.wire import encode
-from tests.node.processes import WAIT_S, Lab, Process, until
+from tests.node.processes import WAIT_S, NodeProcess, ProcessCluster, until
 
 pytestmark = pytest.mark.slow
 
@@ -31,25 +30,25 @@ CONNECTIONS = 300
 GROWTH_BYTES = 48_000_000
 PORTS = ("consensus", "files")
 GOSSIP = encode([6, 1])
-"""A verb with too few fields."""
+"""A message with too few fields."""
 REQUESTS: Sequence[str] = [
     kind.__name__ for kind in vars(peers).values() if isinstance(kind, type) and issubclass(kind, Request)
 ]
 
 
 class Impostor:
-    """Speaks with the keys of a machine of the school that is switched off."""
+    """Sends messages with the keys of a cluster member that is offline."""
 
-    def __init__(self, made: Lab, machine: Process, target: Process) -> None:
-        self._context = made.context
-        document = json.loads((machine.data / identity.FILE).read_text())
+    def __init__(self, cluster: ProcessCluster, machine: NodeProcess, target: NodeProcess) -> None:
+        self._context = cluster.context
+        document = json.loads((machine.data / identity.KEY_FILE).read_text())
         self._keys = CurveKeys(bytes.fromhex(document["curve"]))
-        key = json.loads((target.data / identity.FILE).read_text())["curve"]
+        key = json.loads((target.data / identity.KEY_FILE).read_text())["curve"]
         self._server = CurveKeys(bytes.fromhex(key)).public
         self._ports = dict(zip(PORTS, (target.port, target.files_port), strict=True))
         number = json.loads((machine.data / "school.json").read_text())["machine"]
         self.header = Header(
-            made.cluster_id,
+            cluster.cluster_id,
             1,
             number,
             bytes.fromhex(document["incarnation"]),
@@ -59,23 +58,23 @@ class Impostor:
         )
 
     def send(self, port: str, *messages: tuple[bytes, ...]) -> None:
-        """Send these on one connection; the node may take them later."""
-        with self._dialled(port) as dialler:
+        """Send messages on one connection without waiting for them to be handled."""
+        with self._connected(port) as dealer:
             for message in messages:
-                dialler.send_multipart(message)
+                dealer.send_multipart(message)
 
-    def ask(self, *requests: tuple[bytes, ...]) -> None:
-        """Send each when the one before is answered: of many at once the node drops all but a few."""
-        with self._dialled("files") as dialler:
+    def request(self, *requests: tuple[bytes, ...]) -> None:
+        """Send requests one at a time, because the node drops excess concurrent ones."""
+        with self._connected("files") as dealer:
             for request in requests:
-                dialler.send_multipart(request)
-                assert dialler.poll(int(WAIT_S * 1000)), f"no answer to {request[1]!r}"
-                dialler.recv_multipart()
+                dealer.send_multipart(request)
+                assert dealer.poll(int(WAIT_S * 1000)), f"no response to {request[1]!r}"
+                dealer.recv_multipart()
 
     @contextmanager
-    def _dialled(self, port: str) -> Iterator[zmq.Socket[bytes]]:
-        dialler = self._context.socket(zmq.DEALER)
-        monitor = dialler.get_monitor_socket(zmq.EVENT_HANDSHAKE_SUCCEEDED)
+    def _connected(self, port: str) -> Iterator[zmq.Socket[bytes]]:
+        dealer = self._context.socket(zmq.DEALER)
+        monitor = dealer.get_monitor_socket(zmq.EVENT_HANDSHAKE_SUCCEEDED)
         for option, value in (
             (zmq.LINGER, 3_000),
             (zmq.SNDHWM, FLOOD),
@@ -83,186 +82,191 @@ class Impostor:
             (zmq.CURVE_PUBLICKEY, self._keys.public),
             (zmq.CURVE_SECRETKEY, self._keys.seed),
         ):
-            dialler.setsockopt(option, value)
-        dialler.connect(f"tcp://127.0.0.1:{self._ports[port]}")
+            dealer.setsockopt(option, value)
+        dealer.connect(f"tcp://127.0.0.1:{self._ports[port]}")
         try:
             assert monitor.poll(int(WAIT_S * 1000)), "no handshake"
-            yield dialler
+            yield dealer
         finally:
-            dialler.disable_monitor()
+            dealer.disable_monitor()
             monitor.close()
-            dialler.close()
+            dealer.close()
 
 
 @pytest.fixture
-def school(three: Lab) -> Lab:
-    """Three voters, the third of which is switched off: its keys are the impostor's."""
-    three.machines[2].kill()
-    three.leader()
-    return three
+def cluster(three_nodes: ProcessCluster) -> ProcessCluster:
+    """Three voters. The third is offline, and the impostor uses its keys."""
+    three_nodes.machines[2].kill()
+    three_nodes.leader()
+    return three_nodes
 
 
 @pytest.fixture
-def impostor(school: Lab) -> Impostor:
-    return Impostor(school, school.machines[2], school.machines[0])
+def impostor(cluster: ProcessCluster) -> Impostor:
+    return Impostor(cluster, cluster.machines[2], cluster.machines[0])
 
 
-def dropped(machine: Process, *, of_peers: bool = True) -> dict[str, int]:
-    found = machine.call(ListDropped())
-    return {each.reason: each.count for each in found if each.of_machines is of_peers}
+def dropped(machine: NodeProcess, *, of_peers: bool = True) -> dict[str, int]:
+    counts = machine.call(ListDropCounts())
+    return {item.reason: item.count for item in counts if item.from_peers is of_peers}
 
 
-def told(machine: Process) -> str:
-    """What the doctor says about messages."""
-    return " ".join(each.what for each in examine(machine.data) if each.area == "messages")
+def doctor_report(machine: NodeProcess) -> str:
+    """Return the doctor's findings about dropped messages."""
+    return " ".join(item.what for item in run_checks(machine.data) if item.area == "messages")
 
 
 def frames(header: Header, body: bytes) -> tuple[bytes, bytes]:
     return header.frame(), body
 
 
-def test_a_damaged_ledger_is_told_with_what_becomes_of_it(school: Lab) -> None:
-    machine = school.machines[2]
-    path = machine.data / storage.FILE
+def test_doctor_reports_corrupt_ledger_and_its_recovery(cluster: ProcessCluster) -> None:
+    machine = cluster.machines[2]
+    path = machine.data / log_storage.LEDGER_FILE
     path.write_bytes(bytes(8192) + path.read_bytes()[8192:])
     path.with_name(path.name + "-wal").unlink(missing_ok=True)
     machine.start()
     until(lambda: "was damaged" in machine.alarm)
-    findings = examine(machine.data)
-    (aside,) = (each for each in findings if each.area == "aside")
-    assert f"{storage.FILE}.damaged-" in aside.fix
-    (finding,) = (each for each in findings if each.area == "ledger")
+    findings = run_checks(machine.data)
+    (quarantined,) = (item for item in findings if item.area == "aside")
+    assert f"{log_storage.LEDGER_FILE}.damaged-" in quarantined.fix
+    (finding,) = (item for item in findings if item.area == "ledger_corrupt")
     assert "was damaged" in finding.what
-    assert "fetches what it lacks" in finding.fix
+    assert "repairs itself" in finding.fix
     machine.kill()
 
 
 @pytest.mark.parametrize("port", PORTS)
-def test_what_no_machine_in_order_sends_is_dropped_counted_and_told(
-    school: Lab, impostor: Impostor, port: str
+def test_invalid_messages_are_dropped_counted_and_reported(
+    cluster: ProcessCluster, impostor: Impostor, port: str
 ) -> None:
-    target, right = school.machines[0], impostor.header
+    target, valid_header = cluster.machines[0], impostor.header
     before = dropped(target)
-    numbered = GOSSIP if port == "consensus" else encode([1, 16, 7])
-    wrong = {
-        transport.UNKNOWN_VERSION: (b"\x63" + right.frame()[1:], numbered),
-        transport.OTHER_SCHOOL: frames(replace(right, cluster_id=random_bytes(32)), numbered),
-        transport.OTHER_EPOCH: frames(replace(right, epoch=9), numbered),
-        transport.OTHER_MACHINE: frames(replace(right, machine=2), numbered),
+    body = GOSSIP if port == "consensus" else encode([1, 16, 7])
+    invalid = {
+        peer_transport.UNKNOWN_VERSION: (b"\x63" + valid_header.frame()[1:], body),
+        peer_transport.WRONG_CLUSTER: frames(replace(valid_header, cluster_id=random_bytes(32)), body),
+        peer_transport.WRONG_EPOCH: frames(replace(valid_header, epoch=9), body),
+        peer_transport.SPOOFED_SENDER: frames(replace(valid_header, machine=2), body),
     }
     malformed = [
-        (right.frame(),),
-        (right.frame(), b"", b""),
-        (right.frame(), b"\xc1"),
-        (right.frame(), b"\xdd\xff\xff\xff\xff"),  # an array of four billion
-        (right.frame(), b"\x91" * 5_000 + b"\x01"),
-        (right.frame(), b"\x81\x01\x02"),
-        (right.frame()[:20], numbered),
-        frames(right, numbered),
+        (valid_header.frame(),),
+        (valid_header.frame(), b"", b""),
+        (valid_header.frame(), b"\xc1"),
+        (valid_header.frame(), b"\xdd\xff\xff\xff\xff"),  # An array of four billion items.
+        (valid_header.frame(), b"\x91" * 5_000 + b"\x01"),
+        (valid_header.frame(), b"\x81\x01\x02"),
+        (valid_header.frame()[:20], body),
+        frames(valid_header, body),
     ]
-    impostor.send(port, *wrong.values(), *malformed)
+    impostor.send(port, *invalid.values(), *malformed)
 
     def counted() -> bool:
         now = dropped(target)
-        malformed_now = now.get(transport.MALFORMED, 0) - before.get(transport.MALFORMED, 0)
-        others = all(now.get(reason, 0) > before.get(reason, 0) for reason in wrong)
+        malformed_now = now.get(peer_transport.MALFORMED, 0) - before.get(peer_transport.MALFORMED, 0)
+        others = all(now.get(reason, 0) > before.get(reason, 0) for reason in invalid)
         return others and malformed_now >= len(malformed)
 
     until(counted)
-    said = told(target)
-    assert "of another school" in said
-    assert "does not speak" in said
-    assert "as it was before it was restored or restarted" in said
-    assert transport.OTHER_MACHINE in said
-    assert "were dropped" in until(lambda: target.alarm), "Machines shows it"
-    school.add_person(target, f"after{port}")
+    report = doctor_report(target)
+    assert "another school's ID" in report
+    assert "unsupported protocol version" in report
+    assert "missed a restore or recovery" in report
+    assert peer_transport.SPOOFED_SENDER in report
+    assert "were dropped" in until(lambda: target.alarm), "the Computers page shows the alarm"
+    cluster.add_person(target, f"after{port}")
 
 
 @pytest.mark.parametrize("port", PORTS)
-def test_a_frame_beyond_the_limit_ends_its_connection_alone(
-    school: Lab, impostor: Impostor, port: str
+def test_oversized_frame_closes_only_its_connection(
+    cluster: ProcessCluster, impostor: Impostor, port: str
 ) -> None:
-    target = school.machines[0]
+    target = cluster.machines[0]
     impostor.send(port, (impostor.header.frame(), bytes(3 << 20)))
     impostor.send(port, frames(impostor.header, b"\xc1"))
-    school.add_person(target, f"large{port}")
+    cluster.add_person(target, f"large{port}")
 
 
-def test_verbs_with_any_fields_do_no_harm(school: Lab, impostor: Impostor, seed: int) -> None:
-    dice = random.Random(seed)
-    target = school.machines[0]
+def test_fuzzed_messages_do_not_crash_handlers(
+    cluster: ProcessCluster, impostor: Impostor, seed: int
+) -> None:
+    rng = random.Random(seed)
+    target = cluster.machines[0]
 
     def value(depth: int) -> object:
-        kind = dice.randrange(7 if depth < 3 else 5)
-        small = dice.choice((0, 1, -1, 2, 255, 1 << 31, (1 << 63) - 1, -(1 << 63)))
-        plain = (None, True, small, dice.randbytes(dice.choice((0, 16, 32, 40))), "x" * dice.randrange(3))
-        return plain[kind] if kind < 5 else [value(depth + 1) for _ in range(dice.randrange(6))]
+        kind = rng.randrange(7 if depth < 3 else 5)
+        small = rng.choice((0, 1, -1, 2, 255, 1 << 31, (1 << 63) - 1, -(1 << 63)))
+        plain = (None, True, small, rng.randbytes(rng.choice((0, 16, 32, 40))), "x" * rng.randrange(3))
+        return plain[kind] if kind < 5 else [value(depth + 1) for _ in range(rng.randrange(6))]
 
     consensus = [
-        frames(impostor.header, encode([verb, *(value(0) for _ in range(dice.randrange(10)))]))
-        for verb in (*range(17), 200)
+        frames(impostor.header, encode([message_type, *(value(0) for _ in range(rng.randrange(10)))]))
+        for message_type in (*range(17), 200)
         for _ in range(20)
     ]
     files = [
-        frames(impostor.header, encode([1, [verb, *(value(0) for _ in range(dice.randrange(6)))]]))
-        for verb in (*REQUESTS, "Nonsense")
+        frames(impostor.header, encode([1, [message_type, *(value(0) for _ in range(rng.randrange(6)))]]))
+        for message_type in (*REQUESTS, "Nonsense")
         for _ in range(5)
     ]
-    last = frames(replace(impostor.header, epoch=9), GOSSIP)  # once it is counted, all before it were handled
-    before = dropped(target).get(transport.OTHER_EPOCH, 0)
+    last = frames(replace(impostor.header, epoch=9), GOSSIP)  # A barrier: it is counted after all the others.
+    before = dropped(target).get(peer_transport.WRONG_EPOCH, 0)
     impostor.send("consensus", *consensus, last)
-    impostor.ask(*files)
-    until(lambda: dropped(target).get(transport.OTHER_EPOCH, 0) > before)
+    impostor.request(*files)
+    until(lambda: dropped(target).get(peer_transport.WRONG_EPOCH, 0) > before)
     assert target.running
-    assert "failed" not in dropped(target), "each handler knows what is malformed: see the node's log"
-    school.add_person(target, "afterfuzz")
-    school.agree()
+    assert "failed" not in dropped(target), "a handler raised an unexpected exception; see the node's log"
+    cluster.add_person(target, "afterfuzz")
+    cluster.wait_for_convergence()
 
 
-def test_old_messages_played_again_change_nothing(school: Lab, impostor: Impostor) -> None:
-    """Votes of a term long past, in a run that a later one supersedes."""
-    target = school.machines[0]
+def test_replayed_messages_are_ignored(cluster: ProcessCluster, impostor: Impostor) -> None:
+    """The messages are vote requests from an old term and a superseded boot."""
+    target = cluster.machines[0]
     state = target.state
     header = impostor.header
     later = replace(header, boot=header.boot + 5, nonce=random_bytes(16), confirmed=header.boot)
     votes = [frames(header, encode([1, 1, False, True, 1 << 40, 1 << 40, [1, 1]]))] * 50
-    impostor.ask(frames(header, call(1, GetKnownRun(confirmed=True))), frames(later, call(2, GetKnownRun())))
+    impostor.request(
+        frames(header, encode_call(1, GetKnownBoot(confirmed=True))),
+        frames(later, encode_call(2, GetKnownBoot())),
+    )
     impostor.send("consensus", *votes)
-    until(lambda: dropped(target).get(transport.SUPERSEDED, 0) >= 50)
-    assert "its disk was set back" in told(target) or "a disk was set back" in told(target)
-    school.add_person(target, "afterreplay")
+    until(lambda: dropped(target).get(peer_transport.SUPERSEDED, 0) >= 50)
+    assert "rolled back or cloned" in doctor_report(target)
+    cluster.add_person(target, "afterreplay")
     assert target.state[0] > state[0]
-    school.agree()
+    cluster.wait_for_convergence()
 
 
-def test_floods_are_borne_and_memory_stays(school: Lab, impostor: Impostor) -> None:
-    target = school.machines[0]
+def test_flood_does_not_stop_node_or_grow_memory(cluster: ProcessCluster, impostor: Impostor) -> None:
+    target = cluster.machines[0]
     process = psutil.Process(target.process.pid)
     impostor.send("consensus", frames(impostor.header, b"\xc1"))
     before = process.memory_info().rss
-    silent = []
+    idle_sockets = []
     try:
-        for number in range(CONNECTIONS):  # connected, and never a word
-            silent.append(
+        for number in range(CONNECTIONS):
+            idle_sockets.append(
                 socket.create_connection(("127.0.0.1", (target.port, target.files_port)[number % 2]))
             )
-        school.add_person(target, "withstrangers")
+        cluster.add_person(target, "withstrangers")
         for port in PORTS:
             impostor.send(port, *[frames(impostor.header, b"\xc1" * 200)] * FLOOD)
-        school.add_person(target, "afterflood")
+        cluster.add_person(target, "afterflood")
         assert process.memory_info().rss - before < GROWTH_BYTES
         files = process.num_fds()
         until(lambda: process.num_fds() < files - CONNECTIONS // 2 or process.num_fds() < CONNECTIONS)
     finally:
-        for each in silent:
-            each.close()
+        for item in idle_sockets:
+            item.close()
 
 
-def test_the_local_link_bears_the_same(school: Lab) -> None:
-    target = school.machines[0]
+def test_local_api_tolerates_malformed_input(cluster: ProcessCluster) -> None:
+    target = cluster.machines[0]
     link = json.loads((target.data / "link.json").read_bytes())
     keys = CurveKeys.generate()
-    app = school.context.socket(zmq.DEALER)
+    app = cluster.context.socket(zmq.DEALER)
     for option, value in (
         (zmq.LINGER, 3_000),
         (zmq.CURVE_SERVERKEY, bytes.fromhex(link["public"])),
@@ -274,24 +278,25 @@ def test_the_local_link_bears_the_same(school: Lab) -> None:
     try:
         for frame in (
             b"",
-            b"\x07" + call(1, Status()),
+            b"\x07" + encode_call(1, GetStatus()),
             b"\x01",
             b"\x01\xc1",
             b"\x01\xdd\xff\xff\xff\xff",
             b"\x01" + b"\x91" * 5_000,
-            b"\x01" + call(0, Status()),
+            b"\x01" + encode_call(0, GetStatus()),
             b"\x01" + encode([1, 2, 3]),
             b"\x01" + encode([1, ["nonsense"]]),
-            b"\x01" + call(1, Submit(b"\xc1", None, "")),
+            b"\x01" + encode_call(1, Submit(b"\xc1", None, "")),
             b"\x01" + encode([1, ["RunQuery", "people", [1], -1]]),
         ):
             app.send(frame)
         app.send_multipart([b"\x01\xc1"] * 50)
         until(lambda: dropped(target, of_peers=False).get("malformed", 0) >= 54)
-        assert dropped(target, of_peers=False)["of an unknown version"] >= 2
+        assert dropped(target, of_peers=False)["unknown version"] >= 2
         for _ in range(5_000):
-            app.send(b"\x01" + call(1, Status()))  # and never reads
-        school.add_person(target, "afterapp")
+            app.send(b"\x01" + encode_call(1, GetStatus()))  # The replies are never read.
+        cluster.add_person(target, "afterapp")
     finally:
         app.close(linger=0)
-    until(lambda: "of programs on this computer" in told(target))  # it has 5,000 answers to get rid of
+    # The node first has to drain 5,000 replies.
+    until(lambda: "from programs on this computer" in doctor_report(target))

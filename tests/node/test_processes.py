@@ -1,5 +1,4 @@
-"""Node processes on loopback: they elect, replicate and survive; bad folders, ports and clocks are answered
-clearly."""
+"""Real node processes: elections, replication, crashes, and errors in directories, ports and clocks."""
 
 import contextlib
 import json
@@ -17,15 +16,22 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.demo.seats import free_ports
-from lms_desktop.doctor.command import examine
-from lms_desktop.node.links import school_file
-from lms_desktop.node.storage import storage
-from lms_desktop.protocol.local import Awaited, FoundSchool, JoinSchool, ListMachines, Rebuild, Submit
-from lms_desktop.protocol.peers import Attempt
+from lms_desktop.demo.nodes import reserve_ports
+from lms_desktop.doctor.checks import run_checks
+from lms_desktop.node.storage import log_storage
+from lms_desktop.node.transport import cluster_file
+from lms_desktop.protocol.local import (
+    CreateSchool,
+    JoinSchool,
+    ListMachines,
+    QuorumShortfall,
+    Rebuild,
+    Submit,
+)
+from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.school.people import PersonAdd, Role
 from lms_desktop.trust.primitives import SigningKey
-from tests.node.processes import Lab, Process, Refused, lab, until
+from tests.node.processes import CallRejectedError, NodeProcess, ProcessCluster, process_cluster, until
 
 pytestmark = pytest.mark.slow
 
@@ -33,291 +39,294 @@ TWO_HOURS_MS = 2 * 3600 * 1000
 
 
 @pytest.fixture
-def single(tmp_path: Path) -> Iterator[Lab]:
-    """One machine with a school of its own."""
-    with lab(tmp_path / "single", "A") as made:
-        yield made
+def single_node(tmp_path: Path) -> Iterator[ProcessCluster]:
+    """A single-node cluster."""
+    with process_cluster(tmp_path / "single", "A") as cluster:
+        yield cluster
 
 
-def attempts_seen_by(machine: Process) -> tuple[Attempt, ...]:
-    return machine.call(ListMachines()).refused
+def attempts_seen_by(machine: NodeProcess) -> tuple[RejectedConnection, ...]:
+    return machine.call(ListMachines()).rejected
 
 
-def is_listed_at(machine: Process, address: str) -> bool:
-    return any(f"{each.host}:{each.port}" == address for each in machine.call(ListMachines()).machines)
+def is_listed_at(machine: NodeProcess, address: str) -> bool:
+    return any(f"{item.host}:{item.port}" == address for item in machine.call(ListMachines()).machines)
 
 
-def led(made: Lab) -> tuple[Process, list[Process]]:
-    """The leader, and who follows it."""
-    leader = made.leader()
-    return leader, [machine for machine in made.machines if machine is not leader]
+def leader_and_followers(cluster: ProcessCluster) -> tuple[NodeProcess, list[NodeProcess]]:
+    leader = cluster.leader()
+    return leader, [machine for machine in cluster.machines if machine is not leader]
 
 
-def test_all_killed_at_once_and_started_in_any_order(three: Lab, seed: int) -> None:
-    three.add_person(three.machines[0], "night")
-    applied = three.agree()
-    for machine in three.machines:
+def test_cluster_recovers_after_all_nodes_are_killed(three_nodes: ProcessCluster, seed: int) -> None:
+    three_nodes.add_person(three_nodes.machines[0], "night")
+    applied = three_nodes.wait_for_convergence()
+    for machine in three_nodes.machines:
         machine.kill()
-    for machine in random.Random(seed).sample(three.machines, 3):
+    for machine in random.Random(seed).sample(three_nodes.machines, 3):
         machine.start()
-    three.agree(applied)
-    three.add_person(three.machines[1], "morning")
+    three_nodes.wait_for_convergence(applied)
+    three_nodes.add_person(three_nodes.machines[1], "morning")
 
 
-def test_a_stopped_leader_hands_over(three: Lab) -> None:
-    leader, (other, *_) = led(three)
+def test_leader_transfers_leadership_on_shutdown(three_nodes: ProcessCluster) -> None:
+    leader, (other, *_) = leader_and_followers(three_nodes)
     leader.stop()
     assert leader.process.returncode == 0
     assert not (leader.data / "link.json").exists()
     assert "differs" not in other.alarm
-    three.add_person(other, "handed")
+    three_nodes.add_person(other, "handed")
     leader.start()
-    three.agree()
+    three_nodes.wait_for_convergence()
 
 
-def test_a_stranger_is_refused_and_shown_on_every_machine(three: Lab) -> None:
-    stranger = Process(three.folder / "X", three.context).start()
+def test_unknown_machine_is_rejected_and_listed_on_every_node(three_nodes: ProcessCluster) -> None:
+    outsider = NodeProcess(three_nodes.folder / "X", three_nodes.context).start()
     try:
-        stranger.call(JoinSchool(three.provisioning(three.machines[0], known=False)))
-        for machine in three.machines:
+        outsider.call(JoinSchool(three_nodes.provisioning(three_nodes.machines[0], registered=False)))
+        for machine in three_nodes.machines:
             attempts = until(partial(attempts_seen_by, machine))
             assert attempts[-1].address == "127.0.0.1"
             assert attempts[-1].reason == "unknown key"
-        assert stranger.role == "joining"
-        until(lambda: "not let this machine in" in stranger.alarm)
-        assert len(three.machines[0].call(ListMachines()).machines) == 3
+        assert outsider.role == "joining"
+        until(lambda: "not joined the school yet" in outsider.alarm)
+        assert len(three_nodes.machines[0].call(ListMachines()).machines) == 3
     finally:
-        stranger.kill()
+        outsider.kill()
 
 
-def test_bytes_that_are_no_protocol_do_no_harm(three: Lab) -> None:
-    machine = three.machines[1]
+def test_random_bytes_on_peer_ports_are_harmless(three_nodes: ProcessCluster) -> None:
+    machine = three_nodes.machines[1]
     noise = random.Random(7).randbytes(4096)
     for port in (machine.port, machine.files_port):
         for _ in range(20):
             with socket.create_connection(("127.0.0.1", port)) as connection:
                 connection.sendall(noise)
-    three.add_person(machine, "afternoise")
-    three.agree()
+    three_nodes.add_person(machine, "afternoise")
+    three_nodes.wait_for_convergence()
 
 
-def test_a_damaged_ledger_is_set_aside_and_fetched_anew(three: Lab) -> None:
-    _, (machine, *_) = led(three)
-    three.agree()
+def test_corrupt_ledger_is_quarantined_and_replicated_again(three_nodes: ProcessCluster) -> None:
+    _, (machine, *_) = leader_and_followers(three_nodes)
+    three_nodes.wait_for_convergence()
     machine.kill()
-    path = machine.data / storage.FILE
+    path = machine.data / log_storage.LEDGER_FILE
     damaged = b"\0" * 4096 + path.read_bytes()[4096:]
     path.write_bytes(damaged)
-    (machine.data / (storage.FILE + "-wal")).unlink(missing_ok=True)
+    (machine.data / (log_storage.LEDGER_FILE + "-wal")).unlink(missing_ok=True)
     machine.start()
     until(lambda: "was damaged" in machine.alarm)
-    (aside,) = [each for each in machine.data.glob(storage.FILE + ".damaged-*") if each.name[-1].isdigit()]
-    assert aside.read_bytes() == damaged
-    until(lambda: machine.votes)
-    three.add_person(machine, "healed")
-    three.agree()
-    leader = three.leader()
-    leader.kill()  # the new life counts: it and the third machine are a majority
-    three.add_person(machine, "counted")
+    (quarantined,) = [
+        item for item in machine.data.glob(log_storage.LEDGER_FILE + ".damaged-*") if item.name[-1].isdigit()
+    ]
+    assert quarantined.read_bytes() == damaged
+    until(lambda: machine.is_voter)
+    three_nodes.add_person(machine, "healed")
+    three_nodes.wait_for_convergence()
+    leader = three_nodes.leader()
+    leader.kill()  # The new incarnation and the third node form a quorum.
+    three_nodes.add_person(machine, "counted")
     leader.start()
-    three.agree()
+    three_nodes.wait_for_convergence()
 
 
-def test_a_leader_whose_clock_is_two_hours_ahead_is_not_followed(three: Lab) -> None:
-    leader = three.leader()
+def test_node_with_fast_clock_cannot_advance_cluster_time(three_nodes: ProcessCluster) -> None:
+    leader = three_nodes.leader()
     leader.kill()
-    other = three.leader()
+    other = three_nodes.leader()
     leader.start(ahead_ms=TWO_HOURS_MS)
-    three.agree()
+    three_nodes.wait_for_convergence()
     until(lambda: "clock" in leader.alarm)
-    until(lambda: leader.status.ahead_ms == -TWO_HOURS_MS)  # so that people there read the class's time
-    other.kill()  # of the two that are left, one is ahead: it must not get its stamps accepted
-    (right,) = [machine for machine in three.machines if machine not in (leader, other)]
-    three.add_person(right, "intime")
-    stamp = right.status.stamp_ms
-    assert abs(stamp - time.time_ns() // 1_000_000) < TWO_HOURS_MS // 4
+    until(lambda: leader.status.ahead_ms == -TWO_HOURS_MS)  # Its users see cluster time.
+    other.kill()  # One of the two remaining nodes is fast, and its timestamps must be rejected.
+    (in_sync,) = [machine for machine in three_nodes.machines if machine not in (leader, other)]
+    three_nodes.add_person(in_sync, "intime")
+    timestamp = in_sync.status.timestamp_ms
+    assert abs(timestamp - time.time_ns() // 1_000_000) < TWO_HOURS_MS // 4
     other.start()
-    three.agree()
+    three_nodes.wait_for_convergence()
     leader.kill()
     leader.start()
-    three.agree()
+    three_nodes.wait_for_convergence()
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="needs SIGSTOP")
 @pytest.mark.parametrize("off_h", [0, 10])
-def test_two_keepers_whose_clocks_are_apart_go_on_whatever_one_wrote_alone(
-    tmp_path: Path, off_h: int
-) -> None:
-    """The power is cut while the leader holds an entry that nobody else has. It comes back at once, or after
-    a night; the third keeper does not, and the clock of the second has lost five hours."""
+def test_two_voters_with_skewed_clocks_recover_from_unreplicated_entry(tmp_path: Path, off_h: int) -> None:
+    """Power fails while only the leader has an entry. Two voters return, one of them five hours slow."""
     hour = TWO_HOURS_MS // 2
-    school = Lab(tmp_path, "ABC")
+    cluster = ProcessCluster(tmp_path, "ABC")
     try:
-        first, *others = [machine.start(ahead_ms=-off_h * hour) for machine in school.machines]
-        school.found(first)
-        file = school.provisioning(first)
+        first, *others = [machine.start(ahead_ms=-off_h * hour) for machine in cluster.machines]
+        cluster.create_school(first)
+        file = cluster.provisioning(first)
         for machine in others:
             machine.call(JoinSchool(file))
-        until(lambda: all(machine.role in ("leader", "voter") for machine in school.machines))
-        school.agree()
-        leader = school.leader()
-        others = [machine for machine in school.machines if machine is not leader]
+        until(lambda: all(machine.role in ("leader", "voter") for machine in cluster.machines))
+        cluster.wait_for_convergence()
+        leader = cluster.leader()
+        others = [machine for machine in cluster.machines if machine is not leader]
         for machine in others:
             os.kill(machine.process.pid, signal.SIGSTOP)
-        before = last_entry(leader)
+        before = last_log_index(leader)
         person = PersonAdd("alone", "alone", Role.STUDENT, SigningKey.generate().public)
-        leader.call(Submit(school.sign(person).raw, None, ""))
-        until(lambda: last_entry(leader) > before)
-        for machine in school.machines:
+        leader.call(Submit(cluster.sign(person).raw, None, ""))
+        until(lambda: last_log_index(leader) > before)
+        for machine in cluster.machines:
             machine.kill()
         leader.start()
         others[0].start(ahead_ms=-5 * hour)
-        school.add_person(others[0], "goeson")
+        cluster.add_person(others[0], "goeson")
     finally:
-        school.close()
+        cluster.close()
 
 
-def test_in_the_morning_each_machine_names_those_to_switch_on(tmp_path: Path) -> None:
-    with lab(tmp_path, "ABC") as school:
-        first, second, _ = school.machines
-        pupil = school.add("D").start()
-        pupil.call(JoinSchool(school.provisioning(first)))
-        until(lambda: pupil.status.quorum)
-        school.agree()
-        for machine in school.machines:
+def test_status_names_the_voters_needed_for_quorum(tmp_path: Path) -> None:
+    with process_cluster(tmp_path, "ABC") as cluster:
+        first, second, _ = cluster.machines
+        workstation = cluster.add("D").start()
+        workstation.call(JoinSchool(cluster.provisioning(first)))
+        until(lambda: workstation.status.quorum)
+        cluster.wait_for_convergence()
+        for machine in cluster.machines:
             machine.kill()
-        pupil.start()
-        until(lambda: pupil.status.awaits == Awaited(2, ("A", "B", "C")))
+        workstation.start()
+        until(lambda: workstation.status.quorum_shortfall == QuorumShortfall(2, ("A", "B", "C")))
         first.start()
-        until(lambda: pupil.status.awaits == first.status.awaits == Awaited(1, ("B", "C")))
+        until(
+            lambda: (
+                workstation.status.quorum_shortfall
+                == first.status.quorum_shortfall
+                == QuorumShortfall(1, ("B", "C"))
+            )
+        )
         second.start()
-        until(lambda: pupil.status.quorum)
-        assert pupil.status.awaits is None
+        until(lambda: workstation.status.quorum)
+        assert workstation.status.quorum_shortfall is None
 
 
-def last_entry(machine: Process) -> int:
-    """The last entry in its log, decided or not."""
-    with contextlib.closing(sqlite3.connect(machine.data / storage.FILE)) as db:
+def last_log_index(machine: NodeProcess) -> int:
+    with contextlib.closing(sqlite3.connect(machine.data / log_storage.LEDGER_FILE)) as db:
         return int(db.execute("SELECT max(idx) FROM raft_log").fetchone()[0])
 
 
-def online(machine: Process) -> int:
-    """How many machines it hears, itself included."""
-    return sum(each.online for each in machine.call(ListMachines()).machines)
+def online_count(machine: NodeProcess) -> int:
+    """Return how many machines it reports as online, including itself."""
+    return sum(item.online for item in machine.call(ListMachines()).machines)
 
 
-def test_a_state_that_differs_from_the_voters_stops_applying(three: Lab) -> None:
-    _, (machine, *_) = led(three)
-    three.agree()
+def test_divergent_node_stops_applying_until_rebuilt(three_nodes: ProcessCluster) -> None:
+    _, (machine, *_) = leader_and_followers(three_nodes)
+    three_nodes.wait_for_convergence()
     machine.stop()
-    db = sqlite3.connect(machine.data / storage.FILE)
+    db = sqlite3.connect(machine.data / log_storage.LEDGER_FILE)
     db.execute("UPDATE ledger_state SET digest = zeroblob(32)")
     db.commit()
     db.close()
     machine.start()
-    until(lambda: machine.votes)
-    three.add_person(three.leader(), "differs")
-    until(lambda: "differs from that of the voters" in machine.alarm)
+    until(lambda: machine.is_voter)
+    three_nodes.add_person(three_nodes.leader(), "differs")
+    until(lambda: "differs from the voting computers" in machine.alarm)
     applied, _, _ = machine.state
-    three.add_person(three.leader(), "further")
+    three_nodes.add_person(three_nodes.leader(), "further")
     assert machine.state[0] == applied
     (evidence,) = until(lambda: list(machine.data.glob("evidence-*/report.json")))
-    told = json.loads(evidence.read_bytes())
-    assert told["applied"] == applied
-    assert len(told["others"]) == 2, "what both others hold there stands beside it"
-    leader = three.leader()
-    (finding,) = until(lambda: [each for each in examine(leader.data) if each.area == "divergence"])
-    assert f"The records of {machine.name} differ" in finding.what
+    report = json.loads(evidence.read_bytes())
+    assert report["applied"] == applied
+    assert len(report["others"]) == 2, "the report includes the state of both other voters"
+    leader = three_nodes.leader()
+    (finding,) = until(lambda: [item for item in run_checks(leader.data) if item.area == "divergence"])
+    assert f"The data on {machine.name} differs" in finding.what
     assert "admin rebuild" in finding.fix
-    leader.kill()  # it still votes, but the class goes on by the third
-    (third,) = (each for each in three.machines if each not in (leader, machine))
-    three.add_person(third, "thirdalone")
+    leader.kill()  # The divergent node still votes, but only the third can lead.
+    (third,) = (item for item in three_nodes.machines if item not in (leader, machine))
+    three_nodes.add_person(third, "thirdalone")
     assert (third.role, machine.role) == ("leader", "voter")
-    until(lambda: online(machine) == 2)
-    with pytest.raises(Refused, match="Too few other keepers"):
-        machine.call(three.order(machine, Rebuild()))
+    until(lambda: online_count(machine) == 2)
+    with pytest.raises(CallRejectedError, match="Not enough storage computers"):
+        machine.call(three_nodes.unsigned(machine, Rebuild()))
     leader.start()
-    until(lambda: online(machine) == 3)
-    machine.call(three.order(machine, Rebuild()))
-    three.agree()
-    until(lambda: machine.votes)
-    (kept,) = machine.data.glob("before-*")
-    assert (kept / storage.FILE).exists()
+    until(lambda: online_count(machine) == 3)
+    machine.call(three_nodes.unsigned(machine, Rebuild()))
+    three_nodes.wait_for_convergence()
+    until(lambda: machine.is_voter)
+    (archive,) = machine.data.glob("before-*")
+    assert (archive / log_storage.LEDGER_FILE).exists()
     assert (machine.data / "machine.key").exists()
 
 
-def test_a_fourth_machine_learns_and_a_machine_may_move(three: Lab) -> None:
-    file = three.folder / "provisioning.json"
-    file.write_bytes(three.provisioning(three.machines[0]))
-    fourth = three.add("D").start("--provision", str(file))
+def test_fourth_node_becomes_learner_and_nodes_can_change_ports(three_nodes: ProcessCluster) -> None:
+    file = three_nodes.folder / "provisioning.json"
+    file.write_bytes(three_nodes.provisioning(three_nodes.machines[0]))
+    fourth = three_nodes.add("D").start("--provision", str(file))
     until(lambda: fourth.role == "learner")
-    three.agree()
-    three.add_person(fourth, "fromlearner")
-    three.agree()
-    for machine in (fourth, led(three)[1][0]):
+    three_nodes.wait_for_convergence()
+    three_nodes.add_person(fourth, "fromlearner")
+    three_nodes.wait_for_convergence()
+    for machine in (fourth, leader_and_followers(three_nodes)[1][0]):
         machine.stop()
-        machine.port, machine.files_port = free_ports(2)
+        machine.port, machine.files_port = reserve_ports(2)
         machine.start()
-        three.add_person(three.leader(), f"moved{machine.name.lower()}")
-        three.agree()
-        until(partial(is_listed_at, three.machines[0], f"127.0.0.1:{machine.port}"))
+        three_nodes.add_person(three_nodes.leader(), f"moved{machine.name.lower()}")
+        three_nodes.wait_for_convergence()
+        until(partial(is_listed_at, three_nodes.machines[0], f"127.0.0.1:{machine.port}"))
 
 
 @pytest.mark.parametrize("arguments", [(), ("--embedded",)], ids=["alone", "embedded"])
-def test_a_port_in_use_is_named(single: Lab, arguments: tuple[str, ...]) -> None:
-    (machine,) = single.machines
-    second = Process(single.folder / "B", single.context)
+def test_port_in_use_error_names_the_port(single_node: ProcessCluster, arguments: tuple[str, ...]) -> None:
+    (machine,) = single_node.machines
+    second = NodeProcess(single_node.folder / "B", single_node.context)
     second.port = machine.port
-    words = second.start(*arguments).refusal()
-    assert str(machine.port) in words
-    assert "--port" in words
+    message = second.start(*arguments).startup_error()
+    assert str(machine.port) in message
+    assert "--port" in message
 
 
-def test_a_second_node_on_the_same_folder_is_refused(single: Lab) -> None:
-    (machine,) = single.machines
-    second = Process(single.folder / "B", single.context)
+def test_second_node_cannot_use_same_data_directory(single_node: ProcessCluster) -> None:
+    (machine,) = single_node.machines
+    second = NodeProcess(single_node.folder / "B", single_node.context)
     second.data = machine.data
-    assert "Another node is running on this data folder" in second.start().refusal()
+    assert "Another background service is already using this data folder" in second.start().startup_error()
     until(lambda: machine.role == "leader")
 
 
-def test_the_database_of_another_school_is_refused(single: Lab, tmp_path: Path) -> None:
-    (machine,) = single.machines
+def test_database_of_another_cluster_is_rejected(single_node: ProcessCluster, tmp_path: Path) -> None:
+    (machine,) = single_node.machines
     machine.stop()
-    with lab(tmp_path / "other", "A") as other:
+    with process_cluster(tmp_path / "other", "A") as other:
         (foreign,) = other.machines
         foreign.stop()
-        shutil.copy(foreign.data / storage.FILE, machine.data / storage.FILE)
-    assert "belongs to another school" in machine.start().refusal()
+        shutil.copy(foreign.data / log_storage.LEDGER_FILE, machine.data / log_storage.LEDGER_FILE)
+    assert "belongs to a different school" in machine.start().startup_error()
 
 
-def test_a_lost_school_file_is_made_again_from_the_ledger(single: Lab) -> None:
-    (machine,) = single.machines
-    single.add_person(machine, "kept")
+def test_missing_cluster_file_is_rebuilt_from_ledger(single_node: ProcessCluster) -> None:
+    (machine,) = single_node.machines
+    single_node.add_person(machine, "kept")
     machine.stop()
-    (machine.data / school_file.FILE).unlink()
+    (machine.data / cluster_file.CLUSTER_FILE).unlink()
     machine.start()
     until(lambda: machine.role == "leader")
-    single.add_person(machine, "more")
+    single_node.add_person(machine, "more")
 
 
-def test_an_embedded_node_ends_with_its_app(single: Lab) -> None:
-    (machine,) = single.machines
+def test_embedded_node_exits_with_its_app(single_node: ProcessCluster) -> None:
+    (machine,) = single_node.machines
     machine.stop()
     machine.start("--embedded")
     until(lambda: machine.role == "leader")
-    machine.end_input()
+    machine.close_stdin()
     assert machine.process.returncode == 0
 
 
-def test_founding_twice_is_refused_and_repeating_it_is_not(single: Lab) -> None:
-    (machine,) = single.machines
-    genesis = single.genesis
+def test_creating_school_is_idempotent_but_second_school_is_rejected(single_node: ProcessCluster) -> None:
+    (machine,) = single_node.machines
+    genesis = single_node.genesis
     assert genesis is not None
-    machine.call(FoundSchool(genesis.raw, ()))
-    other = Lab(single.folder / "unused", "")
-    with pytest.raises(Refused, match="belongs to a school already"):
-        other.found(machine)
-    with pytest.raises(Refused, match="belongs to a school already"):
-        machine.call(JoinSchool(single.provisioning(machine)))
+    machine.call(CreateSchool(genesis.raw, ()))
+    other = ProcessCluster(single_node.folder / "unused", "")
+    with pytest.raises(CallRejectedError, match="already belongs to a school"):
+        other.create_school(machine)
+    with pytest.raises(CallRejectedError, match="already belongs to a school"):
+        machine.call(JoinSchool(single_node.provisioning(machine)))
     other.context.destroy(linger=0)

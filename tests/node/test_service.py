@@ -1,4 +1,4 @@
-"""The node as a service: what it tells the service manager, how it ends, what it takes at its first start."""
+"""The node as a system service: systemd notifications, exit statuses and first-boot provisioning."""
 
 import asyncio
 import os
@@ -14,12 +14,12 @@ import pytest
 import zmq
 
 from lms_desktop import __version__
-from lms_desktop.client.errors import IncompatibleNode
-from lms_desktop.client.link import Link, other_version
+from lms_desktop.client.errors import IncompatibleNodeError
+from lms_desktop.client.node_client import NodeClient, version_mismatch_notice
 from lms_desktop.config import PROVISIONING_FILE
-from lms_desktop.logs import FOLDER, NODE_LOG
 from lms_desktop.node.machine import identity
-from tests.node.processes import WAIT_S, Process, lab, until
+from lms_desktop.system.logs import LOG_FOLDER, NODE_LOG
+from tests.node.processes import WAIT_S, NodeProcess, process_cluster, until
 
 pytestmark = pytest.mark.slow
 
@@ -28,25 +28,25 @@ NOBODY = 65534
 
 
 @pytest.fixture
-def machine(tmp_path: Path) -> Iterator[Process]:
+def machine(tmp_path: Path) -> Iterator[NodeProcess]:
     """A machine that is not started."""
-    with context() as links:
-        made = Process(tmp_path / "A", links)
-        yield made
-        if made.running:
-            made.kill()
+    with context() as zmq_context:
+        process = NodeProcess(tmp_path / "A", zmq_context)
+        yield process
+        if process.running:
+            process.kill()
 
 
 @contextmanager
 def context() -> Iterator["zmq.Context[zmq.Socket[bytes]]"]:
     """A ZeroMQ context whose sockets are closed at the end."""
-    made: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
-    yield made
-    made.destroy(linger=0)
+    zmq_context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
+    yield zmq_context
+    zmq_context.destroy(linger=0)
 
 
 def run(*arguments: str, module: str = "lms_desktop", **environment: str) -> subprocess.Popen[str]:
-    """A node as a service manager starts it."""
+    """Start a node as a service manager would."""
     return subprocess.Popen(
         [sys.executable, "-m", module, *arguments],
         cwd=ROOT,
@@ -58,31 +58,31 @@ def run(*arguments: str, module: str = "lms_desktop", **environment: str) -> sub
 
 
 @pytest.mark.skipif(not hasattr(socket, "AF_UNIX"), reason="sd_notify needs Unix sockets")
-def test_the_service_manager_is_told_of_start_life_and_end(machine: Process, tmp_path: Path) -> None:
+def test_systemd_is_notified_of_ready_watchdog_and_stopping(machine: NodeProcess, tmp_path: Path) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         manager.settimeout(WAIT_S)
         manager.bind(str(tmp_path / "notify"))
         node = run("node", *machine.arguments, NOTIFY_SOCKET=str(tmp_path / "notify"), WATCHDOG_USEC="200000")
         assert manager.recv(4096).startswith(b"READY=1\n")
-        assert (machine.data / "link.json").exists(), "ready means that apps find it"
+        assert (machine.data / "link.json").exists(), "apps must be able to connect once the node is ready"
         assert [manager.recv(4096) for _ in range(3)] == [b"WATCHDOG=1"] * 3
         node.terminate()
-        while (said := manager.recv(4096)) == b"WATCHDOG=1":
+        while (message := manager.recv(4096)) == b"WATCHDOG=1":
             pass
-        assert said == b"STOPPING=1"
+        assert message == b"STOPPING=1"
         _, errors = node.communicate(timeout=WAIT_S)
         assert (node.returncode, errors) == (0, "")
         assert not (machine.data / "link.json").exists()
 
 
-def test_a_fault_that_a_restart_does_not_mend_has_an_exit_status_of_its_own(machine: Process) -> None:
-    (machine.data / identity.FILE).write_text("{")
+def test_configuration_errors_exit_with_status_78(machine: NodeProcess) -> None:
+    (machine.data / identity.KEY_FILE).write_text("{")
     node = run("node", *machine.arguments)
     _, errors = node.communicate(timeout=WAIT_S)
     assert node.returncode == 78
-    assert "key of this machine" in errors.splitlines()[-1]
+    assert "this computer's key file" in errors.splitlines()[-1]
 
-    (machine.data / identity.FILE).unlink()
+    (machine.data / identity.KEY_FILE).unlink()
     (machine.data / PROVISIONING_FILE).write_text("{}")
     node = run("node", *machine.arguments)
     _, errors = node.communicate(timeout=WAIT_S)
@@ -98,66 +98,69 @@ def test_a_fault_that_a_restart_does_not_mend_has_an_exit_status_of_its_own(mach
     assert str(machine.port) in errors
 
 
-def test_a_dropped_provisioning_file_is_used_once_and_removed(tmp_path: Path) -> None:
-    with lab(tmp_path / "lab", "A") as made:
-        (first,) = made.machines
-        joiner = made.add("B")
+def test_provisioning_file_is_used_once_and_deleted(tmp_path: Path) -> None:
+    with process_cluster(tmp_path / "lab", "A") as cluster:
+        (first,) = cluster.machines
+        joiner = cluster.add("B")
         file = joiner.data / PROVISIONING_FILE
-        file.write_bytes(made.provisioning(first))
+        file.write_bytes(cluster.provisioning(first))
         joiner.start()
         until(lambda: joiner.role in ("learner", "voter"))
         until(lambda: not file.exists())
         number = joiner.number
         joiner.stop()
 
-        done = run("node", "--data", str(joiner.data), "--reset-identity")
-        assert done.communicate(timeout=WAIT_S)[1] == ""
-        assert done.returncode == 0
+        process = run("node", "--data", str(joiner.data), "--reset-identity")
+        assert process.communicate(timeout=WAIT_S)[1] == ""
+        assert process.returncode == 0
         assert list(joiner.data.iterdir()) == []
-        file.write_bytes(made.provisioning(first))
+        file.write_bytes(cluster.provisioning(first))
         joiner.start()
         until(lambda: joiner.role in ("learner", "voter"))
         assert joiner.number != number
 
-        done = run("node", "--data", str(first.data), "--reset-identity")
-        assert "Another node is running" in done.communicate(timeout=WAIT_S)[1]
-        assert done.returncode == 1
+        process = run("node", "--data", str(first.data), "--reset-identity")
+        assert "already using this data folder" in process.communicate(timeout=WAIT_S)[1]
+        assert process.returncode == 1
         assert (first.data / "ledger.db").exists()
 
 
-def test_an_app_of_another_version_works_or_says_what_to_do(tmp_path: Path) -> None:
+def test_app_with_other_version_connects_or_reports_incompatibility(tmp_path: Path) -> None:
     async def greet(data: Path) -> str:
-        link = Link(data)
+        link = NodeClient(data)
         link.start()
         try:
-            return other_version(await link.hello(timeout_s=WAIT_S))
+            return version_mismatch_notice(await link.hello(timeout_s=WAIT_S))
         finally:
             await asyncio.to_thread(link.close)
 
-    for number, (low, high, words) in enumerate(((1, 3, "update the older"), (2, 3, "app is older"))):
+    for number, (low, high, expected) in enumerate(
+        ((1, 3, "Update the older"), (2, 3, "app is out of date"))
+    ):
         data = tmp_path / str(number)
         arguments = ("--data", str(data), "--host", "127.0.0.1", "--port", "0", "--files-port", "0")
-        node = run(str(low), str(high), "9.9.9", *arguments, module="tests.node.launch_other")
+        node = run(str(low), str(high), "9.9.9", *arguments, module="tests.node.launch_version")
         try:
             until((data / "link.json").exists)
-            if words == "update the older":
-                told = asyncio.run(greet(data))
-                assert words in told
-                assert "9.9.9" in told
-                assert __version__ in told
+            if expected == "Update the older":
+                warning = asyncio.run(greet(data))
+                assert expected in warning
+                assert "9.9.9" in warning
+                assert __version__ in warning
             else:
-                with pytest.raises(IncompatibleNode, match=words):
+                with pytest.raises(IncompatibleNodeError, match=expected):
                     asyncio.run(greet(data))
         finally:
             node.terminate()
             node.communicate(timeout=WAIT_S)
 
 
-@pytest.mark.skipif(not hasattr(os, "geteuid") or os.geteuid() != 0, reason="needs root to be two accounts")
-def test_the_app_of_another_account_attaches_and_reads_no_secret() -> None:
-    with tempfile.TemporaryDirectory() as folder, context() as links:  # pytest's own folders let nobody in
+@pytest.mark.skipif(not hasattr(os, "geteuid") or os.geteuid() != 0, reason="needs root to switch accounts")
+def test_app_of_other_account_connects_but_cannot_read_secrets() -> None:
+    # pytest's temporary directories are private.
+    with tempfile.TemporaryDirectory() as folder, context() as zmq_context:
         Path(folder).chmod(0o755)
-        machine = Process(Path(folder) / "A", links)
+        machine = NodeProcess(Path(folder) / "A", zmq_context)
         machine.start()
         try:
             until((machine.data / "link.json").exists)
@@ -167,15 +170,14 @@ def test_the_app_of_another_account_attaches_and_reads_no_secret() -> None:
 
 
 def as_nobody(data: Path) -> list[str]:
-    """What an app of another account prints: the machine's name, secrets that it could read, if it has a
-    log."""
+    """Connect as `nobody`. Return the machine name, any readable secrets, and whether the log is readable."""
     script = f"""
 import asyncio, os, sys
 from pathlib import Path
-from lms_desktop.client.link import Link
+from lms_desktop.client.node_client import NodeClient
 data = Path({str(data)!r})
 os.setgid({NOBODY}); os.setuid({NOBODY})
-link = Link(data); link.start()
+link = NodeClient(data); link.start()
 print(asyncio.run(link.hello()).machine_name)
 link.close()
 for name in ("machine.key", "ledger.db"):
@@ -184,10 +186,10 @@ for name in ("machine.key", "ledger.db"):
         print("read", name)
     except PermissionError:
         pass
-print(len((data / "{FOLDER}" / "{NODE_LOG}").read_text()) > 0)
+print(len((data / "{LOG_FOLDER}" / "{NODE_LOG}").read_text()) > 0)
 """
-    done = subprocess.run(
+    process = subprocess.run(
         [sys.executable, "-c", script], cwd=ROOT, capture_output=True, text=True, timeout=WAIT_S
     )
-    assert not done.stderr, done.stderr
-    return done.stdout.split()
+    assert not process.stderr, process.stderr
+    return process.stdout.split()

@@ -1,4 +1,4 @@
-"""The bootstrap script sets a source folder up, once, and says in plain words what keeps it from that."""
+"""The bootstrap script sets up a source checkout once and explains any failure."""
 
 import ast
 import errno
@@ -44,7 +44,7 @@ def build_editable(folder, config_settings=None, metadata_directory=None):
 MAIN = """
 import os, signal, sys, time
 if sys.argv[1] == "tutor":
-    from lms_desktop.tutor.published import MINILM_FOLDER
+    from lms_desktop.tutor.model_catalog import MINILM_FOLDER
     MINILM_FOLDER.mkdir(parents=True, exist_ok=True)
     sys.exit("HUB_IS_DOWN" in os.environ)
 if "--terminate-parent" in sys.argv:
@@ -77,8 +77,10 @@ def project(tmp_path: Path) -> Path:
         "backend.py": BACKEND,
         "lms_desktop/__init__.py": "",
         "lms_desktop/__main__.py": MAIN,
-        "lms_desktop/qtcheck.py": "def missing_packages(): return []",
-        "lms_desktop/tutor/published.py": (ROOT / "lms_desktop/tutor/published.py").read_text("utf-8"),
+        "lms_desktop/system/qt_check.py": "def missing_packages(): return []",
+        "lms_desktop/tutor/model_catalog.py": (ROOT / "lms_desktop/tutor/model_catalog.py").read_text(
+            "utf-8"
+        ),
     }.items():
         file = folder / name
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -103,28 +105,30 @@ def tools(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def run(folder: Path, *arguments: str, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
-    nowhere = {
+    offline_pip = {
         "PIP_INDEX_URL": "http://127.0.0.1:9/simple",
         "PIP_RETRIES": "1",
         "PIP_CONFIG_FILE": os.devnull,
     }
-    environment = {key: value for key, value in os.environ.items() if not key.startswith("PIP_")} | nowhere
+    environment = {
+        key: value for key, value in os.environ.items() if not key.startswith("PIP_")
+    } | offline_pip
     environment.pop("PYTHONPATH", None)
     command = [sys.executable, "-S", str(folder / "packaging" / "bootstrap.py"), *arguments]
     return subprocess.run(command, env=environment, cwd=cwd, capture_output=True, text=True, timeout=300)
 
 
-def test_an_older_python_gets_as_far_as_the_message_about_its_version() -> None:
+def test_script_parses_on_python_3_8() -> None:
     ast.parse(SCRIPT.read_text("utf-8"), feature_version=(3, 8))
 
 
 @pytest.mark.parametrize("version", [(3, 11), (3, 12), (3, 13)])
-def test_the_tested_pythons_are_taken(bootstrap: ModuleType, version: tuple[int, int]) -> None:
+def test_supported_python_is_accepted(bootstrap: ModuleType, version: tuple[int, int]) -> None:
     bootstrap.check_python(version, "python3", lambda name: None)
 
 
 @pytest.mark.parametrize("version", [(3, 10), (3, 14)])
-def test_another_python_is_refused_naming_one_that_would_do(
+def test_unsupported_python_is_rejected_with_an_alternative(
     bootstrap: ModuleType, version: tuple[int, int]
 ) -> None:
     with pytest.raises(
@@ -135,13 +139,13 @@ def test_another_python_is_refused_naming_one_that_would_do(
         bootstrap.check_python(version, "python3", lambda name: None)
 
 
-def test_too_little_disk_is_refused_with_both_figures(bootstrap: ModuleType, tmp_path: Path) -> None:
+def test_low_disk_space_is_reported_with_both_sizes(bootstrap: ModuleType, tmp_path: Path) -> None:
     bootstrap.check_folder(tmp_path, 1_000_000_000, 1_000_000_000)
     with pytest.raises(bootstrap.SetupError, match="400 MB free on its disk; 1000 MB are needed"):
         bootstrap.check_folder(tmp_path, 1_000_000_000, 400_000_000)
 
 
-def test_a_folder_that_cannot_be_written_is_refused(
+def test_read_only_folder_is_rejected(
     bootstrap: ModuleType, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(os, "access", lambda path, mode: False)  # root may write anywhere
@@ -150,14 +154,12 @@ def test_a_folder_that_cannot_be_written_is_refused(
 
 
 @pytest.mark.parametrize(
-    ("code", "meaning"),
+    ("code", "expected"),
     [(errno.ENOSPC, "disk is full"), (errno.EROFS, "cannot be written"), (errno.EACCES, "own")],
 )
-def test_what_the_system_says_while_installing_is_put_in_plain_words(
-    bootstrap: ModuleType, code: int, meaning: str
-) -> None:
-    said = f"ERROR: Could not install packages due to an OSError: [Errno {code}] {os.strerror(code)}"
-    assert meaning in bootstrap.explain(said)
+def test_pip_os_errors_are_explained(bootstrap: ModuleType, code: int, expected: str) -> None:
+    output = f"ERROR: Could not install packages due to an OSError: [Errno {code}] {os.strerror(code)}"
+    assert expected in bootstrap.explain(output)
 
 
 @pytest.mark.usefixtures("tools")
@@ -188,7 +190,9 @@ def test_the_command_is_printed_when_packages_cannot_be_installed(
 
 @pytest.mark.parametrize("command", ["demo", "test"])
 def test_system_libraries_are_checked_before_any_download(project: Path, tools: Path, command: str) -> None:
-    (project / "lms_desktop/qtcheck.py").write_text("def missing_packages(): return ['libegl1']", "utf-8")
+    (project / "lms_desktop/system/qt_check.py").write_text(
+        "def missing_packages(): return ['libegl1']", "utf-8"
+    )
     (tools / "apt-get").unlink()
     result = run(project, command)
     assert result.returncode == 2
@@ -202,7 +206,7 @@ def test_the_modules_that_the_script_imports_need_only_the_standard_library() ->
     subprocess.run([sys.executable, "-S", "-c", "\n".join(imports)], cwd=ROOT, check=True)
 
 
-def test_the_demo_starts_without_the_hub_and_later_runs_do_only_the_missing_steps(
+def test_demo_starts_without_the_hub_and_reruns_only_missing_steps(
     project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HUB_IS_DOWN", "1")
@@ -232,12 +236,14 @@ def test_terminating_the_script_stops_the_demo(project: Path) -> None:
 
 
 @pytest.mark.slow
-def test_new_requirements_are_installed_and_no_network_is_told_in_plain_words(project: Path) -> None:
+def test_changed_requirements_trigger_an_install_and_report_network_errors(project: Path) -> None:
     assert run(project, "demo").returncode == 7
     (project / "pyproject.toml").write_text(PROJECT.format(dependencies='"msgpack"'), "utf-8")
-    refused = run(project, "demo")
-    assert refused.returncode == 2
-    assert "package index cannot be reached" in refused.stderr
-    assert "Traceback" not in refused.stderr
-    assert "ran" not in refused.stdout
-    assert "msgpack" in Path(refused.stderr.split()[-1]).read_text("utf-8"), "all that pip said is kept"
+    result = run(project, "demo")
+    assert result.returncode == 2
+    assert "package index cannot be reached" in result.stderr
+    assert "Traceback" not in result.stderr
+    assert "ran" not in result.stdout
+    assert "msgpack" in Path(result.stderr.split()[-1]).read_text("utf-8"), (
+        "the log should contain pip's output"
+    )

@@ -1,4 +1,4 @@
-"""The demo courses: every file of the list is there, and the PDFs are what the texts make."""
+"""The bundled demo courses match their index and their sources."""
 
 import json
 import subprocess
@@ -17,7 +17,7 @@ def text_of(pdf: Path) -> list[str]:
     return [page.extract_text() for page in PdfReader(pdf).pages]
 
 
-def test_the_list_names_every_pdf_and_only_what_is_there() -> None:
+def test_index_lists_exactly_the_bundled_pdfs() -> None:
     courses = json.loads((COURSES / "courses.json").read_text("utf-8"))["courses"]
     named = {material["file"] for course in courses for material in course["materials"]}
     for course in courses:
@@ -38,9 +38,9 @@ def test_materials_are_readings_of_several_pages() -> None:
             assert all(len(page) > 200 for page in pages)
 
 
-def test_building_again_gives_the_pdfs_that_are_shipped(tmp_path: Path) -> None:
+def test_rebuilding_reproduces_the_bundled_pdfs(tmp_path: Path) -> None:
     subprocess.run([sys.executable, MAKE, tmp_path], check=True, timeout=60)
-    made = sorted(tmp_path.glob("*.pdf"))
-    assert [path.name for path in made] == sorted(path.name for path in COURSES.glob("*.pdf"))
-    for path in made:
+    built = sorted(tmp_path.glob("*.pdf"))
+    assert [path.name for path in built] == sorted(path.name for path in COURSES.glob("*.pdf"))
+    for path in built:
         assert text_of(path) == text_of(COURSES / path.name)

@@ -1,4 +1,4 @@
-"""The frozen program needs no Python, nor a newer glibc than it says; its Debian package comes and goes."""
+"""The frozen Linux build and the life cycle of its Debian package."""
 
 import asyncio
 import contextlib
@@ -20,16 +20,16 @@ import pytest
 from pypdf import PdfReader
 
 from lms_desktop import __version__
-from lms_desktop.client.files.making import make_pdf
+from lms_desktop.client.files.pdf_conversion import convert_to_pdf
 from lms_desktop.config import Provisioning
-from tests.packaging import reefs
-from tests.packaging.throwaway import PACKAGES, Root, missing, throwaway_root
+from tests.packaging import tutor_sample
+from tests.packaging.overlay_root import PACKAGES, OverlayRoot, overlay_root, skip_reason
 
 ROOT = Path(__file__).parents[2]
 BUILD = ROOT / "packaging" / "build.py"
-WHEELS_GLIBC = (2, 34)  # what PySide6, cryptography and PyNaCl ask for: manylinux_2_34
+WHEELS_GLIBC = (2, 34)  # manylinux_2_34, required by PySide6, cryptography and PyNaCl
 DATA = "var/lib/lms-desktop"
-FOR_OLDER_POLKIT = "var/lib/polkit-1/localauthority/10-vendor.d/lms-desktop.pkla"
+LEGACY_POLKIT_FILE = "var/lib/polkit-1/localauthority/10-vendor.d/lms-desktop.pkla"
 ACCOUNTS = {f"etc/{name}" for name in ("passwd", "group", "shadow", "gshadow", "subuid", "subgid")}
 SETTINGS = {
     "etc/default/lms-desktop",
@@ -46,12 +46,12 @@ pytestmark = [
 ]
 
 
-def build(*verb: str) -> Path:
+def build(*arguments: str) -> Path:
     environment = {**os.environ, "SOURCE_DATE_EPOCH": "1767225600"}
-    command = [sys.executable, str(BUILD), *verb]
-    done = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=550)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return Path(done.stdout.splitlines()[-1])
+    command = [sys.executable, str(BUILD), *arguments]
+    result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=550)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return Path(result.stdout.splitlines()[-1])
 
 
 @pytest.fixture(scope="module")
@@ -71,16 +71,16 @@ def packages(bundle: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def bare(folder: Path) -> dict[str, str]:
-    """Nothing of this environment: no PATH, no Python, no library path."""
+def minimal_environment(folder: Path) -> dict[str, str]:
+    """Return an environment without PATH, Python or a library path."""
     return {"PATH": "", "HOME": str(folder), "TMPDIR": str(folder), "QT_QPA_PLATFORM": "offscreen"}
 
 
-def start(bundle: Path, folder: Path, *words: str) -> subprocess.Popen[str]:
-    """The program in a `bare` environment."""
+def start(bundle: Path, folder: Path, *arguments: str) -> subprocess.Popen[str]:
+    """Start the frozen program in a minimal environment."""
     return subprocess.Popen(
-        [bundle / "lms-desktop", *words],
-        env=bare(folder),
+        [bundle / "lms-desktop", *arguments],
+        env=minimal_environment(folder),
         cwd=folder,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
@@ -88,133 +88,135 @@ def start(bundle: Path, folder: Path, *words: str) -> subprocess.Popen[str]:
     )
 
 
-def run(bundle: Path, folder: Path, *words: str) -> tuple[int, str]:
-    """Its exit status, and all that it printed."""
-    with start(bundle, folder, *words) as program:
-        said, _ = program.communicate(timeout=180)
-    return program.returncode, said
+def run(bundle: Path, folder: Path, *arguments: str) -> tuple[int, str]:
+    """Run the frozen program and return its exit status and output."""
+    with start(bundle, folder, *arguments) as program:
+        output, _ = program.communicate(timeout=180)
+    return program.returncode, output
 
 
-def test_it_says_its_version(bundle: Path, tmp_path: Path) -> None:
+def test_version_option(bundle: Path, tmp_path: Path) -> None:
     assert run(bundle, tmp_path, "--version") == (0, f"LMS Desktop {__version__}\n")
 
 
-def test_the_doctor_tells_of_a_machine_without_a_node(bundle: Path, tmp_path: Path) -> None:
-    status, said = run(bundle, tmp_path, "doctor", "--data", str(tmp_path / "machine"))
+def test_doctor_runs_without_a_node(bundle: Path, tmp_path: Path) -> None:
+    status, output = run(bundle, tmp_path, "doctor", "--data", str(tmp_path / "machine"))
     assert status in (0, 1)
-    assert said
-    assert "Traceback" not in said
+    assert output
+    assert "Traceback" not in output
 
 
-def test_the_story_holds_with_no_python_at_hand(bundle: Path, tmp_path: Path) -> None:
-    """Nodes, keys, PDF checks, verification, the tutor with its model: each a child of the program."""
+def test_scenario_passes_without_python_installed(bundle: Path, tmp_path: Path) -> None:
+    """Covers every subprocess: nodes, key derivation, PDF checks, verification and the tutor."""
     program = str(bundle / "lms-desktop")
-    played = subprocess.run(
-        [sys.executable, "-m", "tests.e2e.story", "--program", program, "--steps", "1,2,3,4,8"],
-        env=bare(tmp_path),
+    result = subprocess.run(
+        [sys.executable, "-m", "tests.e2e.scenario", "--program", program, "--steps", "1,2,3,4,8"],
+        env=minimal_environment(tmp_path),
         cwd=ROOT,
         capture_output=True,
         text=True,
         timeout=500,
     )
-    assert played.returncode == 0, played.stdout + played.stderr
-    assert "the tutor quotes pages" in played.stdout
+    assert result.returncode == 0, result.stdout + result.stderr
+    assert "the tutor quotes pages" in result.stdout
 
 
 @pytest.mark.llm
-def test_with_its_add_on_it_writes_answers(bundle: Path, tmp_path: Path) -> None:
-    """A model of the hub's is added, made smaller for processors, and asked."""
-    place = tmp_path / "opt" / "lms-desktop"
+def test_tutor_add_on_generates_answers(bundle: Path, tmp_path: Path) -> None:
+    """Import, quantize and query a model in Hugging Face format."""
+    install_dir = tmp_path / "opt" / "lms-desktop"
     subprocess.run(["dpkg-deb", "-x", build("tutor"), tmp_path], check=True)
-    shutil.copytree(bundle, place, symlinks=True, dirs_exist_ok=True, copy_function=os.link)
-    program = partial(run, place, tmp_path)
-    reefs.add_model(program, tmp_path, str(tmp_path))
-    model, told = reefs.ask(program, tmp_path, str(tmp_path))
+    shutil.copytree(bundle, install_dir, symlinks=True, dirs_exist_ok=True, copy_function=os.link)
+    program = partial(run, install_dir, tmp_path)
+    tutor_sample.add_model(program, tmp_path, str(tmp_path))
+    model, result = tutor_sample.ask(program, tmp_path, str(tmp_path))
     assert model == "reciter"
-    assert told["answer"].startswith("Reefs grow in warm and clear water. [1]")
+    assert result["answer"].startswith("Reefs grow in warm and clear water. [1]")
 
 
-def test_the_demo_opens_and_needs_no_library_that_the_bundle_carries(bundle: Path, tmp_path: Path) -> None:
+def test_windowed_demo_loads_the_bundled_libraries(bundle: Path, tmp_path: Path) -> None:
     with start(bundle, tmp_path, "demo", "--windowed") as demo:
         try:
-            nodes = children(demo, 3)
-            foreign = {library for process in (demo.pid, *nodes) for library in from_outside(bundle, process)}
+            nodes = wait_for_nodes(demo, 3)
+            foreign = {
+                library for process in (demo.pid, *nodes) for library in shadowed_libraries(bundle, process)
+            }
             demo.terminate()
-            said, _ = demo.communicate(timeout=100)
+            output, _ = demo.communicate(timeout=100)
         finally:
             demo.kill()
-    assert demo.returncode == 0, said
-    assert "Traceback" not in said
-    assert not foreign, "libraries that the bundle carries were taken from this computer"
+    assert demo.returncode == 0, output
+    assert "Traceback" not in output
+    assert not foreign, "system libraries were loaded instead of bundled ones"
 
 
-def children(demo: subprocess.Popen[str], count: int) -> list[int]:
-    """The processes of the demo's machines, once each of them listens."""
+def wait_for_nodes(demo: subprocess.Popen[str], count: int) -> list[int]:
+    """Return the PIDs of the demo's nodes once all are listening."""
     deadline = time.monotonic() + 180
     while time.monotonic() < deadline and demo.poll() is None:
-        found = psutil.Process(demo.pid).children()
+        processes = psutil.Process(demo.pid).children()
         with contextlib.suppress(psutil.Error):
-            listening = [each.pid for each in found if each.net_connections("tcp")]
+            listening = [child.pid for child in processes if child.net_connections("tcp")]
             if len(listening) >= count:
                 return listening
         time.sleep(0.1)
     raise AssertionError("the demo's machines did not start")
 
 
-def from_outside(bundle: Path, process: int) -> set[str]:
-    """Libraries that a process has loaded from elsewhere though the bundle carries them."""
-    carried = {path.name for path in bundle.rglob("*.so*")}
+def shadowed_libraries(bundle: Path, process: int) -> set[str]:
+    """Return the libraries that a process loaded from the system although they are bundled."""
+    bundled = {path.name for path in bundle.rglob("*.so*")}
     maps = Path(f"/proc/{process}/maps").read_text("utf-8").splitlines()
     loaded = {Path(line.split(maxsplit=5)[5]) for line in maps if ".so" in line}
-    return {str(path) for path in loaded if path.name in carried and not path.is_relative_to(bundle)}
+    return {str(path) for path in loaded if path.name in bundled and not path.is_relative_to(bundle)}
 
 
-def test_its_child_makes_a_pdf(bundle: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Qt, pictures, fonts and PDF libraries in the child, within the child's bounds of memory."""
+def test_frozen_subprocess_converts_files_to_pdf(
+    bundle: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Qt and the image, font and PDF libraries must fit in the subprocess's memory limit."""
     monkeypatch.setattr(sys, "frozen", True, raising=False)
     monkeypatch.setattr(sys, "executable", str(bundle / "lms-desktop"))
     program = tmp_path / "program.py"
     program.write_text("print('héllo')\n", "utf-8")
-    picture = ROOT / "resources" / "screenshots" / "light" / "grading.png"
+    image = ROOT / "docs" / "images" / "light" / "grading.png"
     pdf = ROOT / "resources" / "courses" / "cards.pdf"
-    made = asyncio.run(make_pdf([program, picture, pdf], name="work", folder=tmp_path / "made"))
-    assert made.pages == 2 + len(PdfReader(pdf).pages)
-    assert "héllo" in PdfReader(made.path).pages[0].extract_text()
+    converted = asyncio.run(convert_to_pdf([program, image, pdf], name="work", folder=tmp_path / "made"))
+    assert converted.pages == 2 + len(PdfReader(pdf).pages)
+    assert "héllo" in PdfReader(converted.path).pages[0].extract_text()
 
 
 @pytest.mark.parametrize("before", [None, "/opt/other/lib"])
-def test_a_program_that_it_starts_sees_the_library_path_of_before(before: str | None) -> None:
+def test_runtime_hook_restores_the_library_path(before: str | None) -> None:
     environment = {
         name: value for name, value in os.environ.items() if not name.startswith("LD_LIBRARY_PATH")
     }
-    environment["LD_LIBRARY_PATH"] = "/bundle"  # as the bundle's loader sets them
+    environment["LD_LIBRARY_PATH"] = "/bundle"  # as set by the PyInstaller bootloader
     if before is not None:
         environment["LD_LIBRARY_PATH_ORIG"] = before
     hook = ROOT / "packaging" / "frozen" / "environment.py"
     show = "import os; print(os.environ.get('LD_LIBRARY_PATH'), 'LD_LIBRARY_PATH_ORIG' in os.environ)"
     command = [sys.executable, "-c", f"import runpy; runpy.run_path({str(hook)!r}); {show}"]
-    done = subprocess.run(command, env=environment, check=True, capture_output=True, text=True)
-    assert done.stdout == f"{before} False\n"
+    result = subprocess.run(command, env=environment, check=True, capture_output=True, text=True)
+    assert result.stdout == f"{before} False\n"
 
 
 def newest_glibc(bundle: Path) -> tuple[int, ...]:
-    """The newest version of glibc that any binary of the bundle names, as binutils reads it."""
+    """Return the highest glibc symbol version that objdump finds in the bundle."""
     binaries = [bundle / "lms-desktop", *(path for path in bundle.rglob("*.so*") if not path.is_symlink())]
     symbols = subprocess.run(["objdump", "-T", *binaries], capture_output=True, text=True).stdout
-    found = set(re.findall(r"GLIBC_([0-9.]+)", symbols))
-    return max(tuple(map(int, version.split("."))) for version in found)
+    versions = set(re.findall(r"GLIBC_([0-9.]+)", symbols))
+    return max(tuple(map(int, version.split("."))) for version in versions)
 
 
-def test_it_needs_no_newer_glibc_than_the_wheels(bundle: Path) -> None:
-    here = tuple(map(int, os.confstr("CS_GNU_LIBC_VERSION").split()[1].split(".")))  # type: ignore[union-attr]
-    if here > (2, 36):
-        pytest.skip(
-            f"this computer's own libraries are for glibc {here}: release builds are made on Debian 12"
-        )
+def test_bundle_needs_no_newer_glibc_than_the_wheels(bundle: Path) -> None:
+    host_glibc = tuple(map(int, os.confstr("CS_GNU_LIBC_VERSION").split()[1].split(".")))  # type: ignore[union-attr]
+    if host_glibc > (2, 36):
+        pytest.skip(f"the host has glibc {host_glibc}; release builds are made on Debian 12")
     assert newest_glibc(bundle) == WHEELS_GLIBC
 
 
-def test_it_carries_what_qt_needs_on_a_bare_x11_and_nothing_of_qml(bundle: Path) -> None:
+def test_bundle_includes_x11_libraries_and_excludes_qml(bundle: Path) -> None:
     files = {path.name for path in bundle.rglob("*")}
     for library in (
         "icccm.so.4",
@@ -226,6 +228,7 @@ def test_it_carries_what_qt_needs_on_a_bare_x11_and_nothing_of_qml(bundle: Path)
     ):
         assert f"libxcb-{library}" in files
     assert {"libqxcb.so", "libqoffscreen.so", "model.safetensors", "words.txt", "qtbase_fr.qm"} <= files
+    assert {"global.dat", "root.dat", "en.dat", "fr.dat"} <= files, "Babel needs these to format dates"
     for unwanted in (
         "*Qml*",
         "*Quick*",
@@ -234,15 +237,16 @@ def test_it_carries_what_qt_needs_on_a_bare_x11_and_nothing_of_qml(bundle: Path)
         "*qvnc*",
         "torch*",
         "qtbase_de.qm",
+        "de.dat",
         "*.po",
     ):
         assert not list(bundle.rglob(unwanted)), unwanted
     assert not [path for path in bundle.rglob("*") if path.is_symlink() and not path.exists()]
     for library in ("libstdc++.so.6", "libGL.so.1", "libc.so.6", "libfontconfig.so.1"):
-        assert library not in files, "this belongs to the computer"
+        assert library not in files, "must be provided by the system"
 
 
-def test_every_part_comes_with_its_licence(bundle: Path) -> None:
+def test_every_component_has_a_licence(bundle: Path) -> None:
     listed = (bundle / "THIRD-PARTY.txt").read_text("utf-8")
     model = "paraphrase-multilingual-minilm-l12-v2"
     for name in ("pyside6-essentials", "numpy", "pyzmq", "pynacl", model, "python"):
@@ -251,7 +255,7 @@ def test_every_part_comes_with_its_licence(bundle: Path) -> None:
         assert any((bundle / "licences" / name).iterdir()), name
 
 
-def test_the_package_says_what_it_needs_of_the_system(bundle: Path, packages: Path) -> None:
+def test_package_declares_its_dependencies(bundle: Path, packages: Path) -> None:
     def field(name: str) -> str:
         return subprocess.run(
             ["dpkg-deb", "--field", packages / "1.deb", name], check=True, capture_output=True, text=True
@@ -271,24 +275,24 @@ def test_the_package_says_what_it_needs_of_the_system(bundle: Path, packages: Pa
     } <= set(needed)
 
 
-def test_the_same_files_give_the_same_package(packages: Path) -> None:
-    """The two differ in the revision alone, which is no part of the files."""
-    first, second = (files_of(packages / f"{revision}.deb") for revision in (1, 2))
+def test_package_payload_is_reproducible(packages: Path) -> None:
+    """The two packages differ only in their revision, which is not part of the payload."""
+    first, second = (payload_hash(packages / f"{revision}.deb") for revision in (1, 2))
     assert first == second
 
 
-def files_of(package: Path) -> str:
-    """The hash of all that a package installs: bytes, modes, owners and dates."""
+def payload_hash(package: Path) -> str:
+    """Hash the contents, modes, owners and dates of a package's files."""
     with subprocess.Popen(["dpkg-deb", "--fsys-tarfile", package], stdout=subprocess.PIPE) as unpacking:
         assert unpacking.stdout is not None
         digest = hashlib.sha256()
-        while piece := unpacking.stdout.read(1 << 20):
-            digest.update(piece)
+        while block := unpacking.stdout.read(1 << 20):
+            digest.update(block)
     assert unpacking.returncode == 0
     return digest.hexdigest()
 
 
-def test_polkit_that_reads_no_rules_is_told_the_same() -> None:
+def test_legacy_polkit_file_matches_the_rules() -> None:
     files = ROOT / "packaging" / "debian"
     rules = (files / "polkit.rules").read_text("utf-8")
     older = ConfigParser()
@@ -299,25 +303,25 @@ def test_polkit_that_reads_no_rules_is_told_the_same() -> None:
     assert permission["ResultAny"] == "yes", "the node runs outside of any session"
 
 
-def test_the_example_of_a_provisioning_file_is_one() -> None:
+def test_example_provisioning_file_is_valid() -> None:
     example = (ROOT / "packaging" / "debian" / "provision.json").read_bytes()
     assert Provisioning.from_json(example).to_json() == example
 
 
 @pytest.fixture
-def root(packages: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Root]:
-    if reason := missing():
+def root(packages: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[OverlayRoot]:
+    if reason := skip_reason():
         pytest.skip(reason)
-    with throwaway_root(tmp_path_factory.mktemp("root"), packages) as root:
+    with overlay_root(tmp_path_factory.mktemp("root"), packages) as root:
         yield root
 
 
-def test_it_is_installed_upgraded_removed_and_purged(root: Root) -> None:
+def test_install_upgrade_remove_and_purge(root: OverlayRoot) -> None:
     assert root.changes() == set()
 
     install(root, "1.deb")
     installed = root.changes()
-    assert {"usr/bin/lms-desktop", "opt/lms-desktop/lms-desktop", FOR_OLDER_POLKIT} <= installed
+    assert {"usr/bin/lms-desktop", "opt/lms-desktop/lms-desktop", LEGACY_POLKIT_FILE} <= installed
     assert "etc/systemd/system/multi-user.target.wants/lms-desktop.service" in installed
     assert root.run("stat", "-c", "%U:%G %a", f"/{DATA}") == "lms-desktop:lms-desktop 755\n"
     assert root.run("dpkg", "--verify", "lms-desktop") == ""
@@ -328,13 +332,13 @@ def test_it_is_installed_upgraded_removed_and_purged(root: Root) -> None:
     install(root, "2.deb")
     assert root.run("dpkg-query", "-W", "-f", "${Version}", "lms-desktop") == f"{__version__}-2"
     assert "lab2-pc07" in root.run("cat", "/etc/default/lms-desktop")
-    assert serve(root) == key, "an upgrade made another machine of it"
+    assert serve(root) == key, "the upgrade changed the machine's keys"
 
     root.run("dpkg", "--remove", "lms-desktop")
     left = {path for path in root.changes() if not path.startswith(DATA)}
     assert left <= SETTINGS | ACCOUNTS
     assert f"{DATA}/machine.key" in root.changes()
-    assert "lms-desktop" in root.run("cat", "/etc/passwd"), "the data belong to nobody"
+    assert "lms-desktop" in root.run("cat", "/etc/passwd"), "the user that owns the data was removed"
 
     root.run("dpkg", "--purge", "lms-desktop")
     assert root.changes() <= ACCOUNTS
@@ -342,16 +346,16 @@ def test_it_is_installed_upgraded_removed_and_purged(root: Root) -> None:
         assert root.run("cat", f"/{file}") == (Path("/") / file).read_text("utf-8"), file
 
 
-def install(root: Root, package: str) -> None:
-    """What apt would bring first is no part of this: Depends are tested by their list."""
+def install(root: OverlayRoot, package: str) -> None:
+    """Install without dependencies, which are tested separately."""
     root.run("dpkg", "--force-depends", "--force-unsafe-io", "--install", f"{PACKAGES}/{package}")
 
 
-def serve(root: Root) -> str:
-    """Run the node for a moment, as the service would; returns the hash of this machine's secret keys."""
-    stays = "until [ -e /var/lib/lms-desktop/link.json ]; do sleep 0.05; done"
+def serve(root: OverlayRoot) -> str:
+    """Run the node briefly as the service user and return a hash of its secret keys."""
+    wait_for_node = "until [ -e /var/lib/lms-desktop/link.json ]; do sleep 0.05; done"
     node = "/usr/bin/lms-desktop node --host 127.0.0.1 --port 0 --files-port 0"
-    script = f"rm -f /{DATA}/link.json; {node} & {stays}; kill $!; wait $!"
+    script = f"rm -f /{DATA}/link.json; {node} & {wait_for_node}; kill $!; wait $!"
     root.run("runuser", "-u", "lms-desktop", "--", "timeout", "60", "sh", "-c", script)
     fields = root.run("grep", "-E", '"(ed25519|curve)"', f"/{DATA}/machine.key")
     assert fields

@@ -1,4 +1,4 @@
-"""The wire form of Raft's messages: what goes in comes out, and anything else is refused."""
+"""Serialisation and validation of Raft messages."""
 
 from typing import Any
 
@@ -37,47 +37,50 @@ MESSAGES: list[Message] = [
     TimeoutNow(3),
     InstallSegments(3, 9, Position(16, 2, HEAD, -5), MATCHES),
 ]
-WRONG: list[Any] = [None, -1, 1 << 63, "text", b"short", 1.5, [1], [[1, 2], 3], {1: 2}]
+INVALID_VALUES: list[Any] = [None, -1, 1 << 63, "text", b"short", 1.5, [1], [[1, 2], 3], {1: 2}]
 NAMES = ["request", "vote", "append", "heartbeat", "reply", "timeout", "segments"]
 
 
 def fields_of(message: Message) -> list[Any]:
-    """The array that travels, verb first."""
+    """Return a message's wire array, starting with its tag."""
     array = msgpack.unpackb(encode(message), use_list=False)
     assert isinstance(array, tuple)
     return list(array)
 
 
-def refused(array: object) -> None:
+def assert_rejected(array: object) -> None:
     with pytest.raises(WireError):
         decode(Message, encode(array), limit=1 << 20)
 
 
 @pytest.mark.parametrize("message", MESSAGES, ids=NAMES)
-def test_a_message_survives_the_wire(message: Message) -> None:
+def test_message_round_trips(message: Message) -> None:
     assert decode(Message, encode(message)) == message
 
 
 @pytest.mark.parametrize("message", MESSAGES, ids=NAMES)
-def test_every_field_is_checked(message: Message) -> None:
-    verb, *fields = fields_of(message)
-    for place in range(len(fields)):
-        for wrong in WRONG:
-            refused([verb, *fields[:place], wrong, *fields[place + 1 :]])
-    refused([verb, *fields[:-1]])
-    refused([verb, *fields, 0])
+def test_every_field_is_validated(message: Message) -> None:
+    tag, *fields = fields_of(message)
+    for offset in range(len(fields)):
+        for invalid in INVALID_VALUES:
+            assert_rejected([tag, *fields[:offset], invalid, *fields[offset + 1 :]])
+    assert_rejected([tag, *fields[:-1]])
+    assert_rejected([tag, *fields, 0])
 
 
-def test_every_part_of_a_position_is_checked() -> None:
-    verb, term, round_, position, matches = fields_of(MESSAGES[-1])
-    for place in range(4):
-        for wrong in (w for w in WRONG if not (place == 3 and w == -1)):  # a stamp may be negative
-            refused([verb, term, round_, [*position[:place], wrong, *position[place + 1 :]], matches])
+def test_every_position_field_is_validated() -> None:
+    tag, term, round_, position, matches = fields_of(MESSAGES[-1])
+    for offset in range(4):
+        # timestamps may be negative
+        for invalid in (w for w in INVALID_VALUES if not (offset == 3 and w == -1)):
+            assert_rejected(
+                [tag, term, round_, [*position[:offset], invalid, *position[offset + 1 :]], matches]
+            )
 
 
-@pytest.mark.parametrize("verb", [0, 6, -1, "1", None])
-def test_unknown_verbs_are_refused(verb: Any) -> None:
-    refused([verb, 1])
+@pytest.mark.parametrize("tag", [0, 6, -1, "1", None])
+def test_unknown_tags_are_rejected(tag: Any) -> None:
+    assert_rejected([tag, 1])
 
 
 @pytest.mark.parametrize(
@@ -92,19 +95,19 @@ def test_unknown_verbs_are_refused(verb: Any) -> None:
         (1, 1, 1, 0, b""),
     ],
 )
-def test_malformed_entries_are_refused(entry: tuple[Any, ...]) -> None:
-    refused([3, 1, 0, 0, 0, HEAD, 0, [], [entry]])
+def test_malformed_entries_are_rejected(entry: tuple[Any, ...]) -> None:
+    assert_rejected([3, 1, 0, 0, 0, HEAD, 0, [], [entry]])
 
 
-def test_too_many_entries_or_voters_are_refused() -> None:
-    refused([3, 1, 0, 0, 0, HEAD, 0, [], [(1, 1, 1, 0, b"", HEAD)] * 1025])
-    refused([3, 1, 0, 0, 0, HEAD, 0, [[1, [1, 1]]] * 65, []])
+def test_too_many_entries_or_voters_are_rejected() -> None:
+    assert_rejected([3, 1, 0, 0, 0, HEAD, 0, [], [(1, 1, 1, 0, b"", HEAD)] * 1025])
+    assert_rejected([3, 1, 0, 0, 0, HEAD, 0, [[1, [1, 1]]] * 65, []])
 
 
 CONFIGURATION = Configuration.of([Server(3, b"c" * 16), Server(1, b"a" * 16)], [Server(2, b"b" * 16)])
 
 
-def test_the_configuration_is_frozen_byte_for_byte() -> None:
+def test_configuration_encoding_is_stable() -> None:
     payload = encode_configuration(CONFIGURATION, 300)
     assert payload.hex() == (
         "92cd012c92" + "92" + "9201c410" + "61" * 16 + "9203c410" + "63" * 16 + "91" + "9202c410" + "62" * 16
@@ -129,17 +132,17 @@ def test_the_configuration_is_frozen_byte_for_byte() -> None:
         7,
     ],
 )
-def test_other_configurations_are_refused(value: Any) -> None:
+def test_invalid_configurations_are_rejected(value: Any) -> None:
     with pytest.raises(WireError):
         decode_configuration(encode(value))
 
 
-def test_no_machine_is_named_twice_in_a_configuration() -> None:
+def test_configuration_rejects_duplicate_machine() -> None:
     with pytest.raises(ConfigurationError, match="twice"):
         Configuration((Server(1, b"a" * 16),), (Server(1, b"b" * 16),))
 
 
 @pytest.mark.parametrize("payload", [b"", b"\xc1", encode_configuration(CONFIGURATION, 1) + b"\0"])
-def test_bytes_that_are_no_configuration_are_refused(payload: bytes) -> None:
+def test_malformed_configuration_bytes_are_rejected(payload: bytes) -> None:
     with pytest.raises(WireError):
         decode_configuration(payload)

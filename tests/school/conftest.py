@@ -1,21 +1,21 @@
-"""The school that most tests begin with: made once, and copied."""
+"""School fixtures, built once and copied for each test."""
 
 import functools
 
 import pytest
 
-from tests.school.world import Class, World, founded
+from tests.school.world import Classroom, World, initial_world
 
-_taught = functools.cache(Class)
+_cached_classroom = functools.cache(Classroom)
 
 
 @pytest.fixture
 def world() -> World:
     """A school with its administrator and first machine."""
-    return founded().copy()
+    return initial_world().copy()
 
 
 @pytest.fixture
-def class_() -> Class:
-    """A school with a course, its teacher and two students."""
-    return _taught().copy()
+def classroom() -> Classroom:
+    """A school with one course, its instructor and two enrolled students."""
+    return _cached_classroom().copy()

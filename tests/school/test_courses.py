@@ -1,4 +1,4 @@
-"""Courses: keys for their staff, students, and materials with revisions."""
+"""Courses: staff keys, enrolment, and materials with their revisions."""
 
 from msgspec.structs import replace
 
@@ -10,7 +10,7 @@ from lms_desktop.school.courses import (
     CourseCreate,
     CourseEdit,
     CourseEnrol,
-    CourseStaff,
+    CourseSetStaff,
     CourseUnenrol,
 )
 from lms_desktop.school.grades import GradeDraft
@@ -23,234 +23,278 @@ from lms_desktop.school.materials import (
 )
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people import PersonInvite, PersonSetActive
+from lms_desktop.school.revisions import list_revisions
 from lms_desktop.school.schema import Command
-from lms_desktop.school.versions import revisions
-from tests.school.world import ADMIN, MACHINE_A, START, ZONE, Class, files, generation, history, sealed, seed
+from tests.school.world import (
+    ADMIN,
+    MACHINE_A,
+    START,
+    ZONE,
+    Classroom,
+    fake_encrypted_item,
+    make_file_set,
+    make_generation,
+    revision_history,
+    seed,
+)
 
 
-def test_a_course_belongs_to_who_holds_its_keys(class_: Class) -> None:
-    db = class_.world.db
-    (row,) = courses.course(db, class_.course, class_.teacher)
+def test_course_is_listed_for_members_and_administrators(classroom: Classroom) -> None:
+    db = classroom.world.db
+    (row,) = courses.get_course(db, classroom.course, classroom.instructor)
     assert (row.content.title, row.content.code, row.content.description) == (
         "History",
         "H1",
         "About the past.",
     )
     assert (row.is_staff, row.is_student, row.students, row.assignments) == (True, False, 2, 1)
-    assert [member.name for member in courses.members(db, class_.course)] == [
+    assert [member.name for member in courses.list_members(db, classroom.course)] == [
         "Tess Teacher",
         "Ann Lee",
         "Bo Chan",
     ]
-    assert [course.course for course in courses.courses(db, class_.ann)] == [class_.course]
-    assert [course.course for course in courses.courses(db, ADMIN)] == [class_.course]
-    assert courses.courses(db, class_.outsider) == []
-    assert courses.courses(db, class_.other_teacher) == []
+    assert [course.course for course in courses.list_courses(db, classroom.ann)] == [classroom.course]
+    assert [course.course for course in courses.list_courses(db, ADMIN)] == [classroom.course]
+    assert courses.list_courses(db, classroom.outsider) == []
+    assert courses.list_courses(db, classroom.other_instructor) == []
 
 
-def test_the_first_generation_is_one_without_a_predecessor(class_: Class) -> None:
+def test_first_key_generation_is_one_without_predecessor(classroom: Classroom) -> None:
     for wrong in (
-        generation(class_.teacher, number=2),
-        replace(generation(class_.teacher), predecessor=b"x"),
+        make_generation(classroom.instructor, number=2),
+        replace(make_generation(classroom.instructor), predecessor=b"x"),
     ):
-        refusal = class_.world.refusal(class_.teacher, CourseCreate(Course("Art", "", ""), wrong))
-        assert refusal is Outcome.WRONG_GENERATION
+        outcome = classroom.world.reject(classroom.instructor, CourseCreate(Course("Art", "", ""), wrong))
+        assert outcome is Outcome.WRONG_GENERATION
 
 
-def test_an_instructor_creates_courses_for_themselves_and_an_administrator_for_others(class_: Class) -> None:
-    world = class_.world
-    for_another = CourseCreate(Course("Art", "", ""), generation(class_.other_teacher))
-    assert world.refusal(class_.teacher, for_another) is Outcome.STAFF_MISMATCH
-    course = world.do(ADMIN, for_another)
-    assert [row.staff for row in courses.members(world.db, course)] == [True]
+def test_only_administrator_can_create_course_for_others(classroom: Classroom) -> None:
+    world = classroom.world
+    for_another = CourseCreate(Course("Art", "", ""), make_generation(classroom.other_instructor))
+    assert world.reject(classroom.instructor, for_another) is Outcome.STAFF_MISMATCH
+    course = world.accept(ADMIN, for_another)
+    assert [row.staff for row in courses.list_members(world.db, course)] == [True]
 
 
-def test_students_create_no_courses(class_: Class) -> None:
-    mine = CourseCreate(Course("Art", "", ""), generation(class_.ann))
-    assert class_.world.refusal(class_.ann, mine) is Outcome.NOT_STAFF
+def test_student_cannot_create_course(classroom: Classroom) -> None:
+    command = CourseCreate(Course("Art", "", ""), make_generation(classroom.ann))
+    assert classroom.world.reject(classroom.ann, command) is Outcome.NOT_STAFF
 
 
-def test_the_staff_are_people_with_keys_who_may_teach(class_: Class) -> None:
-    world, me = class_.world, class_.teacher
+def test_staff_must_be_active_non_students_with_current_keys(classroom: Classroom) -> None:
+    world, instructor = classroom.world, classroom.instructor
     assert (
-        world.refusal(me, CourseCreate(Course("A", "", ""), generation(me, class_.ann))) is Outcome.WRONG_ROLE
+        world.reject(
+            instructor, CourseCreate(Course("A", "", ""), make_generation(instructor, classroom.ann))
+        )
+        is Outcome.WRONG_ROLE
     )
-    assert world.refusal(me, CourseCreate(Course("A", "", ""), generation(me, 99))) is Outcome.UNKNOWN_PERSON
     assert (
-        world.refusal(me, CourseCreate(Course("A", "", ""), generation(me, MACHINE_A)))
+        world.reject(instructor, CourseCreate(Course("A", "", ""), make_generation(instructor, 99)))
         is Outcome.UNKNOWN_PERSON
     )
-    assert world.refusal(me, CourseCreate(Course("A", "", ""), generation(me, me))) is Outcome.DUPLICATE
-    assert world.refusal(me, CourseCreate(Course("A", "", ""), generation(me, key=2))) is Outcome.WRONG_KEY
-    world.do(ADMIN, PersonSetActive(class_.other_teacher, False))
-    off = CourseCreate(Course("A", "", ""), generation(me, class_.other_teacher))
-    assert world.refusal(me, off) is Outcome.PERSON_INACTIVE
+    assert (
+        world.reject(instructor, CourseCreate(Course("A", "", ""), make_generation(instructor, MACHINE_A)))
+        is Outcome.UNKNOWN_PERSON
+    )
+    assert (
+        world.reject(instructor, CourseCreate(Course("A", "", ""), make_generation(instructor, instructor)))
+        is Outcome.DUPLICATE
+    )
+    assert (
+        world.reject(instructor, CourseCreate(Course("A", "", ""), make_generation(instructor, key=2)))
+        is Outcome.WRONG_KEY
+    )
+    world.accept(ADMIN, PersonSetActive(classroom.other_instructor, False))
+    with_inactive = CourseCreate(Course("A", "", ""), make_generation(instructor, classroom.other_instructor))
+    assert world.reject(instructor, with_inactive) is Outcome.PERSON_INACTIVE
 
 
-def test_staff_change_with_a_new_generation_in_one_command(class_: Class) -> None:
-    world, both = class_.world, (class_.teacher, class_.other_teacher)
-    world.do(class_.teacher, CourseStaff(class_.course, generation(*both, number=2)))
-    assert [row.generation for row in courses.generations(world.db, class_.course)] == [2, 1]
-    slots = courses.staff_slots(world.db, class_.course, class_.other_teacher)
-    assert [(slot.generation, slot.box) for slot in slots] == [(2, b"slot")]
-    only_other = generation(class_.other_teacher, number=3)
-    world.do(class_.other_teacher, CourseStaff(class_.course, only_other))
-    again = CourseStaff(class_.course, generation(class_.teacher, number=4))
-    assert world.refusal(class_.teacher, again) is Outcome.NOT_STAFF
+def test_staff_change_rotates_key_atomically(classroom: Classroom) -> None:
+    world, both = classroom.world, (classroom.instructor, classroom.other_instructor)
+    world.accept(classroom.instructor, CourseSetStaff(classroom.course, make_generation(*both, number=2)))
+    assert [row.generation for row in courses.list_key_generations(world.db, classroom.course)] == [2, 1]
+    wrapped_keys = courses.list_staff_wrapped_keys(world.db, classroom.course, classroom.other_instructor)
+    assert [(wrapped_key.generation, wrapped_key.ciphertext) for wrapped_key in wrapped_keys] == [
+        (2, b"slot")
+    ]
+    only_other = make_generation(classroom.other_instructor, number=3)
+    world.accept(classroom.other_instructor, CourseSetStaff(classroom.course, only_other))
+    again = CourseSetStaff(classroom.course, make_generation(classroom.instructor, number=4))
+    assert world.reject(classroom.instructor, again) is Outcome.NOT_STAFF
 
 
-def test_a_generation_that_does_not_follow_is_refused(class_: Class) -> None:
-    world, me = class_.world, class_.teacher
+def test_non_consecutive_key_generation_is_rejected(classroom: Classroom) -> None:
+    world, instructor = classroom.world, classroom.instructor
     for wrong in (
-        generation(me, number=1),
-        generation(me, number=3),
-        replace(generation(me, number=2), predecessor=None),
+        make_generation(instructor, number=1),
+        make_generation(instructor, number=3),
+        replace(make_generation(instructor, number=2), predecessor=None),
     ):
-        assert world.refusal(me, CourseStaff(class_.course, wrong)) is Outcome.WRONG_GENERATION
+        assert world.reject(instructor, CourseSetStaff(classroom.course, wrong)) is Outcome.WRONG_GENERATION
 
 
-def test_an_administrator_appoints_a_substitute(class_: Class) -> None:
-    substitute = CourseStaff(class_.course, generation(class_.other_teacher, number=2))
-    class_.world.do(ADMIN, substitute)
-    (row,) = courses.course(class_.world.db, class_.course, class_.other_teacher)
+def test_administrator_can_appoint_substitute(classroom: Classroom) -> None:
+    substitute = CourseSetStaff(classroom.course, make_generation(classroom.other_instructor, number=2))
+    classroom.world.accept(ADMIN, substitute)
+    (row,) = courses.get_course(classroom.world.db, classroom.course, classroom.other_instructor)
     assert row.is_staff
 
 
-def test_a_staff_member_with_new_keys_gets_a_slot_by_a_new_generation(class_: Class) -> None:
-    world = class_.world
-    (invitation, _) = world.say(ADMIN, PersonInvite(class_.teacher, seed("slip"))).verdict.effects
+def test_key_rotation_must_use_current_staff_keys(classroom: Classroom) -> None:
+    world = classroom.world
+    (invitation, _) = world.apply(
+        ADMIN, PersonInvite(classroom.instructor, seed("invitation"))
+    ).result.effects
     assert isinstance(invitation, int)
-    world.do(invitation, world.acceptance(class_.teacher, "tess again"))
-    stale = CourseStaff(class_.course, generation(class_.teacher, number=2, key=1))
-    assert world.refusal(ADMIN, stale) is Outcome.WRONG_KEY
-    world.do(ADMIN, CourseStaff(class_.course, generation(class_.teacher, number=2, key=2)))
+    world.accept(invitation, world.make_acceptance(classroom.instructor, "tess again"))
+    stale = CourseSetStaff(classroom.course, make_generation(classroom.instructor, number=2, key=1))
+    assert world.reject(ADMIN, stale) is Outcome.WRONG_KEY
+    world.accept(
+        ADMIN, CourseSetStaff(classroom.course, make_generation(classroom.instructor, number=2, key=2))
+    )
 
 
-def test_an_edit_of_what_was_seen_replaces_it_and_a_stale_one_is_kept_beside(class_: Class) -> None:
-    world = class_.world
-    first = world.do(class_.teacher, CourseEdit(class_.course, class_.course, Course("History I", "H1", "")))
-    stale = world.do(class_.teacher, CourseEdit(class_.course, class_.course, Course("Geschichte", "H1", "")))
-    (row,) = courses.course(world.db, class_.course, class_.teacher)
+def test_stale_edit_is_stored_as_conflicting(classroom: Classroom) -> None:
+    world = classroom.world
+    first = world.accept(
+        classroom.instructor, CourseEdit(classroom.course, classroom.course, Course("History I", "H1", ""))
+    )
+    stale = world.accept(
+        classroom.instructor, CourseEdit(classroom.course, classroom.course, Course("Geschichte", "H1", ""))
+    )
+    (row,) = courses.get_course(world.db, classroom.course, classroom.instructor)
     assert (row.content.title, row.revision) == ("History I", first)
     assert [
-        (content.title, conflicting) for content, conflicting in history(world, Course, class_.course)
+        (content.title, conflicting)
+        for content, conflicting in revision_history(world, Course, classroom.course)
     ] == [
         ("History", False),
         ("History I", False),
         ("Geschichte", True),
     ]
-    world.do(class_.teacher, CourseEdit(class_.course, first, Course("Geschichte", "H1", "")))
-    assert courses.course(world.db, class_.course, class_.teacher)[0].content.title == "Geschichte"
-    assert stale in [row.revision for row in revisions(world.db, class_.course)]
+    world.accept(classroom.instructor, CourseEdit(classroom.course, first, Course("Geschichte", "H1", "")))
+    assert (
+        courses.get_course(world.db, classroom.course, classroom.instructor)[0].content.title == "Geschichte"
+    )
+    assert stale in [row.revision for row in list_revisions(world.db, classroom.course)]
 
 
-def test_an_edit_of_what_never_was_is_refused(class_: Class) -> None:
-    edit = CourseEdit(class_.course, class_.assignment, Course("History I", "", ""))
-    assert class_.world.refusal(class_.teacher, edit) is Outcome.UNKNOWN_REVISION
+def test_edit_of_unknown_revision_is_rejected(classroom: Classroom) -> None:
+    edit = CourseEdit(classroom.course, classroom.assignment, Course("History I", "", ""))
+    assert classroom.world.reject(classroom.instructor, edit) is Outcome.UNKNOWN_REVISION
 
 
-def test_enrolling_twice_changes_nothing_and_leaving_keeps_the_rest(class_: Class) -> None:
-    world = class_.world
-    again = world.say(class_.teacher, CourseEnrol(class_.course, (class_.ann, class_.outsider)))
-    assert again.verdict.effects == (class_.course, (class_.outsider,))
-    twice = CourseUnenrol(class_.course, (class_.ann, class_.ann))
-    assert world.refusal(class_.teacher, twice) is Outcome.DUPLICATE
-    gone = world.say(class_.teacher, CourseUnenrol(class_.course, (class_.ann, ADMIN)))
-    assert gone.verdict.effects == (class_.course, (class_.ann,))
-    members = [row.person for row in courses.members(world.db, class_.course) if not row.staff]
-    assert members == [class_.bo, class_.outsider]
-    world.do(class_.teacher, CourseEnrol(class_.course, (class_.ann,)))
-    assert class_.ann in [row.person for row in courses.members(world.db, class_.course)]
+def test_enrol_and_unenrol_are_idempotent(classroom: Classroom) -> None:
+    world = classroom.world
+    again = world.apply(
+        classroom.instructor, CourseEnrol(classroom.course, (classroom.ann, classroom.outsider))
+    )
+    assert again.result.effects == (classroom.course, (classroom.outsider,))
+    twice = CourseUnenrol(classroom.course, (classroom.ann, classroom.ann))
+    assert world.reject(classroom.instructor, twice) is Outcome.DUPLICATE
+    unenrolled = world.apply(classroom.instructor, CourseUnenrol(classroom.course, (classroom.ann, ADMIN)))
+    assert unenrolled.result.effects == (classroom.course, (classroom.ann,))
+    members = [row.person for row in courses.list_members(world.db, classroom.course) if not row.staff]
+    assert members == [classroom.bo, classroom.outsider]
+    world.accept(classroom.instructor, CourseEnrol(classroom.course, (classroom.ann,)))
+    assert classroom.ann in [row.person for row in courses.list_members(world.db, classroom.course)]
 
 
-def test_only_students_of_the_school_are_enrolled(class_: Class) -> None:
-    world = class_.world
+def test_only_active_students_can_be_enrolled(classroom: Classroom) -> None:
+    world = classroom.world
 
-    def refusal(*students: int) -> Outcome:
-        return world.refusal(class_.teacher, CourseEnrol(class_.course, students))
+    def reject_enrolment(*students: int) -> Outcome:
+        return world.reject(classroom.instructor, CourseEnrol(classroom.course, students))
 
-    assert refusal(class_.outsider, class_.other_teacher) is Outcome.WRONG_ROLE
-    assert refusal(class_.outsider, 99) is Outcome.UNKNOWN_PERSON
-    assert refusal(class_.outsider, class_.outsider) is Outcome.DUPLICATE
-    world.do(ADMIN, PersonSetActive(class_.outsider, False))
-    assert refusal(class_.outsider) is Outcome.PERSON_INACTIVE
+    assert reject_enrolment(classroom.outsider, classroom.other_instructor) is Outcome.WRONG_ROLE
+    assert reject_enrolment(classroom.outsider, 99) is Outcome.UNKNOWN_PERSON
+    assert reject_enrolment(classroom.outsider, classroom.outsider) is Outcome.DUPLICATE
+    world.accept(ADMIN, PersonSetActive(classroom.outsider, False))
+    assert reject_enrolment(classroom.outsider) is Outcome.PERSON_INACTIVE
 
 
-def test_an_archived_course_takes_nothing_until_it_is_restored(class_: Class) -> None:
-    world, me, course = class_.world, class_.teacher, class_.course
-    material = world.material(me, course)
-    world.do(me, CourseArchive(course, True))
+def test_archived_course_rejects_changes_until_restored(classroom: Classroom) -> None:
+    world, instructor, course = classroom.world, classroom.instructor, classroom.course
+    material = world.add_material(instructor, course)
+    world.accept(instructor, CourseArchive(course, True))
     for author, command in (
-        (me, CourseEdit(course, course, Course("X", "", ""))),
-        (me, CourseEnrol(course, (class_.outsider,))),
-        (me, CourseUnenrol(course, (class_.ann,))),
-        (me, MaterialPublish(course, Material("X", files()))),
-        (me, MaterialEdit(material, material, Material("X", files()))),
-        (me, MaterialArchive(material, True)),
-        (me, AssignmentPublish(course, Assignment("X", "", None, START, ZONE, 1_000))),
-        (me, AssignmentArchive(class_.assignment, True)),
-        (me, GradeDraft(class_.assignment, class_.ann, None, None, sealed())),
-        (class_.ann, world.submission(class_.assignment)),
+        (instructor, CourseEdit(course, course, Course("X", "", ""))),
+        (instructor, CourseEnrol(course, (classroom.outsider,))),
+        (instructor, CourseUnenrol(course, (classroom.ann,))),
+        (instructor, MaterialPublish(course, Material("X", make_file_set()))),
+        (instructor, MaterialEdit(material, material, Material("X", make_file_set()))),
+        (instructor, MaterialArchive(material, True)),
+        (instructor, AssignmentPublish(course, Assignment("X", "", None, START, ZONE, 1_000))),
+        (instructor, AssignmentArchive(classroom.assignment, True)),
+        (instructor, GradeDraft(classroom.assignment, classroom.ann, None, None, fake_encrypted_item())),
+        (classroom.ann, world.make_submission(classroom.assignment)),
     ):
-        assert world.refusal(author, command) is Outcome.COURSE_ARCHIVED
-    world.do(class_.ann, MaterialRead(material, material))
-    world.do(me, CourseArchive(course, False))
-    world.do(me, CourseEdit(course, course, Course("X", "", "")))
+        assert world.reject(author, command) is Outcome.COURSE_ARCHIVED
+    world.accept(classroom.ann, MaterialRead(material, material))
+    world.accept(instructor, CourseArchive(course, False))
+    world.accept(instructor, CourseEdit(course, course, Course("X", "", "")))
 
 
-def test_a_material_is_replaced_by_a_revision_and_both_stay(class_: Class) -> None:
-    world, me = class_.world, class_.teacher
-    material = world.material(me, class_.course)
-    world.do(class_.ann, MaterialRead(material, material))
-    new = world.do(me, MaterialEdit(material, material, Material("Notes 2", files("Notes v2.pdf"))))
-    world.do(me, MaterialEdit(material, material, Material("Notes other", files("Notes v3.pdf"))))
-    (row,) = materials.materials(world.db, class_.course, class_.ann)
+def test_material_edit_keeps_earlier_revisions(classroom: Classroom) -> None:
+    world, instructor = classroom.world, classroom.instructor
+    material = world.add_material(instructor, classroom.course)
+    world.accept(classroom.ann, MaterialRead(material, material))
+    new = world.accept(
+        instructor, MaterialEdit(material, material, Material("Notes 2", make_file_set("Notes v2.pdf")))
+    )
+    world.accept(
+        instructor, MaterialEdit(material, material, Material("Notes other", make_file_set("Notes v3.pdf")))
+    )
+    (row,) = materials.list_materials(world.db, classroom.course, classroom.ann)
     assert (row.content.title, row.content.files, row.revision, row.read) == (
         "Notes 2",
-        files("Notes v2.pdf"),
+        make_file_set("Notes v2.pdf"),
         new,
         material,
     )
-    assert [(content.files, beside) for content, beside in history(world, Material, material)] == [
-        (files("Notes.pdf"), False),
-        (files("Notes v2.pdf"), False),
-        (files("Notes v3.pdf"), True),
+    assert [
+        (content.files, conflicting) for content, conflicting in revision_history(world, Material, material)
+    ] == [
+        (make_file_set("Notes.pdf"), False),
+        (make_file_set("Notes v2.pdf"), False),
+        (make_file_set("Notes v3.pdf"), True),
     ]
 
 
-def test_an_archived_material_is_marked(class_: Class) -> None:
-    world, me = class_.world, class_.teacher
-    material = world.material(me, class_.course)
-    world.do(me, MaterialArchive(material, True))
-    (row,) = materials.material(world.db, material, class_.ann)
+def test_material_can_be_archived_and_restored(classroom: Classroom) -> None:
+    world, instructor = classroom.world, classroom.instructor
+    material = world.add_material(instructor, classroom.course)
+    world.accept(instructor, MaterialArchive(material, True))
+    (row,) = materials.get_material(world.db, material, classroom.ann)
     assert row.archived
-    assert courses.course(world.db, class_.course, me)[0].materials == 0
-    world.do(me, MaterialArchive(material, False))
-    assert not materials.material(world.db, material, class_.ann)[0].archived
+    assert courses.get_course(world.db, classroom.course, instructor)[0].materials == 0
+    world.accept(instructor, MaterialArchive(material, False))
+    assert not materials.get_material(world.db, material, classroom.ann)[0].archived
 
 
-def test_a_read_mark_is_the_students_own_and_of_a_revision_that_is(class_: Class) -> None:
-    world = class_.world
-    material = world.material(class_.teacher, class_.course)
-    other = world.material(class_.teacher, class_.course, "Map")
-    assert world.refusal(class_.outsider, MaterialRead(material, material)) is Outcome.NOT_ENROLLED
-    assert world.refusal(class_.ann, MaterialRead(material, other)) is Outcome.UNKNOWN_REVISION
-    assert world.refusal(class_.ann, MaterialRead(class_.course, material)) is Outcome.UNKNOWN_MATERIAL
-    world.do(class_.ann, MaterialRead(material, material))
-    world.do(class_.ann, MaterialRead(material, material))
-    assert materials.material(world.db, material, class_.ann)[0].readers == 1
+def test_read_mark_requires_enrolment_and_known_revision(classroom: Classroom) -> None:
+    world = classroom.world
+    material = world.add_material(classroom.instructor, classroom.course)
+    other = world.add_material(classroom.instructor, classroom.course, "Map")
+    assert world.reject(classroom.outsider, MaterialRead(material, material)) is Outcome.NOT_ENROLLED
+    assert world.reject(classroom.ann, MaterialRead(material, other)) is Outcome.UNKNOWN_REVISION
+    assert world.reject(classroom.ann, MaterialRead(classroom.course, material)) is Outcome.UNKNOWN_MATERIAL
+    world.accept(classroom.ann, MaterialRead(material, material))
+    world.accept(classroom.ann, MaterialRead(material, material))
+    assert materials.get_material(world.db, material, classroom.ann)[0].readers == 1
 
 
-def test_what_does_not_exist_is_refused(class_: Class) -> None:
-    world, me = class_.world, class_.teacher
+def test_unknown_course_or_material_is_rejected(classroom: Classroom) -> None:
+    world, instructor = classroom.world, classroom.instructor
     commands: dict[Command, Outcome] = {
         CourseEdit(5, 5, Course("X", "", "")): Outcome.UNKNOWN_COURSE,
         CourseArchive(5, True): Outcome.UNKNOWN_COURSE,
-        CourseEnrol(5, (class_.ann,)): Outcome.UNKNOWN_COURSE,
-        CourseUnenrol(5, (class_.ann,)): Outcome.UNKNOWN_COURSE,
-        CourseStaff(5, generation(me, number=2)): Outcome.UNKNOWN_COURSE,
-        MaterialPublish(5, Material("X", files())): Outcome.UNKNOWN_COURSE,
-        MaterialEdit(5, 5, Material("X", files())): Outcome.UNKNOWN_MATERIAL,
+        CourseEnrol(5, (classroom.ann,)): Outcome.UNKNOWN_COURSE,
+        CourseUnenrol(5, (classroom.ann,)): Outcome.UNKNOWN_COURSE,
+        CourseSetStaff(5, make_generation(instructor, number=2)): Outcome.UNKNOWN_COURSE,
+        MaterialPublish(5, Material("X", make_file_set())): Outcome.UNKNOWN_COURSE,
+        MaterialEdit(5, 5, Material("X", make_file_set())): Outcome.UNKNOWN_MATERIAL,
         MaterialArchive(5, True): Outcome.UNKNOWN_MATERIAL,
     }
-    assert {command: world.refusal(me, command) for command in commands} == commands
+    assert {command: world.reject(instructor, command) for command in commands} == commands

@@ -1,4 +1,4 @@
-"""Every replica, and every rebuild, gets the same tables, effects and verdicts."""
+"""Every replica and every rebuild produces the same tables, effects and outcomes."""
 
 import sqlite3
 
@@ -8,39 +8,40 @@ from lms_desktop.school.grades import GradeCorrect
 from lms_desktop.school.people import WrappedKeysSet
 from lms_desktop.trust.wire import encode
 from tests.school.first_week import FirstWeek
-from tests.school.world import ADMIN, Class, World, apply, sealed
+from tests.school.world import ADMIN, Classroom, World, apply, fake_encrypted_item
 
 
 def _replay(world: World) -> World:
-    """The same commands, as they come off the wire, on an empty database."""
+    """Apply a world's encoded commands to an empty database."""
     copy = World(genesis=world.genesis)
-    for said in world.said:
-        verdict = apply(copy.db, said.command.KIND, said.command.body(), said.context)
-        assert verdict == said.verdict
-        assert msgpack.unpackb(encode(verdict.effects), use_list=False) == verdict.effects
+    for applied in world.log:
+        result = apply(copy.db, applied.command.KIND, applied.command.body(), applied.context)
+        assert result == applied.result
+        assert msgpack.unpackb(encode(result.effects), use_list=False) == result.effects
     return copy
 
 
-def test_the_same_commands_give_the_same_tables_and_effects() -> None:
+def test_replay_gives_identical_tables_and_effects() -> None:
     school = FirstWeek()
     world = school.world
-    world.refusal(
-        school.bo, GradeCorrect(school.assignment, school.bo, school.graded, None, sealed(student=1))
+    world.reject(
+        school.bo,
+        GradeCorrect(school.assignment, school.bo, school.graded, None, fake_encrypted_item(student=1)),
     )
-    world.refusal(999, WrappedKeysSet(b"x"))
-    world.do(ADMIN, world.restart())
+    world.reject(999, WrappedKeysSet(b"x"))
+    world.accept(ADMIN, world.make_recovery())
     copy = _replay(world)
     assert copy.tables() == world.tables()
     assert "\n".join(copy.db.iterdump()) == "\n".join(world.db.iterdump())
 
 
-def test_other_databases_of_the_same_school_agree_after_a_crash_in_between(class_: Class) -> None:
-    world = class_.world
+def test_replay_is_unaffected_by_rolled_back_transactions(classroom: Classroom) -> None:
+    world = classroom.world
     db = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
     copy = World(genesis=world.genesis, db=db)
-    for said in world.said:
+    for applied in world.log:
         for attempt in ("lost", "kept"):
             copy.db.execute("BEGIN")
-            apply(copy.db, said.command.KIND, said.command.body(), said.context)
+            apply(copy.db, applied.command.KIND, applied.command.body(), applied.context)
             copy.db.execute("ROLLBACK" if attempt == "lost" else "COMMIT")
     assert copy.tables() == world.tables()

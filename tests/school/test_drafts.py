@@ -1,4 +1,4 @@
-"""Drafts: kept, changed by two at once, published by staff or when their time has come, and taken back."""
+"""Saving, scheduling, publishing and unpublishing drafts."""
 
 import pytest
 from msgspec.structs import replace
@@ -6,16 +6,24 @@ from msgspec.structs import replace
 from lms_desktop.school import announcements, assignments, limits, materials
 from lms_desktop.school.announcements import Announcement, AnnouncementPublish, AnnouncementSeen
 from lms_desktop.school.assignments import Assignment, AssignmentPublish
-from lms_desktop.school.courses import CourseArchive, CourseStaff
-from lms_desktop.school.drafts import DraftDrop, DraftKeep, FromDraft, Plan, drafts, due_drafts, proof
-from lms_desktop.school.ledger import Purge, content
+from lms_desktop.school.audit import Purge, list_erasable_entries
+from lms_desktop.school.courses import CourseArchive, CourseSetStaff
+from lms_desktop.school.drafts import (
+    DraftDelete,
+    DraftReference,
+    DraftSave,
+    PublishSchedule,
+    list_drafts,
+    list_due_drafts,
+    schedule_commitment,
+)
+from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.materials import Material, MaterialPublish, MaterialRead
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people import PersonSetActive
-from lms_desktop.school.sealed import Slot
 from lms_desktop.school.submissions import SubmissionWithdraw
-from lms_desktop.school.tutor import TutorMode, TutorSet
-from tests.school.test_purge import replayed
+from lms_desktop.school.tutor import TutorConfigure, TutorMode
+from tests.school.test_purge import replay_with_tombstones
 from tests.school.world import (
     ADMIN,
     DAY,
@@ -23,10 +31,10 @@ from tests.school.world import (
     MACHINE_A,
     START,
     ZONE,
-    Class,
-    files,
-    generation,
-    sealed,
+    Classroom,
+    fake_encrypted_item,
+    make_file_set,
+    make_generation,
     seed,
 )
 
@@ -34,165 +42,190 @@ ESSAY = Assignment("Essay 2", "Write.", None, START + 3 * DAY, ZONE, 1_000)
 NONCE = seed("nonce")
 
 
-def keep(class_: Class, replaces: int | None = None, plan: Plan | None = None) -> int:
-    """The teacher keeps a draft."""
-    return class_.world.do(class_.teacher, DraftKeep(class_.course, replaces, sealed(), plan))
+def save_draft(
+    classroom: Classroom, replaces: int | None = None, schedule: PublishSchedule | None = None
+) -> int:
+    return classroom.world.accept(
+        classroom.instructor, DraftSave(classroom.course, replaces, fake_encrypted_item(), schedule)
+    )
 
 
-def kept(class_: Class) -> list[int]:
-    """The course's drafts."""
-    return [row.draft for row in drafts(class_.world.db, class_.course)]
+def draft_ids(classroom: Classroom) -> list[int]:
+    return [row.draft for row in list_drafts(classroom.world.db, classroom.course)]
 
 
-def planned(class_: Class, after: int = HOUR, what: Assignment = ESSAY) -> tuple[int, AssignmentPublish]:
-    """The teacher plans an assignment; what a keeper says when its time has come."""
-    said = proof(AssignmentPublish.KIND, what, NONCE)
-    draft = keep(class_, plan=Plan(class_.world.now + after, said, (Slot(MACHINE_A, b"key"),)))
-    return draft, AssignmentPublish(class_.course, what, FromDraft(draft, NONCE))
+def schedule_assignment(
+    classroom: Classroom, after: int = HOUR, assignment: Assignment = ESSAY
+) -> tuple[int, AssignmentPublish]:
+    """Schedule an assignment and return (draft ID, the command that would publish it)."""
+    commitment = schedule_commitment(AssignmentPublish.KIND, assignment, NONCE)
+    draft = save_draft(
+        classroom,
+        schedule=PublishSchedule(classroom.world.now + after, commitment, (WrappedKey(MACHINE_A, b"key"),)),
+    )
+    return draft, AssignmentPublish(classroom.course, assignment, DraftReference(draft, NONCE))
 
 
-def test_two_who_change_the_same_draft_lose_nothing(class_: Class) -> None:
-    first = keep(class_)
-    second = keep(class_, first)
-    third = keep(class_, first, Plan(START + DAY, seed("proof"), ()))
-    rows = drafts(class_.world.db, class_.course)
-    assert [(row.draft, row.conflicting, row.planned) for row in rows] == [
+def test_concurrent_draft_edits_are_both_kept(classroom: Classroom) -> None:
+    first = save_draft(classroom)
+    second = save_draft(classroom, first)
+    third = save_draft(classroom, first, PublishSchedule(START + DAY, seed("proof"), ()))
+    rows = list_drafts(classroom.world.db, classroom.course)
+    assert [(row.draft, row.conflicting, row.scheduled_at) for row in rows] == [
         (second, False, None),
-        (third, True, None),  # both planned, the class would see two
+        (third, True, None),  # unscheduled, or students would see both
     ]
 
 
-def test_staff_replace_and_delete_no_draft_of_another_course(class_: Class) -> None:
-    world, stranger = class_.world, class_.other_teacher
-    draft = keep(class_)
-    elsewhere = world.course(stranger)
-    world.do(stranger, DraftKeep(elsewhere, draft, sealed()))
-    assert world.refusal(stranger, DraftDrop(draft)) is Outcome.NOT_STAFF
-    assert kept(class_) == [draft]
+def test_draft_in_another_course_cannot_be_replaced_or_deleted(classroom: Classroom) -> None:
+    world, stranger = classroom.world, classroom.other_instructor
+    draft = save_draft(classroom)
+    other_course = world.add_course(stranger)
+    world.accept(stranger, DraftSave(other_course, draft, fake_encrypted_item()))
+    assert world.reject(stranger, DraftDelete(draft)) is Outcome.NOT_STAFF
+    assert draft_ids(classroom) == [draft]
 
 
-def test_a_draft_is_published_once(class_: Class) -> None:
-    world = class_.world
-    draft = keep(class_)
-    publish = AssignmentPublish(class_.course, ESSAY, FromDraft(draft, NONCE))
-    made = world.do(class_.teacher, publish)
-    assert kept(class_) == []
-    assert assignments.assignment(world.db, made)[0].content == ESSAY
-    assert world.refusal(class_.teacher, publish) is Outcome.UNKNOWN_DRAFT
-    assert world.refusal(class_.teacher, DraftDrop(draft)) is Outcome.UNKNOWN_DRAFT
+def test_draft_is_published_only_once(classroom: Classroom) -> None:
+    world = classroom.world
+    draft = save_draft(classroom)
+    publish = AssignmentPublish(classroom.course, ESSAY, DraftReference(draft, NONCE))
+    published = world.accept(classroom.instructor, publish)
+    assert draft_ids(classroom) == []
+    assert assignments.get_assignment(world.db, published)[0].content == ESSAY
+    assert world.reject(classroom.instructor, publish) is Outcome.UNKNOWN_DRAFT
+    assert world.reject(classroom.instructor, DraftDelete(draft)) is Outcome.UNKNOWN_DRAFT
 
 
-def test_what_is_planned_appears_at_its_time_and_not_before(class_: Class) -> None:
-    world = class_.world
-    draft, publish = planned(class_)
-    assert due_drafts(world.db, world.now) == []
-    assert world.refusal(MACHINE_A, publish) is Outcome.TOO_EARLY
+def test_scheduled_draft_cannot_be_published_early(classroom: Classroom) -> None:
+    world = classroom.world
+    draft, publish = schedule_assignment(classroom)
+    assert list_due_drafts(world.db, world.now) == []
+    assert world.reject(MACHINE_A, publish) is Outcome.TOO_EARLY
     world.now += HOUR
-    assert [row.draft for row in due_drafts(world.db, world.now)] == [draft]
-    world.do(MACHINE_A, publish)
-    (row,) = assignments.assignment(world.db, draft)
+    assert [row.draft for row in list_due_drafts(world.db, world.now)] == [draft]
+    world.accept(MACHINE_A, publish)
+    (row,) = assignments.get_assignment(world.db, draft)
     assert (row.content, row.published) == (ESSAY, world.now)
-    assert kept(class_) == []
-    sentence = "The machine A published the assignment “Essay 2” in “History”, as Tess Teacher had planned."
-    assert world.audit(1)[0].sentence == sentence
-    assert world.refusal(MACHINE_A, publish) is Outcome.UNKNOWN_DRAFT, "two keepers did it at once"
+    assert draft_ids(classroom) == []
+    expected = "Computer A published the assignment “Essay 2” in “History”, as scheduled by Tess Teacher."
+    assert world.audit(1)[0].message == expected
+    assert world.reject(MACHINE_A, publish) is Outcome.UNKNOWN_DRAFT, "a second storage node loses the race"
 
 
-@pytest.mark.parametrize("gone", ["off the staff", "switched off"])
-def test_what_is_planned_appears_though_its_author_has_left(class_: Class, gone: str) -> None:
-    world = class_.world
-    draft, publish = planned(class_)
-    staff = generation(class_.teacher, class_.other_teacher, number=2)
-    world.do(class_.teacher, CourseStaff(class_.course, staff))
-    world.do(class_.other_teacher, CourseStaff(class_.course, generation(class_.other_teacher, number=3)))
-    if gone == "switched off":
-        world.do(ADMIN, PersonSetActive(class_.teacher, False))
+@pytest.mark.parametrize("departure", ["removed from staff", "deactivated"])
+def test_scheduled_draft_is_published_after_author_leaves(classroom: Classroom, departure: str) -> None:
+    world = classroom.world
+    draft, publish = schedule_assignment(classroom)
+    staff = make_generation(classroom.instructor, classroom.other_instructor, number=2)
+    world.accept(classroom.instructor, CourseSetStaff(classroom.course, staff))
+    world.accept(
+        classroom.other_instructor,
+        CourseSetStaff(classroom.course, make_generation(classroom.other_instructor, number=3)),
+    )
+    if departure == "deactivated":
+        world.accept(ADMIN, PersonSetActive(classroom.instructor, False))
     world.now += HOUR
-    world.do(MACHINE_A, publish)
-    assert assignments.assignment(world.db, draft)[0].content == ESSAY
+    world.accept(MACHINE_A, publish)
+    assert assignments.get_assignment(world.db, draft)[0].content == ESSAY
 
 
-def test_a_machine_publishes_nothing_but_what_is_planned(class_: Class) -> None:
-    """Neither other words, nor another kind, nor what staff changed or deleted since."""
-    world, course = class_.world, class_.course
-    draft, publish = planned(class_)
+def test_machine_can_publish_only_the_scheduled_content(classroom: Classroom) -> None:
+    world, course = classroom.world, classroom.course
+    draft, publish = schedule_assignment(classroom)
     world.now += HOUR
-    came = FromDraft(draft, NONCE)
-    for wrong, why in (
+    reference = DraftReference(draft, NONCE)
+    for wrong, outcome in (
         (replace(publish, draft=None), Outcome.WRONG_AUTHOR),
-        (replace(publish, content=replace(ESSAY, due=START)), Outcome.NOT_PLANNED),
-        (replace(publish, draft=FromDraft(draft, seed("another"))), Outcome.NOT_PLANNED),
-        (replace(publish, draft=FromDraft(keep(class_), NONCE)), Outcome.NOT_PLANNED),
-        (AnnouncementPublish(course, Announcement("Essay 2", "Write."), came), Outcome.NOT_PLANNED),
-        (AnnouncementPublish(None, Announcement("Essay 2", "Write."), came), Outcome.UNKNOWN_PERSON),
+        (replace(publish, content=replace(ESSAY, due=START)), Outcome.NOT_SCHEDULED),
+        (replace(publish, draft=DraftReference(draft, seed("another"))), Outcome.NOT_SCHEDULED),
+        (replace(publish, draft=DraftReference(save_draft(classroom), NONCE)), Outcome.NOT_SCHEDULED),
+        (AnnouncementPublish(course, Announcement("Essay 2", "Write."), reference), Outcome.NOT_SCHEDULED),
+        (AnnouncementPublish(None, Announcement("Essay 2", "Write."), reference), Outcome.UNKNOWN_PERSON),
     ):
-        assert world.refusal(MACHINE_A, wrong) is why
-    world.do(ADMIN, CourseArchive(course, True))
-    assert due_drafts(world.db, world.now) == []
-    assert world.refusal(MACHINE_A, publish) is Outcome.COURSE_ARCHIVED
-    world.do(ADMIN, CourseArchive(course, False))
-    keep(class_, draft)
-    assert world.refusal(MACHINE_A, publish) is Outcome.UNKNOWN_DRAFT
+        assert world.reject(MACHINE_A, wrong) is outcome
+    world.accept(ADMIN, CourseArchive(course, True))
+    assert list_due_drafts(world.db, world.now) == []
+    assert world.reject(MACHINE_A, publish) is Outcome.COURSE_ARCHIVED
+    world.accept(ADMIN, CourseArchive(course, False))
+    save_draft(classroom, draft)
+    assert world.reject(MACHINE_A, publish) is Outcome.UNKNOWN_DRAFT
 
 
-def test_what_nobody_worked_on_becomes_a_draft_again(class_: Class) -> None:
-    world, course = class_.world, class_.course
-    essay = world.do(class_.teacher, AssignmentPublish(course, ESSAY))
-    world.do(class_.teacher, TutorSet(course, essay, None, TutorMode.OFF, None, None, None, ""))
-    notes = world.do(class_.teacher, MaterialPublish(course, Material("Notes", files())))
-    told = world.do(class_.teacher, AnnouncementPublish(course, Announcement("No class", "")))
-    world.do(class_.ann, AnnouncementSeen(told))
-    again = [keep(class_, thing) for thing in (essay, notes, told)]
-    assert kept(class_) == again
-    assert not any(row.conflicting for row in drafts(world.db, course))
-    assert [row.assignment for row in assignments.assignments(world.db, course)] == [class_.assignment]
-    assert materials.materials(world.db, course, class_.ann) == []
-    assert materials.material_manifests(world.db) == [], "no machine keeps its file"
-    assert announcements.announcements(world.db, class_.teacher, course) == []
-    sentence = "Tess Teacher took back “No class” in “History”: it is a draft again."
-    assert world.audit(1)[0].sentence == sentence
-    assert world.refusal(class_.ann, world.submission(essay)) is Outcome.UNKNOWN_ASSIGNMENT
+def test_unpublishing_turns_item_into_draft(classroom: Classroom) -> None:
+    world, course = classroom.world, classroom.course
+    essay = world.accept(classroom.instructor, AssignmentPublish(course, ESSAY))
+    world.accept(
+        classroom.instructor, TutorConfigure(course, essay, None, TutorMode.OFF, None, None, None, "")
+    )
+    notes = world.accept(classroom.instructor, MaterialPublish(course, Material("Notes", make_file_set())))
+    announcement = world.accept(
+        classroom.instructor, AnnouncementPublish(course, Announcement("No class", ""))
+    )
+    world.accept(classroom.ann, AnnouncementSeen(announcement))
+    new_drafts = [save_draft(classroom, item) for item in (essay, notes, announcement)]
+    assert draft_ids(classroom) == new_drafts
+    assert not any(row.conflicting for row in list_drafts(world.db, course))
+    assert [row.assignment for row in assignments.list_assignments(world.db, course)] == [
+        classroom.assignment
+    ]
+    assert materials.list_materials(world.db, course, classroom.ann) == []
+    assert materials.material_manifests(world.db) == [], "its blob is no longer replicated"
+    assert announcements.list_announcements(world.db, classroom.instructor, course) == []
+    expected = "Tess Teacher unpublished “No class” in “History”."
+    assert world.audit(1)[0].message == expected
+    assert world.reject(classroom.ann, world.make_submission(essay)) is Outcome.UNKNOWN_ASSIGNMENT
 
 
-def test_what_was_worked_on_or_read_is_not_taken_back(class_: Class) -> None:
-    world, course, teacher = class_.world, class_.course, class_.teacher
-    touched, asked, graded = (world.assignment(teacher, course) for _ in range(3))
-    notes = world.material(teacher, course)
-    world.do(class_.ann, SubmissionWithdraw(world.do(class_.ann, world.submission(touched))))
-    world.do(class_.ann, world.exchange(course, asked))
-    world.draft(teacher, graded, class_.bo)
-    world.do(class_.ann, MaterialRead(notes, notes))
-    for thing in (touched, asked, graded, notes):
-        assert world.refusal(teacher, DraftKeep(course, thing, sealed())) is Outcome.WORKED_ON
+def test_item_with_student_activity_cannot_be_unpublished(classroom: Classroom) -> None:
+    world, course, instructor = classroom.world, classroom.course, classroom.instructor
+    submitted, tutored, graded = (world.add_assignment(instructor, course) for _ in range(3))
+    notes = world.add_material(instructor, course)
+    world.accept(
+        classroom.ann, SubmissionWithdraw(world.accept(classroom.ann, world.make_submission(submitted)))
+    )
+    world.accept(classroom.ann, world.make_exchange(course, tutored))
+    world.draft_grade(instructor, graded, classroom.bo)
+    world.accept(classroom.ann, MaterialRead(notes, notes))
+    for item in (submitted, tutored, graded, notes):
+        assert (
+            world.reject(instructor, DraftSave(course, item, fake_encrypted_item()))
+            is Outcome.HAS_STUDENT_ACTIVITY
+        )
 
 
-def test_a_draft_is_for_staff_alone_and_a_full_course_takes_changes_only(class_: Class) -> None:
-    world, teacher, course = class_.world, class_.teacher, class_.course
-    assert world.refusal(teacher, DraftKeep(course, None, sealed(student=1))) is Outcome.FOR_STAFF_ONLY
-    first = keep(class_)
-    for _ in range(limits.DRAFTS - 1):
-        keep(class_)
-    assert world.refusal(teacher, DraftKeep(course, None, sealed())) is Outcome.TOO_MANY_DRAFTS
-    keep(class_, first)
+def test_drafts_are_staff_only_and_limited_per_course(classroom: Classroom) -> None:
+    world, instructor, course = classroom.world, classroom.instructor, classroom.course
+    assert (
+        world.reject(instructor, DraftSave(course, None, fake_encrypted_item(student=1)))
+        is Outcome.FOR_STAFF_ONLY
+    )
+    first = save_draft(classroom)
+    for _ in range(limits.MAX_DRAFTS - 1):
+        save_draft(classroom)
+    assert world.reject(instructor, DraftSave(course, None, fake_encrypted_item())) is Outcome.TOO_MANY_DRAFTS
+    save_draft(classroom, first)
 
 
-def test_erased_drafts_and_what_came_of_them_replay_the_same(class_: Class) -> None:
-    world = class_.world
-    _draft, publish = planned(class_)
-    at = world.index
+def test_purged_scheduled_draft_replays_identically(classroom: Classroom) -> None:
+    world = classroom.world
+    _draft, publish = schedule_assignment(classroom)
+    draft_index = world.index
     world.now += HOUR
-    world.do(MACHINE_A, publish)
-    entries = (at, world.index)
-    assert {row.position for row in content(world.db, class_.teacher)} >= set(entries)
-    world.do(ADMIN, Purge((at,), "Asked for"))
-    assert replayed(world, {at}).tables() == world.tables(), "it is proven by what an erasure leaves"
-    world.do(ADMIN, Purge((entries[1],), "Asked for"))
-    assert replayed(world, entries).tables() == world.tables()
+    world.accept(MACHINE_A, publish)
+    entries = (draft_index, world.index)
+    assert {row.position for row in list_erasable_entries(world.db, classroom.instructor)} >= set(entries)
+    world.accept(ADMIN, Purge((draft_index,), "Asked for"))
+    assert replay_with_tombstones(world, {draft_index}).tables() == world.tables(), (
+        "the commitment survives the purge"
+    )
+    world.accept(ADMIN, Purge((entries[1],), "Asked for"))
+    assert replay_with_tombstones(world, entries).tables() == world.tables()
     assert "Essay 2" not in repr(world.tables())
 
 
-def test_an_erased_plan_is_never_published(class_: Class) -> None:
-    world = class_.world
-    planned(class_)
-    world.do(ADMIN, Purge((world.index,), "Asked for"))
-    assert due_drafts(world.db, START + DAY) == []
+def test_purged_draft_is_never_published(classroom: Classroom) -> None:
+    world = classroom.world
+    schedule_assignment(classroom)
+    world.accept(ADMIN, Purge((world.index,), "Asked for"))
+    assert list_due_drafts(world.db, START + DAY) == []

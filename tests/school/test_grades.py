@@ -1,170 +1,203 @@
-"""Grades: drafts that students do not see, release, correction with history."""
+"""Draft grades, release and corrections."""
 
 from msgspec.structs import replace
 
-from lms_desktop.school import grades, standings
+from lms_desktop.school import grades, submission_status
 from lms_desktop.school.assignments import AssignmentArchive
 from lms_desktop.school.courses import CourseUnenrol
-from lms_desktop.school.grades import GradeCorrect, GradeDraft, GradeRelease, GradeSeen, GradeSlot
+from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.grades import GradeCorrect, GradeDraft, GradeRelease, GradeSeen, GradeWrappedKey
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.sealed import Slot
-from tests.school.world import Class, sealed
+from tests.school.world import Classroom, fake_encrypted_item
 
 
 def _release(assignment: int, *drafts: int, key: int = 1) -> GradeRelease:
-    return GradeRelease(assignment, tuple(GradeSlot(grade, Slot(key, b"student")) for grade in drafts))
+    return GradeRelease(
+        assignment, tuple(GradeWrappedKey(grade, WrappedKey(key, b"student")) for grade in drafts)
+    )
 
 
-def test_a_draft_is_not_there_for_the_student(class_: Class) -> None:
-    world = class_.world
-    hand_in = world.do(class_.ann, world.submission(class_.assignment))
-    grade = world.draft(class_.teacher, class_.assignment, class_.ann, submission=hand_in)
-    (row,) = grades.grade_history(world.db, class_.assignment, class_.ann)
-    assert (row.grade, row.student_box, row.released, row.submission) == (grade, None, None, hand_in)
-    assert grades.released_history(world.db, class_.assignment, class_.ann) == []
-    assert grades.student_grades(world.db, class_.ann) == []
-    (mine,) = standings.student_standing(world.db, class_.assignment, class_.ann)
-    assert (mine.grade, mine.graded_submission, mine.released) == (None, None, None)
-    staff = standings.assignment_standings(world.db, class_.assignment, class_.teacher)[0]
-    assert (staff.student, staff.draft, staff.to_grade) == (class_.ann, True, False)
+def test_draft_grade_is_hidden_from_student(classroom: Classroom) -> None:
+    world = classroom.world
+    submission = world.accept(classroom.ann, world.make_submission(classroom.assignment))
+    grade = world.draft_grade(
+        classroom.instructor, classroom.assignment, classroom.ann, submission=submission
+    )
+    (row,) = grades.list_grade_history(world.db, classroom.assignment, classroom.ann)
+    assert (row.grade, row.student_wrapped_key, row.released, row.submission) == (
+        grade,
+        None,
+        None,
+        submission,
+    )
+    assert grades.list_released_grade_history(world.db, classroom.assignment, classroom.ann) == []
+    assert grades.list_student_grades(world.db, classroom.ann) == []
+    (student_status,) = submission_status.get_student_status(world.db, classroom.assignment, classroom.ann)
+    assert (student_status.grade, student_status.graded_submission, student_status.released) == (
+        None,
+        None,
+        None,
+    )
+    staff = submission_status.list_assignment_statuses(world.db, classroom.assignment, classroom.instructor)[
+        0
+    ]
+    assert (staff.student, staff.has_draft_grade, staff.needs_grading) == (classroom.ann, True, False)
 
 
-def test_a_release_gives_the_student_a_slot_and_an_unread_badge(class_: Class) -> None:
-    world = class_.world
-    grade = world.draft(class_.teacher, class_.assignment, class_.ann)
-    world.release(class_.teacher, class_.assignment, grade)
-    (row,) = grades.student_grades(world.db, class_.ann)
-    assert (row.grade, row.student_key, row.student_box) == (grade, 1, b"student")
-    assert (row.released, row.author) == (world.now, class_.teacher)
-    assert [item.unread for item in standings.feedback(world.db, class_.ann)] == [True]
-    world.do(class_.ann, GradeSeen(grade))
+def test_release_gives_student_key_and_unread_badge(classroom: Classroom) -> None:
+    world = classroom.world
+    grade = world.draft_grade(classroom.instructor, classroom.assignment, classroom.ann)
+    world.release_grades(classroom.instructor, classroom.assignment, grade)
+    (row,) = grades.list_student_grades(world.db, classroom.ann)
+    assert (row.grade, row.student_key, row.student_wrapped_key) == (grade, 1, b"student")
+    assert (row.released, row.author) == (world.now, classroom.instructor)
+    assert [
+        item.has_unread_grade for item in submission_status.list_graded_assignments(world.db, classroom.ann)
+    ] == [True]
+    world.accept(classroom.ann, GradeSeen(grade))
     seen = world.now
-    world.do(class_.ann, GradeSeen(grade))
-    assert [item.unread for item in standings.feedback(world.db, class_.ann)] == [False]
-    assert standings.assignment_standings(world.db, class_.assignment, class_.teacher)[0].seen_at == seen
+    world.accept(classroom.ann, GradeSeen(grade))
+    assert [
+        item.has_unread_grade for item in submission_status.list_graded_assignments(world.db, classroom.ann)
+    ] == [False]
+    assert (
+        submission_status.list_assignment_statuses(world.db, classroom.assignment, classroom.instructor)[
+            0
+        ].seen_at
+        == seen
+    )
 
 
-def test_who_handed_in_nothing_can_be_graded(class_: Class) -> None:
-    world = class_.world
-    grade = world.draft(class_.teacher, class_.assignment, class_.bo)
-    world.release(class_.teacher, class_.assignment, grade)
-    (standing,) = standings.student_standing(world.db, class_.assignment, class_.bo)
-    assert (standing.submission, standing.released) == (None, grade)
+def test_student_without_submission_can_be_graded(classroom: Classroom) -> None:
+    world = classroom.world
+    grade = world.draft_grade(classroom.instructor, classroom.assignment, classroom.bo)
+    world.release_grades(classroom.instructor, classroom.assignment, grade)
+    (status,) = submission_status.get_student_status(world.db, classroom.assignment, classroom.bo)
+    assert (status.submission, status.released) == (None, grade)
 
 
-def test_who_left_the_course_can_still_be_graded(class_: Class) -> None:
-    world = class_.world
-    world.do(class_.teacher, CourseUnenrol(class_.course, (class_.ann,)))
-    world.draft(class_.teacher, class_.assignment, class_.ann)
+def test_unenrolled_student_can_be_graded(classroom: Classroom) -> None:
+    world = classroom.world
+    world.accept(classroom.instructor, CourseUnenrol(classroom.course, (classroom.ann,)))
+    world.draft_grade(classroom.instructor, classroom.assignment, classroom.ann)
 
 
-def test_grading_goes_on_in_an_archived_assignment(class_: Class) -> None:
-    world = class_.world
-    world.do(class_.teacher, AssignmentArchive(class_.assignment, True))
-    grade = world.draft(class_.teacher, class_.assignment, class_.ann)
-    world.release(class_.teacher, class_.assignment, grade)
+def test_archived_assignment_can_be_graded(classroom: Classroom) -> None:
+    world = classroom.world
+    world.accept(classroom.instructor, AssignmentArchive(classroom.assignment, True))
+    grade = world.draft_grade(classroom.instructor, classroom.assignment, classroom.ann)
+    world.release_grades(classroom.instructor, classroom.assignment, grade)
 
 
-def test_a_draft_is_for_a_student_and_a_version_of_theirs(class_: Class) -> None:
-    world = class_.world
-    hers = world.do(class_.ann, world.submission(class_.assignment))
-    draft = GradeDraft(class_.assignment, class_.bo, None, None, sealed())
-    for wrong, why in (
-        (replace(draft, student=class_.outsider), Outcome.NOT_A_STUDENT),
-        (replace(draft, student=class_.teacher), Outcome.NOT_A_STUDENT),
-        (replace(draft, assignment=class_.course), Outcome.UNKNOWN_ASSIGNMENT),
-        (replace(draft, submission=hers), Outcome.UNKNOWN_SUBMISSION),
-        (replace(draft, replaces=hers), Outcome.UNKNOWN_GRADE),
-        (replace(draft, content=sealed(student=1)), Outcome.DRAFT_FOR_STUDENT),
-        (replace(draft, content=sealed(generation=2)), Outcome.WRONG_GENERATION),
+def test_invalid_draft_grade_is_rejected(classroom: Classroom) -> None:
+    world = classroom.world
+    ann_submission = world.accept(classroom.ann, world.make_submission(classroom.assignment))
+    draft = GradeDraft(classroom.assignment, classroom.bo, None, None, fake_encrypted_item())
+    for wrong, outcome in (
+        (replace(draft, student=classroom.outsider), Outcome.NOT_A_STUDENT),
+        (replace(draft, student=classroom.instructor), Outcome.NOT_A_STUDENT),
+        (replace(draft, assignment=classroom.course), Outcome.UNKNOWN_ASSIGNMENT),
+        (replace(draft, submission=ann_submission), Outcome.UNKNOWN_SUBMISSION),
+        (replace(draft, replaces=ann_submission), Outcome.UNKNOWN_GRADE),
+        (replace(draft, content=fake_encrypted_item(student=1)), Outcome.DRAFT_FOR_STUDENT),
+        (replace(draft, content=fake_encrypted_item(generation=2)), Outcome.WRONG_GENERATION),
     ):
-        assert world.refusal(class_.teacher, wrong) is why
+        assert world.reject(classroom.instructor, wrong) is outcome
 
 
-def test_drafts_that_collide_are_both_kept(class_: Class) -> None:
-    world = class_.world
-    first = world.draft(class_.teacher, class_.assignment, class_.ann)
-    beside = world.draft(class_.teacher, class_.assignment, class_.ann)
-    rows = grades.grade_history(world.db, class_.assignment, class_.ann)
-    assert [(row.grade, row.conflicting) for row in rows] == [(beside, True), (first, False)]
-    assert world.refusal(class_.teacher, _release(class_.assignment, beside)) is Outcome.NOT_CURRENT
-    chosen = world.draft(class_.teacher, class_.assignment, class_.ann, replaces=first)
-    assert world.refusal(class_.teacher, _release(class_.assignment, first)) is Outcome.NOT_CURRENT
-    world.release(class_.teacher, class_.assignment, chosen)
+def test_concurrent_draft_grades_are_both_kept(classroom: Classroom) -> None:
+    world = classroom.world
+    first = world.draft_grade(classroom.instructor, classroom.assignment, classroom.ann)
+    conflicting = world.draft_grade(classroom.instructor, classroom.assignment, classroom.ann)
+    rows = grades.list_grade_history(world.db, classroom.assignment, classroom.ann)
+    assert [(row.grade, row.conflicting) for row in rows] == [(conflicting, True), (first, False)]
+    assert (
+        world.reject(classroom.instructor, _release(classroom.assignment, conflicting)) is Outcome.NOT_CURRENT
+    )
+    current = world.draft_grade(classroom.instructor, classroom.assignment, classroom.ann, replaces=first)
+    assert world.reject(classroom.instructor, _release(classroom.assignment, first)) is Outcome.NOT_CURRENT
+    world.release_grades(classroom.instructor, classroom.assignment, current)
 
 
-def test_a_release_is_all_or_nothing(class_: Class) -> None:
-    world, number = class_.world, class_.assignment
-    ann = world.draft(class_.teacher, number, class_.ann)
-    bo = world.draft(class_.teacher, number, class_.bo)
-    assert world.refusal(class_.teacher, _release(number, ann, 5)) is Outcome.UNKNOWN_GRADE
-    assert world.refusal(class_.teacher, _release(number, ann, ann)) is Outcome.DUPLICATE
-    assert world.refusal(class_.teacher, _release(number, ann, bo, key=2)) is Outcome.WRONG_KEY
-    other = world.assignment(class_.teacher, class_.course, "Second")
-    assert world.refusal(class_.teacher, _release(other, ann)) is Outcome.UNKNOWN_GRADE
-    world.release(class_.teacher, number, ann)
-    assert world.refusal(class_.teacher, _release(number, bo, ann)) is Outcome.ALREADY_RELEASED
-    assert grades.student_grades(world.db, class_.bo) == []
+def test_release_is_atomic(classroom: Classroom) -> None:
+    world, number = classroom.world, classroom.assignment
+    ann = world.draft_grade(classroom.instructor, number, classroom.ann)
+    bo = world.draft_grade(classroom.instructor, number, classroom.bo)
+    assert world.reject(classroom.instructor, _release(number, ann, 5)) is Outcome.UNKNOWN_GRADE
+    assert world.reject(classroom.instructor, _release(number, ann, ann)) is Outcome.DUPLICATE
+    assert world.reject(classroom.instructor, _release(number, ann, bo, key=2)) is Outcome.WRONG_KEY
+    other = world.add_assignment(classroom.instructor, classroom.course, "Second")
+    assert world.reject(classroom.instructor, _release(other, ann)) is Outcome.UNKNOWN_GRADE
+    world.release_grades(classroom.instructor, number, ann)
+    assert world.reject(classroom.instructor, _release(number, bo, ann)) is Outcome.ALREADY_RELEASED
+    assert grades.list_student_grades(world.db, classroom.bo) == []
 
 
-def test_a_correction_replaces_a_released_grade_and_both_stay(class_: Class) -> None:
-    world, number = class_.world, class_.assignment
-    first = world.draft(class_.teacher, number, class_.ann)
-    correct = GradeCorrect(number, class_.ann, first, None, sealed(student=1))
-    assert world.refusal(class_.teacher, correct) is Outcome.NOT_RELEASED
-    world.release(class_.teacher, number, first)
-    world.do(class_.ann, GradeSeen(first))
-    second = world.do(class_.teacher, correct)
-    (current,) = grades.student_grades(world.db, class_.ann)
+def test_correction_replaces_grade_and_keeps_history(classroom: Classroom) -> None:
+    world, number = classroom.world, classroom.assignment
+    first = world.draft_grade(classroom.instructor, number, classroom.ann)
+    correct = GradeCorrect(number, classroom.ann, first, None, fake_encrypted_item(student=1))
+    assert world.reject(classroom.instructor, correct) is Outcome.NOT_RELEASED
+    world.release_grades(classroom.instructor, number, first)
+    world.accept(classroom.ann, GradeSeen(first))
+    second = world.accept(classroom.instructor, correct)
+    (current,) = grades.list_student_grades(world.db, classroom.ann)
     assert (current.grade, current.replaces, current.correction) == (second, first, True)
-    history = grades.released_history(world.db, number, class_.ann)
+    history = grades.list_released_grade_history(world.db, number, classroom.ann)
     assert [row.grade for row in history] == [second, first]
-    assert [item.unread for item in standings.feedback(world.db, class_.ann)] == [True]
+    assert [
+        item.has_unread_grade for item in submission_status.list_graded_assignments(world.db, classroom.ann)
+    ] == [True]
 
 
-def test_a_stale_correction_is_kept_beside_and_not_shown(class_: Class) -> None:
-    world, number = class_.world, class_.assignment
-    first = world.draft(class_.teacher, number, class_.ann)
-    world.release(class_.teacher, number, first)
-    correct = GradeCorrect(number, class_.ann, first, None, sealed(student=1))
-    second = world.do(class_.teacher, correct)
-    stale = world.do(class_.teacher, correct)
-    assert [row.grade for row in grades.released_history(world.db, number, class_.ann)] == [second, first]
-    row = grades.grade_history(world.db, number, class_.ann)[0]
+def test_stale_correction_is_stored_but_not_released(classroom: Classroom) -> None:
+    world, number = classroom.world, classroom.assignment
+    first = world.draft_grade(classroom.instructor, number, classroom.ann)
+    world.release_grades(classroom.instructor, number, first)
+    correct = GradeCorrect(number, classroom.ann, first, None, fake_encrypted_item(student=1))
+    second = world.accept(classroom.instructor, correct)
+    stale = world.accept(classroom.instructor, correct)
+    assert [row.grade for row in grades.list_released_grade_history(world.db, number, classroom.ann)] == [
+        second,
+        first,
+    ]
+    row = grades.list_grade_history(world.db, number, classroom.ann)[0]
     assert (row.grade, row.conflicting, row.released) == (stale, True, None)
 
 
-def test_a_correction_is_for_the_student_of_the_grade(class_: Class) -> None:
-    world, number = class_.world, class_.assignment
-    grade = world.draft(class_.teacher, number, class_.ann)
-    world.release(class_.teacher, number, grade)
-    correct = GradeCorrect(number, class_.ann, grade, None, sealed(student=1))
-    for wrong, why in (
-        (replace(correct, student=class_.bo), Outcome.UNKNOWN_GRADE),
-        (replace(correct, replaces=class_.course), Outcome.UNKNOWN_GRADE),
-        (replace(correct, student=class_.outsider), Outcome.NOT_A_STUDENT),
+def test_invalid_correction_is_rejected(classroom: Classroom) -> None:
+    world, number = classroom.world, classroom.assignment
+    grade = world.draft_grade(classroom.instructor, number, classroom.ann)
+    world.release_grades(classroom.instructor, number, grade)
+    correct = GradeCorrect(number, classroom.ann, grade, None, fake_encrypted_item(student=1))
+    for wrong, outcome in (
+        (replace(correct, student=classroom.bo), Outcome.UNKNOWN_GRADE),
+        (replace(correct, replaces=classroom.course), Outcome.UNKNOWN_GRADE),
+        (replace(correct, student=classroom.outsider), Outcome.NOT_A_STUDENT),
         (replace(correct, submission=grade), Outcome.UNKNOWN_SUBMISSION),
-        (replace(correct, content=sealed()), Outcome.WRONG_KEY),
-        (replace(correct, content=sealed(student=2)), Outcome.WRONG_KEY),
-        (replace(correct, assignment=class_.course), Outcome.UNKNOWN_ASSIGNMENT),
+        (replace(correct, content=fake_encrypted_item()), Outcome.WRONG_KEY),
+        (replace(correct, content=fake_encrypted_item(student=2)), Outcome.WRONG_KEY),
+        (replace(correct, assignment=classroom.course), Outcome.UNKNOWN_ASSIGNMENT),
     ):
-        assert world.refusal(class_.teacher, wrong) is why
+        assert world.reject(classroom.instructor, wrong) is outcome
 
 
-def test_a_new_draft_over_a_released_grade_leaves_the_student_with_the_old(class_: Class) -> None:
-    world, number = class_.world, class_.assignment
-    first = world.draft(class_.teacher, number, class_.ann)
-    world.release(class_.teacher, number, first)
-    second = world.draft(class_.teacher, number, class_.ann, replaces=first)
-    assert [row.grade for row in grades.student_grades(world.db, class_.ann)] == [first]
-    assert standings.assignment_standings(world.db, number, class_.teacher)[0].draft
-    world.release(class_.teacher, number, second)
-    assert [row.grade for row in grades.student_grades(world.db, class_.ann)] == [second]
+def test_student_sees_old_grade_until_new_draft_is_released(classroom: Classroom) -> None:
+    world, number = classroom.world, classroom.assignment
+    first = world.draft_grade(classroom.instructor, number, classroom.ann)
+    world.release_grades(classroom.instructor, number, first)
+    second = world.draft_grade(classroom.instructor, number, classroom.ann, replaces=first)
+    assert [row.grade for row in grades.list_student_grades(world.db, classroom.ann)] == [first]
+    assert submission_status.list_assignment_statuses(world.db, number, classroom.instructor)[
+        0
+    ].has_draft_grade
+    world.release_grades(classroom.instructor, number, second)
+    assert [row.grade for row in grades.list_student_grades(world.db, classroom.ann)] == [second]
 
 
-def test_only_its_student_has_seen_a_released_grade(class_: Class) -> None:
-    world = class_.world
-    grade = world.draft(class_.teacher, class_.assignment, class_.ann)
-    assert world.refusal(class_.ann, GradeSeen(grade)) is Outcome.NOT_RELEASED
-    assert world.refusal(class_.bo, GradeSeen(grade)) is Outcome.NOT_YOURS
-    assert world.refusal(class_.ann, GradeSeen(5)) is Outcome.UNKNOWN_GRADE
+def test_only_owner_can_mark_released_grade_seen(classroom: Classroom) -> None:
+    world = classroom.world
+    grade = world.draft_grade(classroom.instructor, classroom.assignment, classroom.ann)
+    assert world.reject(classroom.ann, GradeSeen(grade)) is Outcome.NOT_RELEASED
+    assert world.reject(classroom.bo, GradeSeen(grade)) is Outcome.NOT_OWNER
+    assert world.reject(classroom.ann, GradeSeen(5)) is Outcome.UNKNOWN_GRADE

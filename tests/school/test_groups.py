@@ -1,196 +1,213 @@
-"""Groups of a course: an assistant sees and grades the students of a group alone."""
+"""Course groups: a teaching assistant sees and grades only their own group."""
 
 from collections.abc import Iterator
 
 import pytest
 
-from lms_desktop.school import courses, limits, questions, rewrap, standings, submissions, tutor
-from lms_desktop.school.courses import CourseGroup, CourseStaff, CourseUnenrol, GroupGeneration
-from lms_desktop.school.grades import GradeDraft, GradeRelease, GradeSlot
+from lms_desktop.school import courses, discussions, limits, rewrap, submission_status, submissions, tutor
+from lms_desktop.school.courses import CourseSetGroup, CourseSetStaff, CourseUnenrol, GroupKeyGeneration
+from lms_desktop.school.discussions import ThreadPost
+from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.grades import GradeDraft, GradeRelease, GradeWrappedKey
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people import PersonSetRole, Role
-from lms_desktop.school.questions import QuestionPost
-from lms_desktop.school.rewrap import GroupRewrap, ItemSlot
-from lms_desktop.school.sealed import Slot
-from tests.school.world import ADMIN, START, Class, generation, sealed
+from lms_desktop.school.rewrap import GroupRewrap, ItemWrappedKey
+from tests.school.world import ADMIN, START, Classroom, fake_encrypted_item, make_generation
 
 
-class Grouped(Class):
-    """A class whose first group is Ann, with an assistant; Bo is in none."""
+class GroupedClassroom(Classroom):
+    """A classroom in which Ann is in a group with a teaching assistant and Bo is in none."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        self.assistant = self.world.person("tom", Role.INSTRUCTOR, "Tom Assist")
-        self.group = self.world.group(self.teacher, self.course, [self.assistant], self.ann)
+        self.assistant = self.world.add_person("tom", Role.INSTRUCTOR, "Tom Assist")
+        self.group = self.world.add_group(self.instructor, self.course, [self.assistant], self.ann)
 
-    def change(self, *students: int, number: int = 2, assistants: tuple[int, ...] = ()) -> CourseGroup:
-        """Another state of the group."""
-        return CourseGroup(
-            self.course, self.group, "Monday", students, generation(*assistants, number=number)
+    def make_group_update(
+        self, *students: int, number: int = 2, assistants: tuple[int, ...] = ()
+    ) -> CourseSetGroup:
+        return CourseSetGroup(
+            self.course, self.group, "Monday", students, make_generation(*assistants, number=number)
         )
 
 
 @pytest.fixture
-def school() -> Grouped:
-    return Grouped()
+def school() -> GroupedClassroom:
+    return GroupedClassroom()
 
 
-def shown(school: Grouped, person: int) -> Iterator[list[str]]:
-    """The names of the students that each list shows to one of the staff."""
+def visible_students(school: GroupedClassroom, person: int) -> Iterator[list[str]]:
+    """Yield the student names that each query shows to a staff member."""
     db, course = school.world.db, school.course
     for student in (school.ann, school.bo):
-        school.world.do(student, school.world.exchange(course, conversation=student.to_bytes(16, "big")))
-        school.world.question(student, course)
-    yield [row.name for row in standings.assignment_standings(db, school.assignment, person)]
-    yield [row.name for row in standings.missing(db, person, START)]
-    yield [row.name for row in standings.course_progress(db, course, person)]
-    yield sorted(row.name for row in questions.questions(db, course, person))
-    yield sorted(row.name for row in tutor.exchanges(db, course, person, 0))
+        school.world.accept(
+            student, school.world.make_exchange(course, conversation=student.to_bytes(16, "big"))
+        )
+        school.world.add_thread(student, course)
+    yield [row.name for row in submission_status.list_assignment_statuses(db, school.assignment, person)]
+    yield [row.name for row in submission_status.list_missing_submissions(db, person, START)]
+    yield [row.name for row in submission_status.list_course_progress(db, course, person)]
+    yield sorted(row.name for row in discussions.list_threads(db, course, person))
+    yield sorted(row.name for row in tutor.list_course_exchanges(db, course, person, 0))
 
 
-def test_an_assistant_is_shown_the_students_of_the_group_and_staff_all(school: Grouped) -> None:
+def test_assistant_sees_own_group_and_instructor_sees_all(school: GroupedClassroom) -> None:
     everybody = ["Ann Lee", "Bo Chan"]
-    assert list(shown(school, school.assistant)) == [["Ann Lee"]] * 5
-    assert list(shown(school, school.teacher))[:3] == [everybody] * 3
+    assert list(visible_students(school, school.assistant)) == [["Ann Lee"]] * 5
+    assert list(visible_students(school, school.instructor))[:3] == [everybody] * 3
     db = school.world.db
-    for person, count in ((school.assistant, 1), (school.teacher, 2), (school.other_teacher, 0)):
-        assert [row.enrolled for row in standings.to_grade(db, person)] == [count] * (count > 0)
-        assert questions.question_counts(db, person)[0].unanswered == 2 * count
-    (row,) = courses.courses(db, school.assistant)
+    for person, count in ((school.assistant, 1), (school.instructor, 2), (school.other_instructor, 0)):
+        assert [row.enrolled for row in submission_status.list_grading_summaries(db, person)] == [count] * (
+            count > 0
+        )
+        assert discussions.get_discussion_counts(db, person)[0].unanswered == 2 * count
+    (row,) = courses.list_courses(db, school.assistant)
     assert (row.is_staff, row.is_assistant, row.teaches) == (False, True, True)
 
 
-def test_an_assistant_grades_and_answers_the_students_of_the_group_alone(school: Grouped) -> None:
+def test_assistant_grades_and_replies_only_in_own_group(school: GroupedClassroom) -> None:
     world, assistant, assignment = school.world, school.assistant, school.assignment
-    grade = world.draft(assistant, assignment, school.ann)
-    bos = world.draft(school.teacher, assignment, school.bo)
+    grade = world.draft_grade(assistant, assignment, school.ann)
+    bo_grade = world.draft_grade(school.instructor, assignment, school.bo)
     assert (
-        world.refusal(assistant, GradeDraft(assignment, school.bo, bos, None, sealed())) is Outcome.NOT_STAFF
+        world.reject(assistant, GradeDraft(assignment, school.bo, bo_grade, None, fake_encrypted_item()))
+        is Outcome.NOT_STAFF
     )
-    both = tuple(GradeSlot(each, Slot(1, b"student")) for each in (grade, bos))
-    assert world.refusal(assistant, GradeRelease(assignment, both)) is Outcome.NOT_STAFF
-    world.release(assistant, assignment, grade)
-    anns, other = (world.question(student, school.course) for student in (school.ann, school.bo))
-    world.do(assistant, QuestionPost(anns, sealed(student=1, group=school.group)))
-    assert world.refusal(assistant, QuestionPost(other, sealed(student=1))) is Outcome.NOT_STAFF
+    both = tuple(GradeWrappedKey(grade_id, WrappedKey(1, b"student")) for grade_id in (grade, bo_grade))
+    assert world.reject(assistant, GradeRelease(assignment, both)) is Outcome.NOT_STAFF
+    world.release_grades(assistant, assignment, grade)
+    ann_thread, other = (world.add_thread(student, school.course) for student in (school.ann, school.bo))
+    world.accept(assistant, ThreadPost(ann_thread, fake_encrypted_item(student=1, group=school.group)))
+    assert world.reject(assistant, ThreadPost(other, fake_encrypted_item(student=1))) is Outcome.NOT_STAFF
 
 
-def test_what_is_of_a_student_is_sealed_to_their_group_and_the_rest_to_the_course(school: Grouped) -> None:
+def test_staff_key_follows_student_group(school: GroupedClassroom) -> None:
     db = school.world.db
 
     def key(student: int) -> tuple[int | None, int]:
-        (row,) = courses.staff_key(db, school.course, student)
+        (row,) = courses.get_staff_key(db, school.course, student)
         return row.group, row.generation
 
     assert [key(school.ann), key(school.bo), key(0)] == [(school.group, 1), (None, 1), (None, 1)]
-    school.world.do(school.teacher, school.change(school.bo, assistants=(school.assistant,)))
-    assert [key(school.ann), key(school.bo)] == [(None, 1), (school.group, 2)]
-    assert courses.staff_key(db, 12_345, school.ann) == []
-
-
-def test_work_sealed_for_a_group_that_the_student_left_is_taken_and_for_another_course_not(
-    school: Grouped,
-) -> None:
-    """Its author may not have heard of it."""
-    world = school.world
-    world.do(school.teacher, school.change())
-    world.do(
-        school.ann,
-        QuestionPost(world.question(school.ann, school.course), sealed(student=1, group=school.group)),
+    school.world.accept(
+        school.instructor, school.make_group_update(school.bo, assistants=(school.assistant,))
     )
-    art = world.course(school.other_teacher, school.ann, title="Art")
-    question = world.question(school.ann, art)
-    foreign = QuestionPost(question, sealed(student=1, group=school.group))
-    assert world.refusal(school.ann, foreign) is Outcome.WRONG_GENERATION
+    assert [key(school.ann), key(school.bo)] == [(None, 1), (school.group, 2)]
+    assert courses.get_staff_key(db, 12_345, school.ann) == []
 
 
-def test_another_staff_comes_with_new_keys_of_every_group(school: Grouped) -> None:
-    world, teacher, other, assistant = school.world, school.teacher, school.other_teacher, school.assistant
-    new = generation(other, number=2)
-    renewed = GroupGeneration(school.group, generation(assistant, number=2, above=2))
-    assert world.refusal(teacher, CourseStaff(school.course, new)) is Outcome.WRONG_GENERATION
-    under_the_old = GroupGeneration(school.group, generation(assistant, number=2))
-    for wrong in ((under_the_old,), (renewed, renewed)):
-        assert world.refusal(teacher, CourseStaff(school.course, new, wrong)) is Outcome.WRONG_GENERATION
-    on_both = GroupGeneration(school.group, generation(assistant, other, number=2, above=2))
-    assert world.refusal(teacher, CourseStaff(school.course, new, (on_both,))) is Outcome.STAFF_MISMATCH
-    world.do(teacher, CourseStaff(school.course, new, (renewed,)))
-    (key,) = courses.staff_key(world.db, school.course, school.ann)
-    assert (key.group, key.generation) == (school.group, 2)
-    world.draft(assistant, school.assignment, school.ann)
-
-
-def test_who_assists_no_more_does_and_sees_nothing(school: Grouped) -> None:
+def test_former_group_key_is_accepted_but_foreign_group_is_not(
+    school: GroupedClassroom,
+) -> None:
+    """The student may not have synced the group change yet."""
     world = school.world
-    world.do(school.teacher, school.change(school.ann))
-    refused = GradeDraft(school.assignment, school.ann, None, None, sealed())
-    assert world.refusal(school.assistant, refused) is Outcome.NOT_STAFF
-    assert courses.courses(world.db, school.assistant) == []
-    assert standings.to_grade(world.db, school.assistant) == []
+    world.accept(school.instructor, school.make_group_update())
+    world.accept(
+        school.ann,
+        ThreadPost(
+            world.add_thread(school.ann, school.course), fake_encrypted_item(student=1, group=school.group)
+        ),
+    )
+    art = world.add_course(school.other_instructor, school.ann, title="Art")
+    question = world.add_thread(school.ann, art)
+    foreign = ThreadPost(question, fake_encrypted_item(student=1, group=school.group))
+    assert world.reject(school.ann, foreign) is Outcome.WRONG_GENERATION
 
 
-def test_a_student_is_in_one_group_and_in_none_after_leaving_the_course(school: Grouped) -> None:
+def test_staff_change_must_rotate_every_group_key(school: GroupedClassroom) -> None:
+    world, instructor, other, assistant = (
+        school.world,
+        school.instructor,
+        school.other_instructor,
+        school.assistant,
+    )
+    new = make_generation(other, number=2)
+    rotated = GroupKeyGeneration(school.group, make_generation(assistant, number=2, parent_generation=2))
+    assert world.reject(instructor, CourseSetStaff(school.course, new)) is Outcome.WRONG_GENERATION
+    with_old_parent = GroupKeyGeneration(school.group, make_generation(assistant, number=2))
+    for wrong in ((with_old_parent,), (rotated, rotated)):
+        assert world.reject(instructor, CourseSetStaff(school.course, new, wrong)) is Outcome.WRONG_GENERATION
+    on_both = GroupKeyGeneration(
+        school.group, make_generation(assistant, other, number=2, parent_generation=2)
+    )
+    assert world.reject(instructor, CourseSetStaff(school.course, new, (on_both,))) is Outcome.STAFF_MISMATCH
+    world.accept(instructor, CourseSetStaff(school.course, new, (rotated,)))
+    (key,) = courses.get_staff_key(world.db, school.course, school.ann)
+    assert (key.group, key.generation) == (school.group, 2)
+    world.draft_grade(assistant, school.assignment, school.ann)
+
+
+def test_removed_assistant_loses_access(school: GroupedClassroom) -> None:
+    world = school.world
+    world.accept(school.instructor, school.make_group_update(school.ann))
+    draft = GradeDraft(school.assignment, school.ann, None, None, fake_encrypted_item())
+    assert world.reject(school.assistant, draft) is Outcome.NOT_STAFF
+    assert courses.list_courses(world.db, school.assistant) == []
+    assert submission_status.list_grading_summaries(world.db, school.assistant) == []
+
+
+def test_student_is_in_at_most_one_group_while_enrolled(school: GroupedClassroom) -> None:
     world = school.world
 
     def groups() -> dict[str, int]:
-        return {row.name: row.group for row in courses.members(world.db, school.course) if not row.staff}
+        return {row.name: row.group for row in courses.list_members(world.db, school.course) if not row.staff}
 
-    second = world.group(school.teacher, school.course, [], school.ann, school.bo)
+    second = world.add_group(school.instructor, school.course, [], school.ann, school.bo)
     assert groups() == {"Ann Lee": second, "Bo Chan": second}
-    world.do(school.teacher, CourseUnenrol(school.course, (school.ann,)))
-    absent = CourseGroup(school.course, second, "Monday", (school.ann,), generation(number=2))
-    assert world.refusal(school.teacher, absent) is Outcome.NOT_A_STUDENT
+    world.accept(school.instructor, CourseUnenrol(school.course, (school.ann,)))
+    absent = CourseSetGroup(school.course, second, "Monday", (school.ann,), make_generation(number=2))
+    assert world.reject(school.instructor, absent) is Outcome.NOT_A_STUDENT
     assert groups() == {"Bo Chan": second}
 
 
-def test_a_group_with_nobody_is_gone_and_makes_room(school: Grouped) -> None:
-    world, teacher, course = school.world, school.teacher, school.course
-    for _ in range(limits.GROUPS - 1):
-        world.group(teacher, course, [school.assistant])
-    one_more = CourseGroup(course, None, "Friday", (), generation(school.assistant))
-    assert world.refusal(teacher, one_more) is Outcome.TOO_MANY_GROUPS
-    world.do(teacher, school.change())
-    assert school.group not in [row.group for row in courses.groups(world.db, course)]
-    world.do(teacher, one_more)
+def test_empty_group_does_not_count_towards_limit(school: GroupedClassroom) -> None:
+    world, instructor, course = school.world, school.instructor, school.course
+    for _ in range(limits.MAX_GROUPS - 1):
+        world.add_group(instructor, course, [school.assistant])
+    extra_group = CourseSetGroup(course, None, "Friday", (), make_generation(school.assistant))
+    assert world.reject(instructor, extra_group) is Outcome.TOO_MANY_GROUPS
+    world.accept(instructor, school.make_group_update())
+    assert school.group not in [row.group for row in courses.list_groups(world.db, course)]
+    world.accept(instructor, extra_group)
 
 
-def test_the_assistants_of_a_group_may_teach_and_are_not_on_the_staff(school: Grouped) -> None:
-    world, teacher = school.world, school.teacher
+def test_assistants_cannot_be_students_or_course_staff(school: GroupedClassroom) -> None:
+    world, instructor = school.world, school.instructor
     for assistants, outcome in (
         ((school.bo,), Outcome.WRONG_ROLE),
-        ((teacher,), Outcome.STAFF_MISMATCH),
+        ((instructor,), Outcome.STAFF_MISMATCH),
         ((school.assistant, school.assistant), Outcome.DUPLICATE),
     ):
-        assert world.refusal(teacher, school.change(assistants=assistants)) is outcome
-    assert world.refusal(teacher, school.change(number=3)) is Outcome.WRONG_GENERATION
-    assert world.refusal(ADMIN, PersonSetRole(school.assistant, Role.STUDENT)) is Outcome.ON_STAFF
+        assert world.reject(instructor, school.make_group_update(assistants=assistants)) is outcome
+    assert world.reject(instructor, school.make_group_update(number=3)) is Outcome.WRONG_GENERATION
+    assert world.reject(ADMIN, PersonSetRole(school.assistant, Role.STUDENT)) is Outcome.ON_STAFF
 
 
-def test_what_was_sealed_before_is_handed_to_the_group(school: Grouped) -> None:
+def test_earlier_items_can_be_rewrapped_for_group(school: GroupedClassroom) -> None:
     world, ann = school.world, school.ann
     items = {
-        world.question(ann, school.course),
-        world.do(ann, world.exchange(school.course)),
-        world.do(ann, world.submission(school.assignment)),
-        world.draft(school.teacher, school.assignment, ann),
+        world.add_thread(ann, school.course),
+        world.accept(ann, world.make_exchange(school.course)),
+        world.accept(ann, world.make_submission(school.assignment)),
+        world.draft_grade(school.instructor, school.assignment, ann),
     }
-    other = world.question(school.bo, school.course)
+    other = world.add_thread(school.bo, school.course)
 
     def outside() -> set[int]:
-        rows = rewrap.ungrouped_items(world.db, school.course, ann, school.group)
-        (student,) = rewrap.grouped_students(world.db, school.course)
+        rows = rewrap.list_items_outside_group(world.db, school.course, ann, school.group)
+        (student,) = rewrap.list_grouped_students(world.db, school.course)
         assert (student.student, student.group, student.items) == (ann, school.group, len(rows))
         return {row.item for row in rows}
 
-    def handing(*items: int, key: int = 1) -> GroupRewrap:
-        slots = tuple(ItemSlot(item, Slot(key, b"for the group")) for item in items)
-        return GroupRewrap(school.course, ann, school.group, slots)
+    def make_rewrap(*items: int, key: int = 1) -> GroupRewrap:
+        wrapped_keys = tuple(ItemWrappedKey(item, WrappedKey(key, b"for the group")) for item in items)
+        return GroupRewrap(school.course, ann, school.group, wrapped_keys)
 
     assert outside() == items
-    assert world.refusal(school.teacher, handing(*items, other)) is Outcome.UNKNOWN_ITEM
-    assert world.refusal(school.teacher, handing(*items, key=2)) is Outcome.WRONG_GENERATION
-    world.do(school.teacher, handing(*items))
+    assert world.reject(school.instructor, make_rewrap(*items, other)) is Outcome.UNKNOWN_ITEM
+    assert world.reject(school.instructor, make_rewrap(*items, key=2)) is Outcome.WRONG_GENERATION
+    world.accept(school.instructor, make_rewrap(*items))
     assert outside() == set()
-    (row,) = submissions.submissions(world.db, school.assignment, ann)
-    assert (row.staff_group, row.staff_key, row.staff_box) == (school.group, 1, b"for the group")
-    assert row.student_box == b"student"
+    (row,) = submissions.list_submission_versions(world.db, school.assignment, ann)
+    assert (row.staff_group, row.staff_key, row.staff_wrapped_key) == (school.group, 1, b"for the group")
+    assert row.student_wrapped_key == b"student"

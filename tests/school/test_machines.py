@@ -1,4 +1,4 @@
-"""Machines: admitted by tokens, tagged and retired by administrators."""
+"""Join tokens, machine roles and retirement."""
 
 from typing import Any
 
@@ -6,108 +6,108 @@ import pytest
 from msgspec.structs import replace
 
 from lms_desktop.school import machines, people
-from lms_desktop.school.machines import MachineAddress, MachineSet, TokenAdd, TokenRevoke
+from lms_desktop.school.machines import MachineAddress, MachineUpdate, TokenAdd, TokenRevoke
 from lms_desktop.school.outcomes import Outcome
-from tests.school.world import ADMIN, DAY, MACHINE_A, World, seed, signing
+from tests.school.world import ADMIN, DAY, MACHINE_A, World, seed, signing_key_for
 
 
-def _set(machine: int, **changes: Any) -> MachineSet:
-    return replace(MachineSet(machine, None, None, None, False), **changes)
+def _update(machine: int, **changes: Any) -> MachineUpdate:
+    return replace(MachineUpdate(machine, None, None, None, False), **changes)
 
 
-def test_a_token_admits_as_many_machines_as_it_has_uses(world: World) -> None:
-    token = world.token(uses=2)
-    b, c = world.machine(token, "B"), world.machine(token, "C")
-    assert [row.machine for row in machines.machines(world.db)] == [MACHINE_A, b, c]
-    assert world.refusal(token, world.joining(token, "D")) is Outcome.TOKEN_SPENT
-    (row,) = machines.tokens(world.db)
+def test_token_use_limit_is_enforced(world: World) -> None:
+    token = world.add_token(uses=2)
+    b, c = world.add_machine(token, "B"), world.add_machine(token, "C")
+    assert [row.machine for row in machines.list_machines(world.db)] == [MACHINE_A, b, c]
+    assert world.reject(token, world.make_join(token, "D")) is Outcome.TOKEN_EXHAUSTED
+    (row,) = machines.list_tokens(world.db)
     assert (row.uses, row.used) == (2, 2)
 
 
-def test_a_token_admits_until_it_expires_or_is_revoked(world: World) -> None:
-    token = world.token(life=2 * 60_000)
-    world.machine(token, "B")
+def test_expired_or_revoked_token_admits_nobody(world: World) -> None:
+    token = world.add_token(ttl_ms=2 * 60_000)
+    world.add_machine(token, "B")
     world.now += DAY
-    assert world.refusal(token, world.joining(token, "C")) is Outcome.TOKEN_EXPIRED
-    other = world.token("Lab 2")
-    world.do(ADMIN, TokenRevoke(other))
-    assert world.refusal(other, world.joining(other, "C")) is Outcome.TOKEN_REVOKED
-    assert [row.active for row in machines.tokens(world.db)] == [False, True]
+    assert world.reject(token, world.make_join(token, "C")) is Outcome.TOKEN_EXPIRED
+    other = world.add_token("Lab 2")
+    world.accept(ADMIN, TokenRevoke(other))
+    assert world.reject(other, world.make_join(other, "C")) is Outcome.TOKEN_REVOKED
+    assert [row.active for row in machines.list_tokens(world.db)] == [False, True]
 
 
-def test_a_token_that_has_expired_is_not_made(world: World) -> None:
-    late = TokenAdd("Late", signing("Late").public, seed("Late curve"), 1, world.now)
-    assert world.refusal(ADMIN, late) is Outcome.TOKEN_EXPIRED
+def test_already_expired_token_cannot_be_created(world: World) -> None:
+    late = TokenAdd("Late", signing_key_for("Late").public, seed("Late curve"), 1, world.now)
+    assert world.reject(ADMIN, late) is Outcome.TOKEN_EXPIRED
 
 
-def test_revoking_no_token_is_refused(world: World) -> None:
-    assert world.refusal(ADMIN, TokenRevoke(MACHINE_A)) is Outcome.UNKNOWN_TOKEN
+def test_revoking_unknown_token_is_rejected(world: World) -> None:
+    assert world.reject(ADMIN, TokenRevoke(MACHINE_A)) is Outcome.UNKNOWN_TOKEN
 
 
 @pytest.mark.parametrize("field", ["signing", "curve"])
-def test_keys_of_a_token_or_machine_are_given_once(world: World, field: str) -> None:
-    token = world.token()
-    world.machine(token, "B")
-    keys = {"signing": signing("B").public, "curve": seed("B curve")}
+def test_token_and_machine_keys_must_be_unique(world: World, field: str) -> None:
+    token = world.add_token()
+    world.add_machine(token, "B")
+    keys = {"signing": signing_key_for("B").public, "curve": seed("B curve")}
     used: dict[str, Any] = {field: keys[field]}
-    fresh = TokenAdd("New", signing("New").public, seed("New curve"), 1, world.now + DAY)
-    assert world.refusal(ADMIN, replace(fresh, **used)) is Outcome.KEY_TAKEN
-    join = world.joining(token, "C")
-    facts = replace(join.facts, **{f"{field}_public": keys[field]})
-    assert world.refusal(token, replace(join, facts=facts)) is Outcome.KEY_TAKEN
+    fresh = TokenAdd("New", signing_key_for("New").public, seed("New curve"), 1, world.now + DAY)
+    assert world.reject(ADMIN, replace(fresh, **used)) is Outcome.KEY_TAKEN
+    join = world.make_join(token, "C")
+    info = replace(join.info, **{f"{field}_public": keys[field]})
+    assert world.reject(token, replace(join, info=info)) is Outcome.KEY_TAKEN
 
 
-def test_a_machine_must_sign_for_its_own_key(world: World) -> None:
-    token = world.token()
-    join = world.joining(token, "B")
+def test_join_requires_proof_of_possession(world: World) -> None:
+    token = world.add_token()
+    join = world.make_join(token, "B")
     for changed in (
-        replace(join.facts, signing_public=signing("X").public),
-        replace(join.facts, hardware=seed("other hardware")),
-        replace(join.facts, incarnation=bytes(15) + b"\1"),
+        replace(join.info, signing_public=signing_key_for("X").public),
+        replace(join.info, hardware=seed("other hardware")),
+        replace(join.info, incarnation=bytes(15) + b"\1"),
     ):
-        assert world.refusal(token, replace(join, facts=changed)) is Outcome.BAD_KEY_PROOF
+        assert world.reject(token, replace(join, info=changed)) is Outcome.BAD_KEY_PROOF
 
 
-def test_the_first_three_machines_are_keepers(world: World) -> None:
-    token = world.token()
-    made = [MACHINE_A] + [world.machine(token, name) for name in "BCDE"]
-    assert machines.keepers(world.db) == made[:3]
+def test_first_three_machines_become_storage_nodes(world: World) -> None:
+    token = world.add_token()
+    joined = [MACHINE_A] + [world.add_machine(token, name) for name in "BCDE"]
+    assert machines.storage_node_ids(world.db) == joined[:3]
 
 
-def test_an_administrator_renames_and_tags(world: World) -> None:
-    token = world.token()
-    b, c, d, e = (world.machine(token, name) for name in "BCDE")
-    world.do(ADMIN, _set(e, keeper=True, name="Library", gpu_host=True))
-    world.do(ADMIN, _set(b, keeper=False))
-    assert machines.keepers(world.db) == [MACHINE_A, c, e]
-    row = next(row for row in machines.machines(world.db) if row.machine == e)
-    assert (row.name, row.gpu_host, row.keeper) == ("Library", True, True)
-    world.do(ADMIN, _set(e))
-    assert row in machines.machines(world.db)
-    assert d not in machines.keepers(world.db)
+def test_administrator_can_rename_and_assign_roles(world: World) -> None:
+    token = world.add_token()
+    b, c, d, e = (world.add_machine(token, name) for name in "BCDE")
+    world.accept(ADMIN, _update(e, storage_node=True, name="Library", gpu_host=True))
+    world.accept(ADMIN, _update(b, storage_node=False))
+    assert machines.storage_node_ids(world.db) == [MACHINE_A, c, e]
+    row = next(row for row in machines.list_machines(world.db) if row.machine == e)
+    assert (row.name, row.gpu_host, row.storage_node) == ("Library", True, True)
+    world.accept(ADMIN, _update(e))
+    assert row in machines.list_machines(world.db)
+    assert d not in machines.storage_node_ids(world.db)
 
 
-def test_a_retired_machine_is_no_keeper_says_nothing_and_stays_known(world: World) -> None:
-    b = world.machine(world.token(), "B")
-    world.do(ADMIN, _set(b, retire=True))
-    assert machines.keepers(world.db) == [MACHINE_A]
+def test_retired_machine_loses_roles_but_keeps_key_record(world: World) -> None:
+    b = world.add_machine(world.add_token(), "B")
+    world.accept(ADMIN, _update(b, retire=True))
+    assert machines.storage_node_ids(world.db) == [MACHINE_A]
     address = MachineAddress("10.0.0.7", 6001, 6002, bytes(16))
-    assert world.refusal(b, address) is Outcome.MACHINE_RETIRED
-    assert world.refusal(ADMIN, _set(b, keeper=True)) is Outcome.MACHINE_RETIRED
-    assert [row.public for row in people.signing_keys(world.db, b)] == [signing("B").public]
+    assert world.reject(b, address) is Outcome.MACHINE_RETIRED
+    assert world.reject(ADMIN, _update(b, storage_node=True)) is Outcome.MACHINE_RETIRED
+    assert [row.public for row in people.list_signing_keys(world.db, b)] == [signing_key_for("B").public]
 
 
-def test_the_last_keeper_stays(world: World) -> None:
-    assert world.refusal(ADMIN, _set(MACHINE_A, keeper=False)) is Outcome.LAST_KEEPER
-    assert world.refusal(ADMIN, _set(MACHINE_A, retire=True)) is Outcome.LAST_KEEPER
+def test_last_storage_node_cannot_be_removed(world: World) -> None:
+    assert world.reject(ADMIN, _update(MACHINE_A, storage_node=False)) is Outcome.LAST_STORAGE_NODE
+    assert world.reject(ADMIN, _update(MACHINE_A, retire=True)) is Outcome.LAST_STORAGE_NODE
 
 
-def test_setting_no_machine_is_refused(world: World) -> None:
-    assert world.refusal(ADMIN, _set(ADMIN, keeper=True)) is Outcome.UNKNOWN_MACHINE
+def test_updating_unknown_machine_is_rejected(world: World) -> None:
+    assert world.reject(ADMIN, _update(ADMIN, storage_node=True)) is Outcome.UNKNOWN_MACHINE
 
 
-def test_a_machine_says_where_it_is_reached(world: World) -> None:
-    world.do(MACHINE_A, MachineAddress("lab-a.local", 6001, 6002, bytes(15) + b"\1"))
-    (row,) = machines.machines(world.db)
+def test_machine_can_report_new_address(world: World) -> None:
+    world.accept(MACHINE_A, MachineAddress("lab-a.local", 6001, 6002, bytes(15) + b"\1"))
+    (row,) = machines.list_machines(world.db)
     assert (row.host, row.port, row.files_port) == ("lab-a.local", 6001, 6002)
     assert row.incarnation == bytes(15) + b"\1"

@@ -1,4 +1,4 @@
-"""Queries over a school in use: what each screen is told."""
+"""The queries behind each page, run against a populated school."""
 
 import typing
 
@@ -12,131 +12,161 @@ from lms_desktop.school import (
     machines,
     materials,
     people,
-    standings,
+    submission_status,
     submissions,
 )
 from lms_desktop.school.assignments import AssignmentArchive
+from lms_desktop.school.audit import AuditFilter
 from lms_desktop.school.courses import CourseArchive, CourseUnenrol
-from lms_desktop.school.deadlines import Group, Reason, Timing, group, passed
+from lms_desktop.school.deadlines import DeadlineSource, DueBucket, Timing, due_bucket, has_passed
+from lms_desktop.school.discussions import Citation, ClassAnswer, ThreadCreate, ThreadPost
 from lms_desktop.school.grades import GradeCorrect
-from lms_desktop.school.ledger import Filter
 from lms_desktop.school.materials import Material, MaterialEdit, MaterialRead
-from lms_desktop.school.overrides import Allowance
+from lms_desktop.school.overrides import Accommodation
 from lms_desktop.school.people import PersonInvite, Role
 from lms_desktop.school.queries import QUERIES
-from lms_desktop.school.questions import Citation, ClassAnswer, QuestionAsk, QuestionPost
-from lms_desktop.school.tutor import TutorMode, TutorSet
+from lms_desktop.school.tutor import TutorConfigure, TutorMode
 from lms_desktop.trust.wire import decode, encode
-from tests.school.world import ADMIN, DAY, HOUR, MACHINE_A, START, ZONE, Class, World, files, sealed, seed
+from tests.school.world import (
+    ADMIN,
+    DAY,
+    HOUR,
+    MACHINE_A,
+    START,
+    ZONE,
+    Classroom,
+    World,
+    fake_encrypted_item,
+    make_file_set,
+    seed,
+)
 
 CONVERSATION = b"a conversation 1"
 
 
-class InUse(Class):
-    """The class after a week: a second course, materials, work and questions in each state."""
+class PopulatedSchool(Classroom):
+    """Adds a second course, materials, and submissions and threads in each state."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        world, teacher = self.world, self.teacher
-        self.notes = world.material(teacher, self.course, "Notes")
-        self.map = world.material(teacher, self.course, "Map")
-        self.soon = world.assignment(teacher, self.course, "Quiz", START + 8 * HOUR)
-        self.later = world.assignment(teacher, self.course, "Project", START + 20 * DAY)
-        self.art = world.course(self.other_teacher, self.ann, title="Art")
-        self.drawing = world.assignment(self.other_teacher, self.art, "Drawing", START + DAY)
-        self.old = world.assignment(teacher, self.course, "Old", START - DAY)
-        world.do(self.ann, MaterialRead(self.notes, self.notes))
-        self.hers = world.do(self.ann, world.submission(self.assignment))
-        self.graded = world.draft(teacher, self.assignment, self.ann, submission=self.hers)
-        world.release(teacher, self.assignment, self.graded)
-        self.drafted = world.draft(teacher, self.old, self.ann)
-        self.setting = world.do(
-            teacher,
-            TutorSet(
+        world, instructor = self.world, self.instructor
+        self.notes = world.add_material(instructor, self.course, "Notes")
+        self.map = world.add_material(instructor, self.course, "Map")
+        self.soon = world.add_assignment(instructor, self.course, "Quiz", START + 8 * HOUR)
+        self.later = world.add_assignment(instructor, self.course, "Project", START + 20 * DAY)
+        self.art = world.add_course(self.other_instructor, self.ann, title="Art")
+        self.drawing = world.add_assignment(self.other_instructor, self.art, "Drawing", START + DAY)
+        self.old = world.add_assignment(instructor, self.course, "Old", START - DAY)
+        world.accept(self.ann, MaterialRead(self.notes, self.notes))
+        self.ann_submission = world.accept(self.ann, world.make_submission(self.assignment))
+        self.graded = world.draft_grade(instructor, self.assignment, self.ann, submission=self.ann_submission)
+        world.release_grades(instructor, self.assignment, self.graded)
+        self.drafted = world.draft_grade(instructor, self.old, self.ann)
+        self.setting = world.accept(
+            instructor,
+            TutorConfigure(
                 self.course, self.assignment, None, TutorMode.HINTS, None, START + DAY, 20, "Think first."
             ),
         )
-        self.exchange = world.do(self.ann, world.exchange(self.course, self.assignment, CONVERSATION))
-        self.asked = world.do(
-            self.ann, QuestionAsk(self.course, self.assignment, CONVERSATION, sealed(student=1))
+        self.exchange = world.accept(
+            self.ann, world.make_exchange(self.course, self.assignment, CONVERSATION)
         )
-        self.open = world.question(self.bo, self.course)
-        self.reply = world.do(teacher, QuestionPost(self.asked, sealed(student=1)))
+        self.answered_thread = world.accept(
+            self.ann, ThreadCreate(self.course, self.assignment, CONVERSATION, fake_encrypted_item(student=1))
+        )
+        self.open_thread = world.add_thread(self.bo, self.course)
+        self.reply = world.accept(
+            instructor, ThreadPost(self.answered_thread, fake_encrypted_item(student=1))
+        )
         page = Citation(self.notes, 2, "The harvest failed twice.")
-        self.answer = world.do(
-            teacher, ClassAnswer(self.course, None, None, "Why did it fail?", "Rain.", (page,))
+        self.answer = world.accept(
+            instructor, ClassAnswer(self.course, None, None, "Why did it fail?", "Rain.", (page,))
         )
-        world.do(self.bo, world.submission(self.soon))
+        world.accept(self.bo, world.make_submission(self.soon))
 
 
 @pytest.fixture
-def school() -> InUse:
-    return InUse()
+def school() -> PopulatedSchool:
+    return PopulatedSchool()
 
 
-def test_the_students_list_is_grouped_by_due_time_and_leaves_out_what_was_handed_in(school: InUse) -> None:
-    rows = standings.due(school.world.db, school.ann, START)
-    assert [(row.title, row.course_title, deadlines.sentence(row.due, START, ZONE)) for row in rows] == [
+def test_due_list_is_grouped_by_date_and_omits_submitted_work(school: PopulatedSchool) -> None:
+    rows = submission_status.list_outstanding_assignments(school.world.db, school.ann, START)
+    assert [
+        (row.title, row.course_title, deadlines.format_time_left(row.due, START, ZONE)) for row in rows
+    ] == [
         ("Old", "History", "1 day overdue"),
-        ("Quiz", "History", "8 hours to submit"),
-        ("Drawing", "Art", "1 day to submit"),
-        ("Project", "History", "20 days to submit"),
+        ("Quiz", "History", "8 hours left"),
+        ("Drawing", "Art", "1 day left"),
+        ("Project", "History", "20 days left"),
     ]
-    groups = [Group.OVERDUE, Group.TODAY, Group.THIS_WEEK, Group.LATER]
-    assert [group(row.due, START, ZONE) for row in rows] == groups
-    assert "Essay" in [row.title for row in standings.due(school.world.db, school.bo, START)]
-    assert standings.due(school.world.db, school.outsider, START) == []
+    groups = [DueBucket.OVERDUE, DueBucket.TODAY, DueBucket.THIS_WEEK, DueBucket.UPCOMING]
+    assert [due_bucket(row.due, START, ZONE) for row in rows] == groups
+    assert "Essay" in [
+        row.title for row in submission_status.list_outstanding_assignments(school.world.db, school.bo, START)
+    ]
+    assert submission_status.list_outstanding_assignments(school.world.db, school.outsider, START) == []
 
 
-def test_the_students_list_has_the_extended_time_and_nothing_archived(school: InUse) -> None:
+def test_due_list_applies_extensions_and_omits_archived_items(school: PopulatedSchool) -> None:
     world = school.world
-    world.do(school.teacher, AssignmentArchive(school.soon, True))
-    world.do(school.other_teacher, CourseArchive(school.art, True))
-    extended = Allowance(school.old, school.ann, START + 2 * DAY, False)
-    rows = standings.due(world.db, school.ann, START, (extended,))
-    assert [(row.title, row.reason, deadlines.sentence(row.due, START, ZONE)) for row in rows] == [
-        ("Old", Reason.EXTENSION, "2 days to submit"),
-        ("Project", Reason.ASSIGNMENT, "20 days to submit"),
+    world.accept(school.instructor, AssignmentArchive(school.soon, True))
+    world.accept(school.other_instructor, CourseArchive(school.art, True))
+    extended = Accommodation(school.old, school.ann, START + 2 * DAY, False)
+    rows = submission_status.list_outstanding_assignments(world.db, school.ann, START, (extended,))
+    assert [(row.title, row.reason, deadlines.format_time_left(row.due, START, ZONE)) for row in rows] == [
+        ("Old", DeadlineSource.EXTENSION, "2 days left"),
+        ("Project", DeadlineSource.ASSIGNMENT, "20 days left"),
     ]
-    assert standings.due(world.db, school.bo, START, (extended,))[0].reason == Reason.ASSIGNMENT
+    assert (
+        submission_status.list_outstanding_assignments(world.db, school.bo, START, (extended,))[0].reason
+        == DeadlineSource.ASSIGNMENT
+    )
 
 
-def test_work_and_grades_of_a_course_stay_with_who_left_it_and_nothing_new_is_taken(school: InUse) -> None:
+def test_unenrolled_student_keeps_past_work_but_cannot_submit(school: PopulatedSchool) -> None:
     world, db = school.world, school.world.db
-    world.do(school.teacher, CourseUnenrol(school.course, (school.ann,)))
-    rows = {row.title: row for row in standings.student_standings(db, school.ann)}
-    assert sorted(rows) == ["Drawing", "Essay"], "what she never did is gone"
+    world.accept(school.instructor, CourseUnenrol(school.course, (school.ann,)))
+    rows = {row.title: row for row in submission_status.list_student_statuses(db, school.ann)}
+    assert sorted(rows) == ["Drawing", "Essay"], "unsubmitted assignments should be hidden"
     essay = rows["Essay"]
-    assert (essay.course_title, essay.submission, essay.released) == ("History", school.hers, school.graded)
-    assert essay.over
-    assert not essay.takes_work(START)
-    assert standings.student_standing(db, school.assignment, school.ann) == [essay]
-    assert [row.name for row in standings.assignment_standings(db, school.assignment, school.teacher)] == [
-        "Bo Chan"
-    ]
+    assert (essay.course_title, essay.submission, essay.released) == (
+        "History",
+        school.ann_submission,
+        school.graded,
+    )
+    assert essay.is_inactive
+    assert not essay.accepts_submissions(START)
+    assert submission_status.get_student_status(db, school.assignment, school.ann) == [essay]
+    assert [
+        row.name
+        for row in submission_status.list_assignment_statuses(db, school.assignment, school.instructor)
+    ] == ["Bo Chan"]
 
 
-def test_an_archived_course_takes_no_work(school: InUse) -> None:
+def test_archived_course_accepts_no_submissions(school: PopulatedSchool) -> None:
     world = school.world
-    (before,) = standings.student_standing(world.db, school.drawing, school.ann)
-    world.do(school.other_teacher, CourseArchive(school.art, True))
-    (after,) = standings.student_standing(world.db, school.drawing, school.ann)
-    assert (before.takes_work(START), after.takes_work(START)) == (True, False)
+    (before,) = submission_status.get_student_status(world.db, school.drawing, school.ann)
+    world.accept(school.other_instructor, CourseArchive(school.art, True))
+    (after,) = submission_status.get_student_status(world.db, school.drawing, school.ann)
+    assert (before.accepts_submissions(START), after.accepts_submissions(START)) == (True, False)
 
 
-def test_new_materials_are_those_not_read_as_they_are(school: InUse) -> None:
+def test_material_is_new_until_its_current_revision_is_read(school: PopulatedSchool) -> None:
     db = school.world.db
-    assert [row.content.title for row in materials.new_materials(db, school.ann)] == ["Map"]
-    school.world.do(school.teacher, MaterialEdit(school.notes, school.notes, Material("Notes 2", files())))
-    assert [(row.content.title, row.read) for row in materials.new_materials(db, school.ann)] == [
+    assert [row.content.title for row in materials.list_unread_materials(db, school.ann)] == ["Map"]
+    school.world.accept(
+        school.instructor, MaterialEdit(school.notes, school.notes, Material("Notes 2", make_file_set()))
+    )
+    assert [(row.content.title, row.read) for row in materials.list_unread_materials(db, school.ann)] == [
         ("Notes 2", school.notes),
         ("Map", None),
     ]
 
 
-def test_progress_is_read_submitted_and_graded(school: InUse) -> None:
+def test_progress_counts_read_submitted_and_graded_items(school: PopulatedSchool) -> None:
     db = school.world.db
-    (row, other) = standings.course_progress(db, school.course, school.teacher)
+    (row, other) = submission_status.list_course_progress(db, school.course, school.instructor)
     assert (row.name, row.materials, row.read, row.assignments, row.submitted, row.graded) == (
         "Ann Lee",
         2,
@@ -146,74 +176,79 @@ def test_progress_is_read_submitted_and_graded(school: InUse) -> None:
         1,
     )
     assert (other.name, other.read, other.submitted, other.graded) == ("Bo Chan", 0, 1, 0)
-    mine = standings.my_progress(db, school.ann)
-    assert [(each.title, each.graded) for each in mine] == [("Art", 0), ("History", 1)]
+    progress = submission_status.list_student_progress(db, school.ann)
+    assert [(course_row.title, course_row.graded) for course_row in progress] == [("Art", 0), ("History", 1)]
 
 
-def test_the_instructors_list_counts_students(school: InUse) -> None:
-    rows = {row.title: row for row in standings.to_grade(school.world.db, school.teacher)}
+def test_grading_queue_counts_students_by_status(school: PopulatedSchool) -> None:
+    rows = {
+        row.title: row for row in submission_status.list_grading_summaries(school.world.db, school.instructor)
+    }
     essay = rows["Essay"]
     assert (essay.enrolled, essay.submitted, essay.to_grade, essay.drafts, essay.released) == (2, 1, 0, 0, 1)
     assert (rows["Quiz"].to_grade, rows["Old"].drafts) == (1, 1)
     assert list(rows) == ["Old", "Quiz", "Essay", "Project"]
-    assert standings.to_grade(school.world.db, school.ann) == []
+    assert submission_status.list_grading_summaries(school.world.db, school.ann) == []
 
 
-def test_a_new_version_is_to_be_graded_again(school: InUse) -> None:
+def test_resubmission_needs_grading_again(school: PopulatedSchool) -> None:
     world = school.world
-    world.do(school.ann, world.submission(school.assignment, school.hers))
-    rows = {row.title: row for row in standings.to_grade(world.db, school.teacher)}
+    world.accept(school.ann, world.make_submission(school.assignment, school.ann_submission))
+    rows = {row.title: row for row in submission_status.list_grading_summaries(world.db, school.instructor)}
     assert rows["Essay"].to_grade == 1
 
 
-def test_who_is_missing(school: InUse) -> None:
-    rows = standings.missing(school.world.db, school.teacher, START)
-    assert [(row.title, row.name, passed(row.due, START)) for row in rows] == [
+def test_missing_lists_students_without_a_submission(school: PopulatedSchool) -> None:
+    rows = submission_status.list_missing_submissions(school.world.db, school.instructor, START)
+    assert [(row.title, row.name, has_passed(row.due, START)) for row in rows] == [
         ("Old", "Bo Chan", True),
         ("Quiz", "Ann Lee", False),
         ("Essay", "Bo Chan", False),
     ]
 
 
-def test_of_too_many_who_are_missing_those_of_the_oldest_assignments_are_left_out(
-    school: InUse, monkeypatch: pytest.MonkeyPatch
+def test_missing_list_drops_the_oldest_assignments_at_its_limit(
+    school: PopulatedSchool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """What is due now is what the home is opened for."""
-    monkeypatch.setattr(standings, "MISSING_AT_MOST", 2)
-    rows = standings.missing(school.world.db, school.teacher, START)
+    """Current assignments matter most on the dashboard."""
+    monkeypatch.setattr(submission_status, "MAX_MISSING_ROWS", 2)
+    rows = submission_status.list_missing_submissions(school.world.db, school.instructor, START)
     assert [(row.title, row.name) for row in rows] == [("Quiz", "Ann Lee"), ("Essay", "Bo Chan")]
     world = school.world
-    both = world.assignment(school.teacher, school.course, "Both", START + 4 * DAY)
-    rows = standings.missing(world.db, school.teacher, START)
-    assert {row.assignment for row in rows} == {both}, "of an assignment all are there, or none"
+    both = world.add_assignment(school.instructor, school.course, "Both", START + 4 * DAY)
+    rows = submission_status.list_missing_submissions(world.db, school.instructor, START)
+    assert {row.assignment for row in rows} == {both}, "an assignment must not be listed partially"
 
 
-def test_who_has_and_who_has_not_handed_in(school: InUse) -> None:
-    rows = standings.assignment_standings(school.world.db, school.assignment, school.teacher)
+def test_assignment_statuses_cover_every_student(school: PopulatedSchool) -> None:
+    rows = submission_status.list_assignment_statuses(school.world.db, school.assignment, school.instructor)
     assert [(row.name, row.submission, row.timing, row.released) for row in rows] == [
-        ("Ann Lee", school.hers, Timing.IN_TIME, school.graded),
+        ("Ann Lee", school.ann_submission, Timing.ON_TIME, school.graded),
         ("Bo Chan", None, None, None),
     ]
 
 
-def test_the_gradebook_has_each_student_and_assignment_and_what_to_open(school: InUse) -> None:
+def test_gradebook_queries_return_drafts_and_latest_grades(school: PopulatedSchool) -> None:
     db = school.world.db
     old, essay = (
-        standings.assignment_standings(db, one, school.teacher) for one in (school.old, school.assignment)
+        submission_status.list_assignment_statuses(db, assignment, school.instructor)
+        for assignment in (school.old, school.assignment)
     )
-    assert [(row.name, row.draft) for row in old] == [("Ann Lee", True), ("Bo Chan", False)]
-    assert [(row.name, row.draft) for row in essay] == [("Ann Lee", False), ("Bo Chan", False)]
-    (written,) = grades.assignment_grades(db, school.old)
+    assert [(row.name, row.has_draft_grade) for row in old] == [("Ann Lee", True), ("Bo Chan", False)]
+    assert [(row.name, row.has_draft_grade) for row in essay] == [("Ann Lee", False), ("Bo Chan", False)]
+    (written,) = grades.list_assignment_grades(db, school.old)
     assert (written.grade, written.author_name) == (school.drafted, "Tess Teacher")
-    assert [row.grade for row in grades.assignment_grades(db, school.assignment)] == [school.graded]
-    correction = GradeCorrect(school.assignment, school.ann, school.graded, None, sealed(student=1))
-    corrected = school.world.do(school.teacher, correction)
-    assert [row.grade for row in grades.assignment_grades(db, school.assignment)] == [corrected]
+    assert [row.grade for row in grades.list_assignment_grades(db, school.assignment)] == [school.graded]
+    correction = GradeCorrect(
+        school.assignment, school.ann, school.graded, None, fake_encrypted_item(student=1)
+    )
+    corrected = school.world.accept(school.instructor, correction)
+    assert [row.grade for row in grades.list_assignment_grades(db, school.assignment)] == [corrected]
 
 
-def test_every_submission_of_an_assignment_by_student(school: InUse) -> None:
-    rows = submissions.assignment_submissions(school.world.db, school.assignment)
-    assert [(row.student, row.submission) for row in rows] == [(school.ann, school.hers)]
+def test_assignment_submissions_are_listed_by_student(school: PopulatedSchool) -> None:
+    rows = submissions.list_assignment_submissions(school.world.db, school.assignment)
+    assert [(row.student, row.submission) for row in rows] == [(school.ann, school.ann_submission)]
     (row,) = rows
     assert (row.course, row.assignment, row.author, row.seq) == (
         school.course,
@@ -223,83 +258,86 @@ def test_every_submission_of_an_assignment_by_student(school: InUse) -> None:
     )
 
 
-def test_people_by_name_with_their_open_invitations(school: InUse) -> None:
+def test_people_are_sorted_by_name_with_pending_invitations(school: PopulatedSchool) -> None:
     world = school.world
     new, invitation = world.invite("Ben New", "ben", Role.STUDENT)
-    rows = people.people(world.db)
+    rows = people.list_people(world.db)
     assert [row.name for row in rows] == sorted(row.name for row in rows)
     row = next(row for row in rows if row.person == new)
     assert (row.key, row.invitation) == (0, invitation)
-    world.do(ADMIN, PersonInvite(new, seed("again")))
-    (open_one,) = people.invitation(world.db, seed("again"))
-    assert (open_one.person, open_one.state, open_one.invitation > invitation) == (new, 0, True)
+    world.accept(ADMIN, PersonInvite(new, seed("again")))
+    (pending,) = people.get_invitation(world.db, seed("again"))
+    assert (pending.person, pending.state, pending.invitation > invitation) == (new, 0, True)
 
 
-def test_machines_hold_materials_and_keepers_hold_submissions(school: InUse) -> None:
+def test_manifest_and_storage_node_queries(school: PopulatedSchool) -> None:
     world = school.world
-    held = materials.material_manifests(world.db)
-    assert held == [files("Notes.pdf").manifest, files("Map.pdf").manifest]
-    sealed_files = submissions.submission_manifests(world.db)
-    assert len(sealed_files) == 2
-    assert submissions.submission_manifests(world.db, sealed_files[0][1]) == sealed_files[1:]
-    assert machines.keepers(world.db) == [MACHINE_A]
+    manifests = materials.material_manifests(world.db)
+    assert manifests == [make_file_set("Notes.pdf").manifest, make_file_set("Map.pdf").manifest]
+    encrypted_files = submissions.encrypted_blob_manifests(world.db)
+    assert len(encrypted_files) == 2
+    assert submissions.encrypted_blob_manifests(world.db, encrypted_files[0][1]) == encrypted_files[1:]
+    assert machines.storage_node_ids(world.db) == [MACHINE_A]
 
 
-def test_the_audit_tells_it_in_sentences_the_newest_first(school: InUse) -> None:
+def test_audit_log_describes_events_newest_first(school: PopulatedSchool) -> None:
     rows = school.world.audit(1_000)
-    told = [row.sentence for row in rows]
-    assert told[0] == "Bo Chan handed in version 1 of “Quiz” in “History”."
-    assert "Tess Teacher released 1 grade of “Essay” in “History”." in told
-    assert "Ada Admin added Ann Lee with the login ann." in told
-    assert "The invitation of Ann Lee was used by Ann Lee, who made their keys." in told
-    assert "Tess Teacher drafted a grade of Ann Lee for “Old” in “History”." in told
-    assert "Tess Teacher enrolled 2 students in “History”." in told
-    assert not any("read" in sentence for sentence in told)
+    messages = [row.message for row in rows]
+    assert messages[0] == "Bo Chan submitted version 1 of “Quiz” in “History”."
+    assert "Tess Teacher released 1 grade for “Essay” in “History”." in messages
+    assert "Ada Admin added Ann Lee with the username ann." in messages
+    assert "The invitation for Ann Lee was accepted by Ann Lee." in messages
+    assert "Tess Teacher saved a draft grade for Ann Lee on “Old” in “History”." in messages
+    assert "Tess Teacher enrolled 2 students in “History”." in messages
+    assert not any("read" in message for message in messages)
     assert [row.position for row in rows] == sorted((row.position for row in rows), reverse=True)
     older = school.world.audit(2, before=rows[2].position)
     assert older == rows[3:5]
 
 
-def test_the_audit_is_told_with_names_as_they_are_written(world: World) -> None:
+def test_audit_log_shows_names_verbatim(world: World) -> None:
     world.invite("<b>Bobby</b> {0}", "bobby", Role.STUDENT)
     (row,) = world.audit(1)
-    assert row.sentence == "Ada Admin added <b>Bobby</b> {0} with the login bobby."
+    assert row.message == "Ada Admin added <b>Bobby</b> {0} with the username bobby."
 
 
-_EXAMPLES = {int: 1, str: "ann", bytes: bytes(32), Filter: Filter()}
+_EXAMPLES = {int: 1, str: "ann", bytes: bytes(32), AuditFilter: AuditFilter()}
 
 
 @pytest.mark.parametrize("name", sorted(QUERIES))
-def test_each_query_answers_rows_of_its_type_that_survive_the_wire(school: InUse, name: str) -> None:
+def test_query_rows_have_the_declared_type_and_round_trip(school: PopulatedSchool, name: str) -> None:
     query = QUERIES[name]
-    things = (
+    candidates = (
         school.assignment,
         school.course,
         school.notes,
-        school.hers,
+        school.ann_submission,
         school.ann,
         school.bo,
-        school.teacher,
-        school.asked,
+        school.instructor,
+        school.answered_thread,
         CONVERSATION,
     )
-    answers = [
+    rows = [
         row
-        for thing in things
+        for candidate in candidates
         for row in query.run(
             school.world.db,
             *[
-                thing if place == 0 and kind is type(thing) else _EXAMPLES.get(kind, ())
-                for place, kind in enumerate(query.arguments)
+                candidate if index == 0 and kind is type(candidate) else _EXAMPLES.get(kind, ())
+                for index, kind in enumerate(query.arguments)
             ],
         )
     ]
-    for row in answers:
+    for row in rows:
         assert type(row) is (typing.get_origin(query.row) or query.row)
         assert decode(query.row, encode(row)) == row
 
 
-def test_a_course_of_many_is_listed_by_due_time_then_name(school: InUse) -> None:
-    titles = [row.content.title for row in assignments.assignments(school.world.db, school.course)]
+def test_assignments_sort_by_due_date_and_courses_by_title(school: PopulatedSchool) -> None:
+    titles = [row.content.title for row in assignments.list_assignments(school.world.db, school.course)]
     assert titles == ["Old", "Quiz", "Essay", "Project"]
-    assert [row.content.title for row in courses.courses(school.world.db, school.ann)] == ["Art", "History"]
+    assert [row.content.title for row in courses.list_courses(school.world.db, school.ann)] == [
+        "Art",
+        "History",
+    ]

@@ -1,7 +1,7 @@
-"""What the last release knows of commands, in `released.json`: it stays readable for ever, and what came
-since waits until all machines are updated.
+"""Command compatibility with the last release, whose schema is in `released.json`.
 
-`--rewrite` makes the file anew, at a release and never between two.
+Released commands must stay readable, and additions must be gated on a newer rules version. Regenerate the
+file with `--rewrite` only when releasing.
 """
 
 import json
@@ -11,27 +11,27 @@ from typing import Any
 
 import pytest
 
-from lms_desktop.school.rulebook import KINDS, newest_rules
+from lms_desktop.school.rules import COMMAND_SPECS, supported_rules_version
 from lms_desktop.school.schema import _fields
 from lms_desktop.trust.wire import Record
 
 RELEASED = Path(__file__).with_name("released.json")
 
 
-def known() -> dict[int, list[Any]]:
-    """Each kind by its number: its name, since when each of its rules holds, its fields, and theirs."""
+def current_schema() -> dict[int, list[Any]]:
+    """Map each command kind to its name, rule versions and nested fields."""
     return {
-        number: [kind.command.__name__, [since for since, _run in kind.rules], _inside(kind.command)]
-        for number, kind in sorted(KINDS.items())
+        number: [kind.command.__name__, [since for since, _run in kind.rules], _field_tree(kind.command)]
+        for number, kind in sorted(COMMAND_SPECS.items())
     }
 
 
-def _inside(record: type[Record]) -> dict[str, Any]:
-    return {field.name: _inside(field.record) if field.record else {} for field in _fields(record)}
+def _field_tree(record: type[Record]) -> dict[str, Any]:
+    return {field.name: _field_tree(field.record) if field.record else {} for field in _fields(record)}
 
 
-def _newer(record: type[Record], released: Mapping[str, Any]) -> Iterator[tuple[str, int]]:
-    """The fields that the release lacks, and their `Since`; those that it has stand first."""
+def _added_fields(record: type[Record], released: Mapping[str, Any]) -> Iterator[tuple[str, int]]:
+    """Yield (name, rules version) for unreleased fields, checking that they follow the released ones."""
     fields = _fields(record)
     assert [field.name for field in fields][: len(released)] == list(released), record.__name__
     lacking = len(fields) - len(released)
@@ -40,21 +40,21 @@ def _newer(record: type[Record], released: Mapping[str, Any]) -> Iterator[tuple[
         if field.name not in released:
             yield f"{record.__name__}.{field.name}", field.since
         elif field.record is not None:
-            yield from _newer(field.record, released[field.name])
+            yield from _added_fields(field.record, released[field.name])
 
 
-def test_what_a_release_lacks_waits_until_all_machines_know_it(request: pytest.FixtureRequest) -> None:
-    """Applied at once by the machines that were updated, it would leave the others with another state."""
+def test_unreleased_changes_require_a_newer_rules_version(request: pytest.FixtureRequest) -> None:
+    """Otherwise upgraded and old machines would diverge."""
     if request.config.getoption("--rewrite"):
-        kinds = ",\n".join(f'"{number}": {json.dumps(kind)}' for number, kind in known().items())
-        RELEASED.write_text(f'{{"rules": {newest_rules()}, "kinds": {{\n{kinds}\n}}}}\n')
+        kinds = ",\n".join(f'"{number}": {json.dumps(kind)}' for number, kind in current_schema().items())
+        RELEASED.write_text(f'{{"rules": {supported_rules_version()}, "kinds": {{\n{kinds}\n}}}}\n')
     released = json.loads(RELEASED.read_text())
     newer = []
-    for number, kind in KINDS.items():
+    for number, kind in COMMAND_SPECS.items():
         name, rules, fields = released["kinds"].pop(str(number), (kind.command.__name__, [], {}))
         assert kind.command.__name__ == name
         assert [since for since, _run in kind.rules][: len(rules)] == rules, name
         newer += [(name, since) for since, _run in kind.rules[len(rules) :]]
-        newer += _newer(kind.command, fields) if rules else ()
-    assert released["kinds"] == {}, "a kind stays for ever: old ledgers have it"
-    assert [each for each in newer if each[1] <= released["rules"]] == [], "give it a later `since`"
+        newer += _added_fields(kind.command, fields) if rules else ()
+    assert released["kinds"] == {}, "released command kinds must never be removed"
+    assert [change for change in newer if change[1] <= released["rules"]] == [], "give it a later `since`"

@@ -1,40 +1,40 @@
-"""Commands as arrays: what is written is what is read, and nothing else is."""
+"""Command serialisation and strict field validation."""
 
 import msgspec
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from lms_desktop.school import limits, rulebook
+from lms_desktop.school import limits, rules
 from lms_desktop.school.assignments import Assignment, AssignmentPublish
 from lms_desktop.school.courses import CourseEnrol
 from lms_desktop.school.grades import GradeDraft
+from lms_desktop.school.lifecycle import Void
 from lms_desktop.school.machines import MachineAddress
-from lms_desktop.school.outcomes import Outcome, sentence
+from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.people import PersonAdd, Role
-from lms_desktop.school.rulebook import KINDS
+from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import Command, CommandError, Value
-from lms_desktop.school.school import Void
 from lms_desktop.school.submissions import Submission
 from lms_desktop.trust.wire import WireError, decode, encode
-from tests.school.world import ADMIN, COMMANDS, START, ZONE, World, founded, sealed, seed
+from tests.school.world import ADMIN, COMMANDS, START, ZONE, World, fake_encrypted_item, initial_world, seed
 
 
-def _add(name: str = "Ann Lee", login: str = "ann") -> PersonAdd:
-    return PersonAdd(name, login, Role.STUDENT, seed("slip"))
+def _add(name: str = "Ann Lee", username: str = "ann") -> PersonAdd:
+    return PersonAdd(name, username, Role.STUDENT, seed("invitation"))
 
 
 def _assignment(text: str = "Write.", title: str = "Essay") -> AssignmentPublish:
     return AssignmentPublish(1, Assignment(title, text, None, START, ZONE, 1_000))
 
 
-def test_every_outcome_has_a_sentence_and_unknown_ones_ask_for_an_update() -> None:
-    assert all(outcome.sentence.endswith(".") for outcome in Outcome)
-    assert "Update LMS Desktop" in sentence(9_999)
+def test_every_outcome_has_a_message_and_unknown_codes_suggest_an_update() -> None:
+    assert all(outcome.message.endswith(".") for outcome in Outcome)
+    assert "Update LMS Desktop" in outcome_message(9_999)
 
 
-def test_a_command_reads_back_from_its_array() -> None:
-    command = Submission(7, None, 2, START, seed("m"), 9, seed("c"), sealed(student=1))
+def test_command_round_trips_as_a_msgpack_array() -> None:
+    command = Submission(7, None, 2, START, seed("m"), 9, seed("c"), fake_encrypted_item(student=1))
     assert tuple(msgspec.msgpack.decode(command.body())) == (
         7,
         None,
@@ -67,7 +67,7 @@ def test_a_command_reads_back_from_its_array() -> None:
     ],
     ids=ascii,
 )
-def test_names_are_one_plain_line(name: str) -> None:
+def test_invalid_name_is_rejected(name: str) -> None:
     with pytest.raises(CommandError, match=r"^name "):
         _add(name).body()
 
@@ -77,23 +77,23 @@ def test_names_are_one_plain_line(name: str) -> None:
     ["x" * 200, "李小龍", "محمد علي", "Zoë Müller-O’Brien", "<b>Bobby</b>", "नम\u200dस्ते", "𝒳 Æ"],
     ids=ascii,
 )
-def test_names_of_any_script_are_kept_as_they_are(name: str) -> None:
+def test_names_in_any_script_are_preserved(name: str) -> None:
     assert decode(PersonAdd, _add(name).body()).name == name
 
 
-@pytest.mark.parametrize("login", ["", "Ann", "a b", ".a", "x" * 65, "å", "a\n"], ids=ascii)
-def test_logins_are_plain(login: str) -> None:
-    with pytest.raises(CommandError, match=r"^login must be"):
-        _add(login=login).body()
+@pytest.mark.parametrize("username", ["", "Ann", "a b", ".a", "x" * 65, "å", "a\n"], ids=ascii)
+def test_invalid_username_is_rejected(username: str) -> None:
+    with pytest.raises(CommandError, match=r"^username must be"):
+        _add(username=username).body()
 
 
-def test_texts_have_lines_and_a_length() -> None:
+def test_text_allows_newlines_but_limits_length_and_control_characters() -> None:
     _assignment("One.\n\tTwo.").body()
-    _assignment("x" * limits.TEXT).body()
-    _assignment("字" * limits.TEXT).body()
+    _assignment("x" * limits.MAX_TEXT_LENGTH).body()
+    _assignment("字" * limits.MAX_TEXT_LENGTH).body()
     for text in (
-        "x" * (limits.TEXT + 1),
-        "𝒳" * limits.TEXT,
+        "x" * (limits.MAX_TEXT_LENGTH + 1),
+        "𝒳" * limits.MAX_TEXT_LENGTH,
         "a\rb",
         "a\0b",
         "\u202eabc",
@@ -103,13 +103,15 @@ def test_texts_have_lines_and_a_length() -> None:
             _assignment(text).body()
 
 
-def test_the_longest_text_fits_an_envelope() -> None:
-    body = _assignment("字" * limits.TEXT, "字" * limits.TITLE).body()
+def test_largest_commands_fit_in_an_envelope() -> None:
+    body = _assignment("字" * limits.MAX_TEXT_LENGTH, "字" * limits.MAX_TITLE_LENGTH).body()
     assert len(body) < 64 * 1024 - 300
-    box = sealed()
-    draft = GradeDraft(1, 1, None, None, type(box)(b"x" * limits.BOX_BYTES, box.commitment, box.staff, None))
+    item = fake_encrypted_item()
+    draft = GradeDraft(
+        1, 1, None, None, type(item)(b"x" * limits.MAX_CIPHERTEXT_BYTES, item.commitment, item.staff, None)
+    )
     assert len(draft.body()) < 64 * 1024 - 300
-    enrol = CourseEnrol(limits.NUMBER, tuple(range(2**40, 2**40 + limits.STUDENTS_AT_ONCE)))
+    enrol = CourseEnrol(limits.MAX_NUMBER, tuple(range(2**40, 2**40 + limits.MAX_STUDENTS_PER_COMMAND)))
     assert len(enrol.body()) < 64 * 1024 - 300
 
 
@@ -117,8 +119,8 @@ def test_the_longest_text_fits_an_envelope() -> None:
     "change",
     [
         {3: -1},
-        {3: limits.STAMP + 1},
-        {5: limits.POINTS + 1},
+        {3: limits.MAX_TIMESTAMP + 1},
+        {5: limits.MAX_POINTS + 1},
         {5: None},
         {4: "Nowhere!"},
         {2: ()},
@@ -127,30 +129,30 @@ def test_the_longest_text_fits_an_envelope() -> None:
     ],
     ids=str,
 )
-def test_a_field_of_another_type_or_range_is_refused(change: dict[int, Value]) -> None:
+def test_field_with_wrong_type_or_range_is_rejected(change: dict[int, Value]) -> None:
     course, content = msgspec.msgpack.decode(_assignment().body())
-    for place, value in change.items():
-        content[place] = value
+    for index, value in change.items():
+        content[index] = value
     with pytest.raises(WireError):
         decode(AssignmentPublish, msgspec.msgpack.encode([course, content]))
 
 
 @pytest.mark.parametrize("course", [True, 0, "1", 1 << 63, None])
-def test_a_number_is_a_number(course: Value) -> None:
+def test_invalid_record_id_is_rejected(course: Value) -> None:
     _course, content = msgspec.msgpack.decode(_assignment().body())
     with pytest.raises(WireError):
         decode(AssignmentPublish, msgspec.msgpack.encode([course, content]))
 
 
-def test_a_body_of_another_length_is_refused() -> None:
-    whole = msgspec.msgpack.decode(_assignment().body())
-    for body in ((), (1,), whole[:-1], (*whole, 1), None):
+def test_wrong_field_count_is_rejected() -> None:
+    fields = msgspec.msgpack.decode(_assignment().body())
+    for body in ((), (1,), fields[:-1], (*fields, 1), None):
         with pytest.raises(WireError):
             decode(AssignmentPublish, encode(body))
 
 
 @pytest.mark.parametrize("host", ["", "a b", "x" * 254, "lab/pc", "höst"], ids=ascii)
-def test_an_address_is_an_address(host: str) -> None:
+def test_invalid_host_is_rejected(host: str) -> None:
     with pytest.raises(CommandError, match=r"^host must be"):
         MachineAddress(host, 5501, 5502, bytes(16)).body()
     MachineAddress("fe80::1%eth0", 5501, 5502, bytes(16)).body()
@@ -167,24 +169,25 @@ _values: st.SearchStrategy[Value] = st.recursive(
 )
 
 
-@given(kind=st.sampled_from(sorted(KINDS)) | st.integers(0, 300), body=_values)
+@given(kind=st.sampled_from(sorted(COMMAND_SPECS)) | st.integers(0, 300), body=_values)
 @settings(max_examples=300, deadline=None)
-def test_no_body_makes_apply_raise(kind: int, body: Value) -> None:
-    world = founded().copy()
-    context = rulebook.CommandContext(9, START, ADMIN, bytes(16), 0, world.genesis.cluster_id)
-    verdict = rulebook.apply(world.db, kind, encode(body), context)
-    assert verdict.code in set(Outcome)
+def test_apply_never_raises_on_arbitrary_bodies(kind: int, body: Value) -> None:
+    world = initial_world().copy()
+    context = rules.CommandContext(9, START, ADMIN, bytes(16), 0, world.genesis.cluster_id)
+    result = rules.apply_command(world.db, kind, encode(body), context)
+    assert result.code in set(Outcome)
 
 
-def test_an_invalid_body_of_a_true_author_is_a_recorded_refusal(world: World) -> None:
-    context = rulebook.CommandContext(9, START, ADMIN, bytes(16), 0, world.genesis.cluster_id)
-    verdict = rulebook.apply(world.db, PersonAdd.KIND, encode(("x", "y")), context)
-    assert verdict.code == Outcome.INVALID
-    context = rulebook.CommandContext(3, START, ADMIN, bytes(16), 1, b"")
-    assert rulebook.apply(world.db, 19, encode(()), context).code == Outcome.UNKNOWN_KIND
+def test_invalid_body_and_unknown_kind_have_rejection_outcomes(world: World) -> None:
+    context = rules.CommandContext(9, START, ADMIN, bytes(16), 0, world.genesis.cluster_id)
+    result = rules.apply_command(world.db, PersonAdd.KIND, encode(("x", "y")), context)
+    assert result.code == Outcome.INVALID
+    context = rules.CommandContext(3, START, ADMIN, bytes(16), 1, b"")
+    assert rules.apply_command(world.db, 19, encode(()), context).code == Outcome.UNKNOWN_KIND
 
 
-def test_the_base_of_commands_is_not_one() -> None:
+def test_every_command_is_registered_under_its_kind() -> None:
     assert all(
-        issubclass(command, Command) and KINDS[command.KIND].command is command for command in COMMANDS
+        issubclass(command, Command) and COMMAND_SPECS[command.KIND].command is command
+        for command in COMMANDS
     )

@@ -1,7 +1,7 @@
-"""Sections: how materials stand under headings, and what becomes of moves that two people make at once."""
+"""Ordering materials into sections, including concurrent moves."""
 
 from lms_desktop.school.courses import CourseArchive
-from lms_desktop.school.materials import MaterialArchive, materials
+from lms_desktop.school.materials import MaterialArchive, list_materials
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.sections import (
     MaterialMove,
@@ -9,66 +9,68 @@ from lms_desktop.school.sections import (
     SectionEdit,
     SectionPublish,
     SectionRemove,
-    sections,
+    list_sections,
 )
-from tests.school.world import Class
+from tests.school.world import Classroom
 
 
-def page(class_: Class) -> str:
-    """The course's list as it is read, headings in capitals."""
+def outline(class_: Classroom) -> str:
+    """Return the course's outline, with section titles in capitals."""
     db = class_.world.db
-    found = [(each.place, each.content.title.upper()) for each in sections(db, class_.course)]
-    found += [(each.place, each.content.title) for each in materials(db, class_.course, class_.teacher)]
-    return " ".join(title for _place, title in sorted(found))
+    items = [(row.sort_order, row.content.title.upper()) for row in list_sections(db, class_.course)]
+    items += [
+        (row.sort_order, row.content.title) for row in list_materials(db, class_.course, class_.instructor)
+    ]
+    return " ".join(title for _position, title in sorted(items))
 
 
-def put(class_: Class, *titles: str) -> list[int]:
-    """Publish a course's list; a title in capitals begins a section."""
-    world, teacher, course = class_.world, class_.teacher, class_.course
+def publish_outline(class_: Classroom, *titles: str) -> list[int]:
+    """Publish items in order. A title in capitals is a section."""
+    world, instructor, course = class_.world, class_.instructor, class_.course
     return [
-        world.do(teacher, SectionPublish(course, Section(title.lower())))
+        world.accept(instructor, SectionPublish(course, Section(title.lower())))
         if title.isupper()
-        else world.material(teacher, course, title)
+        else world.add_material(instructor, course, title)
         for title in titles
     ]
 
 
-def test_a_section_is_moved_with_all_that_is_in_it(class_: Class) -> None:
-    _one, _a, two, _b, three, c, d = put(class_, "ONE", "a", "TWO", "b", "THREE", "c", "d")
-    world, teacher = class_.world, class_.teacher
-    world.do(teacher, MaterialMove(three, two))
-    assert page(class_) == "ONE a THREE c d TWO b"
-    world.do(teacher, MaterialMove(c, None))
-    assert page(class_) == "ONE a THREE d TWO b c"
-    world.do(teacher, MaterialMove(three, d))  # before what is in it: nothing to do
-    world.do(teacher, SectionRemove(three))
-    assert page(class_) == "ONE a d TWO b c"
-    put(class_, "e")
-    assert page(class_) == "ONE a d TWO b c e"
+def test_section_moves_with_its_materials(classroom: Classroom) -> None:
+    _one, _a, two, _b, three, c, d = publish_outline(classroom, "ONE", "a", "TWO", "b", "THREE", "c", "d")
+    world, instructor = classroom.world, classroom.instructor
+    world.accept(instructor, MaterialMove(three, two))
+    assert outline(classroom) == "ONE a THREE c d TWO b"
+    world.accept(instructor, MaterialMove(c, None))
+    assert outline(classroom) == "ONE a THREE d TWO b c"
+    world.accept(instructor, MaterialMove(three, d))  # into itself: a no-op
+    world.accept(instructor, SectionRemove(three))
+    assert outline(classroom) == "ONE a d TWO b c"
+    publish_outline(classroom, "e")
+    assert outline(classroom) == "ONE a d TWO b c e"
 
 
-def test_what_two_teachers_move_at_once_both_holds(class_: Class) -> None:
-    one, a, two, b, three, c = put(class_, "ONE", "a", "TWO", "b", "THREE", "c")
-    world, teacher = class_.world, class_.teacher
-    world.do(teacher, MaterialMove(three, two))  # both saw the list as it was published
-    world.do(teacher, MaterialMove(b, a))
-    world.do(teacher, MaterialMove(three, two))
-    assert page(class_) == "ONE b a THREE c TWO"
-    world.do(teacher, SectionRemove(two))
-    world.do(teacher, MaterialArchive(b, True))
-    world.do(teacher, MaterialMove(c, two))  # its author did not know yet that the heading is gone
-    world.do(teacher, MaterialMove(a, one))
-    assert page(class_) == "a ONE b THREE c"
+def test_concurrent_moves_both_apply(classroom: Classroom) -> None:
+    one, a, two, b, three, c = publish_outline(classroom, "ONE", "a", "TWO", "b", "THREE", "c")
+    world, instructor = classroom.world, classroom.instructor
+    world.accept(instructor, MaterialMove(three, two))  # both authors saw the original order
+    world.accept(instructor, MaterialMove(b, a))
+    world.accept(instructor, MaterialMove(three, two))
+    assert outline(classroom) == "ONE b a THREE c TWO"
+    world.accept(instructor, SectionRemove(two))
+    world.accept(instructor, MaterialArchive(b, True))
+    world.accept(instructor, MaterialMove(c, two))  # the author has not seen the section's removal
+    world.accept(instructor, MaterialMove(a, one))
+    assert outline(classroom) == "a ONE b THREE c"
 
 
-def test_a_section_is_renamed_as_everything_that_staff_change_together(class_: Class) -> None:
-    (one,) = put(class_, "ONE")
-    world, teacher = class_.world, class_.teacher
-    world.do(teacher, SectionEdit(one, one, Section("first")))
-    world.do(teacher, SectionEdit(one, one, Section("other")))
-    assert page(class_) == "FIRST"
-    assert world.refusal(teacher, SectionEdit(7, one, Section("x"))) is Outcome.UNKNOWN_SECTION
-    assert world.refusal(teacher, MaterialMove(7, None)) is Outcome.UNKNOWN_MATERIAL
-    assert world.refusal(class_.ann, MaterialMove(one, None)) is Outcome.NOT_STAFF
-    world.do(teacher, CourseArchive(class_.course, True))
-    assert world.refusal(teacher, MaterialMove(one, None)) is Outcome.COURSE_ARCHIVED
+def test_section_edits_use_revisions_and_require_staff(classroom: Classroom) -> None:
+    (one,) = publish_outline(classroom, "ONE")
+    world, instructor = classroom.world, classroom.instructor
+    world.accept(instructor, SectionEdit(one, one, Section("first")))
+    world.accept(instructor, SectionEdit(one, one, Section("other")))
+    assert outline(classroom) == "FIRST"
+    assert world.reject(instructor, SectionEdit(7, one, Section("x"))) is Outcome.UNKNOWN_SECTION
+    assert world.reject(instructor, MaterialMove(7, None)) is Outcome.UNKNOWN_MATERIAL
+    assert world.reject(classroom.ann, MaterialMove(one, None)) is Outcome.NOT_STAFF
+    world.accept(instructor, CourseArchive(classroom.course, True))
+    assert world.reject(instructor, MaterialMove(one, None)) is Outcome.COURSE_ARCHIVED

@@ -1,19 +1,26 @@
-"""The tutor's settings and what is kept of it: when it is on, for whom, and how much."""
+"""Tutor settings, stored exchanges and the documents that the tutor may use."""
 
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.client.sealed import AskedAndAnswered
-from lms_desktop.school import limits, machines, rulebook, tutor
+from lms_desktop.client.encryption import ExchangeContent
+from lms_desktop.school import limits, machines, rules, tutor
 from lms_desktop.school.assignments import Assignment, AssignmentArchive, AssignmentClose, AssignmentEdit
-from lms_desktop.school.courses import CourseArchive, CourseStaff, CourseUnenrol
+from lms_desktop.school.courses import CourseArchive, CourseSetStaff, CourseUnenrol
 from lms_desktop.school.deadlines import MINUTE
-from lms_desktop.school.machines import MachineSet
+from lms_desktop.school.machines import MachineUpdate
 from lms_desktop.school.materials import Material, MaterialArchive, MaterialEdit, MaterialPublish, Solutions
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.schema import CommandError
-from lms_desktop.school.tutor import DocumentKind, DocumentRow, TutorExchange, TutorMode, TutorSet, TutorSteps
-from lms_desktop.trust import asks, sealing, wire
+from lms_desktop.school.tutor import (
+    DocumentKind,
+    DocumentRow,
+    TutorConfigure,
+    TutorExchange,
+    TutorHelpLevel,
+    TutorMode,
+)
+from lms_desktop.trust import item_encryption, tutor_messages, wire
 from tests.school.world import (
     ADMIN,
     DAY,
@@ -21,19 +28,19 @@ from tests.school.world import (
     MACHINE_A,
     START,
     ZONE,
-    Class,
+    Classroom,
     World,
-    files,
-    generation,
-    override,
-    sealed,
+    fake_encrypted_item,
+    make_file_set,
+    make_generation,
+    make_override,
 )
 
 NOW = START + DAY
 
 
-def _set(
-    class_: Class,
+def _setting_command(
+    class_: Classroom,
     mode: TutorMode = TutorMode.OFF,
     *,
     assignment: int | None = None,
@@ -42,98 +49,113 @@ def _set(
     ends: int | None = None,
     per_hour: int | None = None,
     reason: str = "",
-) -> TutorSet:
-    return TutorSet(class_.course, assignment, replaces, mode, starts, ends, per_hour, reason)
+) -> TutorConfigure:
+    return TutorConfigure(class_.course, assignment, replaces, mode, starts, ends, per_hour, reason)
 
 
-def _state(class_: Class, assignment: int = 0, now: int = NOW) -> tuple[int, str, int | None, int]:
-    (row,) = tutor.tutor_setting(class_.world.db, class_.course, assignment, now)
+def _effective(class_: Classroom, assignment: int = 0, now: int = NOW) -> tuple[int, str, int | None, int]:
+    (row,) = tutor.get_tutor_policy(class_.world.db, class_.course, assignment, now)
     return row.mode, row.reason, row.ends, row.per_hour
 
 
 # --- settings --------------------------------------------------------------------------------------------
 
 
-def test_where_nothing_is_set_the_tutor_is_on(class_: Class) -> None:
-    assert _state(class_) == (TutorMode.ON, "", None, limits.ASKS_PER_HOUR)
-    rows = tutor.tutor_settings(class_.world.db, class_.course)
+def test_tutor_is_on_by_default(classroom: Classroom) -> None:
+    assert _effective(classroom) == (TutorMode.ON, "", None, limits.DEFAULT_QUESTIONS_PER_HOUR)
+    rows = tutor.list_tutor_settings(classroom.world.db, classroom.course)
     assert [(row.assignment, row.title, row.revision, row.mode) for row in rows] == [
         (0, "", None, TutorMode.ON),
-        (class_.assignment, "Essay", None, TutorMode.ON),
+        (classroom.assignment, "Essay", None, TutorMode.ON),
     ]
 
 
-def test_a_course_switched_off_is_off_for_its_assignments_and_says_why(class_: Class) -> None:
-    said = class_.world.say(class_.teacher, _set(class_, reason="Think for yourselves this week."))
-    assert said.verdict.changes == Changes.TUTOR | Changes.AUDIT
-    off = (TutorMode.OFF, "Think for yourselves this week.", None, limits.ASKS_PER_HOUR)
-    assert _state(class_) == _state(class_, class_.assignment) == off
-    other = class_.world.course(class_.other_teacher, class_.ann, title="Art")
-    (row,) = tutor.tutor_setting(class_.world.db, other, 0, NOW)
+def test_disabling_a_course_disables_its_assignments(classroom: Classroom) -> None:
+    applied = classroom.world.apply(
+        classroom.instructor, _setting_command(classroom, reason="Think for yourselves this week.")
+    )
+    assert applied.result.changes == Changes.TUTOR | Changes.AUDIT
+    off = (TutorMode.OFF, "Think for yourselves this week.", None, limits.DEFAULT_QUESTIONS_PER_HOUR)
+    assert _effective(classroom) == _effective(classroom, classroom.assignment) == off
+    other = classroom.world.add_course(classroom.other_instructor, classroom.ann, title="Art")
+    (row,) = tutor.get_tutor_policy(classroom.world.db, other, 0, NOW)
     assert row.mode is TutorMode.ON
 
 
-def test_an_assignment_switched_off_leaves_the_course_on(class_: Class) -> None:
-    world = class_.world
-    second = world.assignment(class_.teacher, class_.course, "Second")
-    world.do(class_.teacher, _set(class_, assignment=class_.assignment, reason="An exam."))
-    assert _state(class_, class_.assignment)[:2] == (TutorMode.OFF, "An exam.")
-    assert _state(class_)[0] == _state(class_, second)[0] == TutorMode.ON
-    assert tutor.closed_assignments(world.db, class_.course, NOW) == {class_.assignment}
+def test_an_assignment_switched_off_leaves_the_course_on(classroom: Classroom) -> None:
+    world = classroom.world
+    second = world.add_assignment(classroom.instructor, classroom.course, "Second")
+    world.accept(
+        classroom.instructor, _setting_command(classroom, assignment=classroom.assignment, reason="An exam.")
+    )
+    assert _effective(classroom, classroom.assignment)[:2] == (TutorMode.OFF, "An exam.")
+    assert _effective(classroom)[0] == _effective(classroom, second)[0] == TutorMode.ON
+    assert tutor.tutor_disabled_assignments(world.db, classroom.course, NOW) == {classroom.assignment}
 
 
 @pytest.mark.parametrize(
     ("now", "closed"),
     [(NOW - 1, False), (NOW, True), (NOW + HOUR + MINUTE - 1, True), (NOW + HOUR + MINUTE, False)],
 )
-def test_an_assignment_is_closed_within_its_span_alone(class_: Class, now: int, closed: bool) -> None:
-    world = class_.world
-    world.do(class_.teacher, _set(class_))
-    assert tutor.closed_assignments(world.db, class_.course, now) == set(), "the course is no assignment"
-    world.do(class_.teacher, _set(class_, assignment=class_.assignment, starts=NOW, ends=NOW + HOUR))
-    found = tutor.closed_assignments(world.db, class_.course, now)
-    assert found == ({class_.assignment} if closed else set())
-    assert tutor.closed_assignments(world.db, class_.course + 1, now) == set()
+def test_assignment_is_closed_only_within_its_time_window(
+    classroom: Classroom, now: int, closed: bool
+) -> None:
+    world = classroom.world
+    world.accept(classroom.instructor, _setting_command(classroom))
+    assert tutor.tutor_disabled_assignments(world.db, classroom.course, now) == set(), (
+        "a course setting closes no assignment"
+    )
+    world.accept(
+        classroom.instructor,
+        _setting_command(classroom, assignment=classroom.assignment, starts=NOW, ends=NOW + HOUR),
+    )
+    ids = tutor.tutor_disabled_assignments(world.db, classroom.course, now)
+    assert ids == ({classroom.assignment} if closed else set())
+    assert tutor.tutor_disabled_assignments(world.db, classroom.course + 1, now) == set()
 
 
-def test_solutions_are_closed_while_anybody_may_still_hand_in(class_: Class) -> None:
-    world, teacher, essay = class_.world, class_.teacher, class_.assignment
-    world.material(teacher, class_.course, "Notes")
+def test_solutions_are_withheld_while_submissions_are_possible(classroom: Classroom) -> None:
+    world, instructor, essay = classroom.world, classroom.instructor, classroom.assignment
+    world.add_material(instructor, classroom.course, "Notes")
     marked = Material("Solutions", text="42", solutions=Solutions(essay))
-    material = world.do(teacher, MaterialPublish(class_.course, marked))
+    material = world.accept(instructor, MaterialPublish(classroom.course, marked))
 
     def are_closed() -> bool:
-        found = tutor.closed_solutions(world.db, class_.course)
-        assert found <= {material}
-        return bool(found)
+        ids = tutor.embargoed_solutions(world.db, classroom.course)
+        assert ids <= {material}
+        return bool(ids)
 
-    assert are_closed(), "late work is taken, whatever was due"
-    world.do(teacher, AssignmentClose(essay, True))
+    assert are_closed(), "late work is still accepted"
+    world.accept(instructor, AssignmentClose(essay, True))
     assert not are_closed()
-    world.do(teacher, override(essay, class_.ann, NOW + DAY))
-    assert are_closed(), "no machine knows how long an extension lasts"
+    world.accept(instructor, make_override(essay, classroom.ann, NOW + DAY))
+    assert are_closed(), "nodes cannot see when an extension ends"
     opened = replace(marked, solutions=Solutions(essay, opened=True))
-    opening = world.do(teacher, MaterialEdit(material, material, opened))
+    opening = world.accept(instructor, MaterialEdit(material, material, opened))
     assert not are_closed()
-    world.do(teacher, MaterialEdit(material, opening, marked))
+    world.accept(instructor, MaterialEdit(material, opening, marked))
     assert are_closed()
-    world.do(teacher, AssignmentArchive(essay, True))
+    world.accept(instructor, AssignmentArchive(essay, True))
     assert not are_closed()
 
 
-def test_solutions_of_another_courses_assignment_stay_closed(class_: Class) -> None:
-    world, teacher = class_.world, class_.teacher
-    other = world.assignment(class_.other_teacher, world.course(class_.other_teacher, title="Art"), "Drawing")
-    world.do(class_.other_teacher, AssignmentClose(other, True))
+def test_solutions_of_another_courses_assignment_stay_closed(classroom: Classroom) -> None:
+    world, instructor = classroom.world, classroom.instructor
+    other = world.add_assignment(
+        classroom.other_instructor, world.add_course(classroom.other_instructor, title="Art"), "Drawing"
+    )
+    world.accept(classroom.other_instructor, AssignmentClose(other, True))
     marked = Material("Solutions", text="42", solutions=Solutions(other))
-    material = world.do(teacher, MaterialPublish(class_.course, marked))
-    assert tutor.closed_solutions(world.db, class_.course) == {material}
+    material = world.accept(instructor, MaterialPublish(classroom.course, marked))
+    assert tutor.embargoed_solutions(world.db, classroom.course) == {material}
 
 
 @pytest.mark.parametrize("mode", [TutorMode.ON, TutorMode.HINTS])
-def test_an_assignment_with_another_setting_is_not_closed(class_: Class, mode: TutorMode) -> None:
-    class_.world.do(class_.teacher, _set(class_, mode, assignment=class_.assignment))
-    assert tutor.closed_assignments(class_.world.db, class_.course, NOW) == set()
+def test_an_assignment_with_another_setting_is_not_closed(classroom: Classroom, mode: TutorMode) -> None:
+    classroom.world.accept(
+        classroom.instructor, _setting_command(classroom, mode, assignment=classroom.assignment)
+    )
+    assert tutor.tutor_disabled_assignments(classroom.world.db, classroom.course, NOW) == set()
 
 
 @pytest.mark.parametrize(
@@ -145,16 +167,18 @@ def test_an_assignment_with_another_setting_is_not_closed(class_: Class, mode: T
         (NOW + HOUR + MINUTE, TutorMode.ON),
     ],
 )
-def test_a_span_begins_with_its_start_and_ends_with_the_minute_of_its_end(
-    class_: Class, now: int, mode: TutorMode
+def test_time_window_includes_its_start_and_its_last_minute(
+    classroom: Classroom, now: int, mode: TutorMode
 ) -> None:
-    class_.world.do(class_.teacher, _set(class_, starts=NOW, ends=NOW + HOUR, reason="A test."))
+    classroom.world.accept(
+        classroom.instructor, _setting_command(classroom, starts=NOW, ends=NOW + HOUR, reason="A test.")
+    )
     off = mode is TutorMode.OFF
-    assert _state(class_, now=now)[:3] == (mode, "A test." if off else "", NOW + HOUR if off else None)
+    assert _effective(classroom, now=now)[:3] == (mode, "A test." if off else "", NOW + HOUR if off else None)
 
 
 @pytest.mark.parametrize(
-    ("of_course", "of_assignment", "decides"),
+    ("for_course", "for_assignment", "winner"),
     [
         (TutorMode.ON, TutorMode.OFF, "assignment"),
         (TutorMode.OFF, TutorMode.ON, "course"),
@@ -164,80 +188,91 @@ def test_a_span_begins_with_its_start_and_ends_with_the_minute_of_its_end(
         (TutorMode.ON, TutorMode.HINTS, "assignment"),
     ],
 )
-def test_of_course_and_assignment_the_stricter_decides(
-    class_: Class, of_course: TutorMode, of_assignment: TutorMode, decides: str
+def test_stricter_of_course_and_assignment_setting_wins(
+    classroom: Classroom, for_course: TutorMode, for_assignment: TutorMode, winner: str
 ) -> None:
-    world, number = class_.world, class_.assignment
-    world.do(class_.teacher, _set(class_, of_course, reason="course", per_hour=30))
-    world.do(class_.teacher, _set(class_, of_assignment, assignment=number, reason="assignment", per_hour=40))
-    assert _state(class_, number)[1] == decides
-    assert _state(class_, number)[3] == 30
-    assert _state(class_)[:2] == (of_course, "course")
+    world, number = classroom.world, classroom.assignment
+    world.accept(classroom.instructor, _setting_command(classroom, for_course, reason="course", per_hour=30))
+    world.accept(
+        classroom.instructor,
+        _setting_command(classroom, for_assignment, assignment=number, reason="assignment", per_hour=40),
+    )
+    assert _effective(classroom, number)[1] == winner
+    assert _effective(classroom, number)[3] == 30
+    assert _effective(classroom)[:2] == (for_course, "course")
 
 
-def test_the_fewer_steps_of_help_hold_of_course_and_assignment(class_: Class) -> None:
-    world, number = class_.world, class_.assignment
-    world.do(class_.teacher, replace(_set(class_, TutorMode.ON), steps=TutorSteps.BIGGER_HINT))
-    world.do(class_.teacher, replace(_set(class_, TutorMode.ON, assignment=number), steps=TutorSteps.HINT))
-    (of_assignment,) = tutor.tutor_setting(world.db, class_.course, number, NOW)
-    (of_course,) = tutor.tutor_setting(world.db, class_.course, 0, NOW)
-    assert (of_assignment.steps, of_course.steps) == (TutorSteps.HINT, TutorSteps.BIGGER_HINT)
-    assert [row.steps for row in tutor.tutor_settings(world.db, class_.course)] == [2, 1]
+def test_lower_help_level_wins(classroom: Classroom) -> None:
+    world, number = classroom.world, classroom.assignment
+    world.accept(
+        classroom.instructor,
+        replace(_setting_command(classroom, TutorMode.ON), steps=TutorHelpLevel.BIGGER_HINT),
+    )
+    world.accept(
+        classroom.instructor,
+        replace(_setting_command(classroom, TutorMode.ON, assignment=number), steps=TutorHelpLevel.HINT),
+    )
+    (for_assignment,) = tutor.get_tutor_policy(world.db, classroom.course, number, NOW)
+    (for_course,) = tutor.get_tutor_policy(world.db, classroom.course, 0, NOW)
+    assert (for_assignment.steps, for_course.steps) == (TutorHelpLevel.HINT, TutorHelpLevel.BIGGER_HINT)
+    assert [row.steps for row in tutor.list_tutor_settings(world.db, classroom.course)] == [2, 1]
 
 
-def test_a_setting_may_allow_more_questions_than_the_default(class_: Class) -> None:
-    class_.world.do(class_.teacher, _set(class_, TutorMode.ON, per_hour=500))
-    assert _state(class_)[3] == 500
+def test_a_setting_may_allow_more_questions_than_the_default(classroom: Classroom) -> None:
+    classroom.world.accept(classroom.instructor, _setting_command(classroom, TutorMode.ON, per_hour=500))
+    assert _effective(classroom)[3] == 500
 
 
-def test_a_stale_setting_is_kept_beside_and_does_not_count(class_: Class) -> None:
-    world = class_.world
-    first = world.do(class_.teacher, _set(class_))
-    stale = world.do(class_.teacher, _set(class_, TutorMode.ON))
-    assert _state(class_)[0] == TutorMode.OFF
-    second = world.do(class_.teacher, _set(class_, TutorMode.HINTS, replaces=first))
-    later = world.do(class_.teacher, _set(class_, TutorMode.ON, replaces=first))
-    kept = world.db.execute("SELECT revision, conflicting FROM school_tutor_settings ORDER BY position")
-    assert kept.fetchall() == [(first, 0), (stale, 1), (second, 0), (later, 1)]
-    current, *_ = tutor.tutor_settings(world.db, class_.course)
+def test_stale_setting_is_stored_as_a_conflict(classroom: Classroom) -> None:
+    world = classroom.world
+    first = world.accept(classroom.instructor, _setting_command(classroom))
+    stale = world.accept(classroom.instructor, _setting_command(classroom, TutorMode.ON))
+    assert _effective(classroom)[0] == TutorMode.OFF
+    second = world.accept(classroom.instructor, _setting_command(classroom, TutorMode.HINTS, replaces=first))
+    later = world.accept(classroom.instructor, _setting_command(classroom, TutorMode.ON, replaces=first))
+    cursor = world.db.execute("SELECT revision, conflicting FROM school_tutor_settings ORDER BY position")
+    assert cursor.fetchall() == [(first, 0), (stale, 1), (second, 0), (later, 1)]
+    current, *_ = tutor.list_tutor_settings(world.db, classroom.course)
     assert (current.revision, current.mode) == (second, TutorMode.HINTS)
-    assert _state(class_)[0] == TutorMode.HINTS
+    assert _effective(classroom)[0] == TutorMode.HINTS
 
 
-def test_a_setting_replaces_one_of_its_own_place(class_: Class) -> None:
-    world = class_.world
-    first = world.do(class_.teacher, _set(class_))
-    second = world.assignment(class_.teacher, class_.course, "Second")
-    for wrong in (
-        _set(class_, assignment=second, replaces=first),
-        _set(class_, replaces=class_.course),
-        _set(class_, replaces=12_345),
+def test_setting_can_only_replace_one_of_the_same_scope(classroom: Classroom) -> None:
+    world = classroom.world
+    first = world.accept(classroom.instructor, _setting_command(classroom))
+    second = world.add_assignment(classroom.instructor, classroom.course, "Second")
+    for invalid in (
+        _setting_command(classroom, assignment=second, replaces=first),
+        _setting_command(classroom, replaces=classroom.course),
+        _setting_command(classroom, replaces=12_345),
     ):
-        assert world.refusal(class_.teacher, wrong) is Outcome.UNKNOWN_REVISION
+        assert world.reject(classroom.instructor, invalid) is Outcome.UNKNOWN_REVISION
 
 
-def test_a_setting_is_for_an_open_course_and_an_assignment_of_it(class_: Class) -> None:
-    world = class_.world
-    other = world.course(class_.other_teacher, title="Art")
-    drawing = world.assignment(class_.other_teacher, other, "Drawing")
-    for wrong, why in (
-        (_set(class_, assignment=drawing), Outcome.UNKNOWN_ASSIGNMENT),
-        (_set(class_, assignment=class_.course), Outcome.UNKNOWN_ASSIGNMENT),
-        (replace(_set(class_), course=other), Outcome.NOT_STAFF),
-        (replace(_set(class_), course=class_.assignment), Outcome.UNKNOWN_COURSE),
-        (_set(class_, starts=NOW, ends=NOW), Outcome.EMPTY_SPAN),
-        (_set(class_, starts=NOW, ends=NOW - 1), Outcome.EMPTY_SPAN),
+def test_setting_requires_active_course_and_valid_scope(classroom: Classroom) -> None:
+    world = classroom.world
+    other = world.add_course(classroom.other_instructor, title="Art")
+    drawing = world.add_assignment(classroom.other_instructor, other, "Drawing")
+    for invalid, expected in (
+        (_setting_command(classroom, assignment=drawing), Outcome.UNKNOWN_ASSIGNMENT),
+        (_setting_command(classroom, assignment=classroom.course), Outcome.UNKNOWN_ASSIGNMENT),
+        (replace(_setting_command(classroom), course=other), Outcome.NOT_STAFF),
+        (replace(_setting_command(classroom), course=classroom.assignment), Outcome.UNKNOWN_COURSE),
+        (_setting_command(classroom, starts=NOW, ends=NOW), Outcome.INVALID_TIME_RANGE),
+        (_setting_command(classroom, starts=NOW, ends=NOW - 1), Outcome.INVALID_TIME_RANGE),
     ):
-        assert world.refusal(class_.teacher, wrong) is why
-    world.do(class_.teacher, CourseArchive(class_.course, True))
-    assert world.refusal(class_.teacher, _set(class_)) is Outcome.COURSE_ARCHIVED
+        assert world.reject(classroom.instructor, invalid) is expected
+    world.accept(classroom.instructor, CourseArchive(classroom.course, True))
+    assert world.reject(classroom.instructor, _setting_command(classroom)) is Outcome.COURSE_ARCHIVED
 
 
-def test_who_is_no_longer_staff_sets_nothing(class_: Class) -> None:
-    world = class_.world
-    world.do(ADMIN, CourseStaff(class_.course, generation(class_.other_teacher, number=2)))
-    assert world.refusal(class_.teacher, _set(class_)) is Outcome.NOT_STAFF
-    world.do(class_.other_teacher, _set(class_))
+def test_former_staff_cannot_change_settings(classroom: Classroom) -> None:
+    world = classroom.world
+    world.accept(
+        ADMIN, CourseSetStaff(classroom.course, make_generation(classroom.other_instructor, number=2))
+    )
+    assert world.reject(classroom.instructor, _setting_command(classroom)) is Outcome.NOT_STAFF
+    world.accept(classroom.other_instructor, _setting_command(classroom))
 
 
 @pytest.mark.parametrize(
@@ -247,194 +282,225 @@ def test_who_is_no_longer_staff_sets_nothing(class_: Class) -> None:
         {"mode": -1},
         {"mode": True},
         {"per_hour": 0},
-        {"per_hour": limits.ASKS_PER_HOUR_MAX + 1},
-        {"reason": "x" * (limits.REASON + 1)},
+        {"per_hour": limits.MAX_QUESTIONS_PER_HOUR + 1},
+        {"reason": "x" * (limits.MAX_REASON_LENGTH + 1)},
         {"reason": "two\nlines"},
         {"starts": -1},
-        {"ends": limits.STAMP + 1},
+        {"ends": limits.MAX_TIMESTAMP + 1},
     ],
     ids=str,
 )
-def test_a_setting_out_of_range_is_never_signed(class_: Class, change: dict[str, object]) -> None:
+def test_a_setting_out_of_range_is_never_signed(classroom: Classroom, change: dict[str, object]) -> None:
     with pytest.raises(CommandError):
-        replace(_set(class_), **change).body()
+        replace(_setting_command(classroom), **change).body()
 
 
-def test_the_audit_tells_what_was_set_and_where(class_: Class) -> None:
-    world = class_.world
-    told = []
+def test_setting_changes_are_audited(classroom: Classroom) -> None:
+    world = classroom.world
+    sentences = []
     for command in (
-        _set(class_),
-        _set(class_, TutorMode.HINTS, assignment=class_.assignment),
-        _set(class_, TutorMode.ON, assignment=class_.assignment),
+        _setting_command(classroom),
+        _setting_command(classroom, TutorMode.HINTS, assignment=classroom.assignment),
+        _setting_command(classroom, TutorMode.ON, assignment=classroom.assignment),
     ):
-        world.do(class_.teacher, command)
-        told.append(world.audit(1)[0].sentence)
-    assert told == [
-        "Tess Teacher switched the tutor off in “History”.",
+        world.accept(classroom.instructor, command)
+        sentences.append(world.audit(1)[0].message)
+    assert sentences == [
+        "Tess Teacher disabled the tutor in “History”.",
         "Tess Teacher set the tutor to hints only for the assignment “Essay” in “History”.",
-        "Tess Teacher switched the tutor on for the assignment “Essay” in “History”.",
+        "Tess Teacher enabled the tutor for the assignment “Essay” in “History”.",
     ]
 
 
 # --- exchanges -------------------------------------------------------------------------------------------
 
 
-def test_an_exchange_is_kept_for_its_author_and_the_staff_and_not_told_of(class_: Class) -> None:
-    world = class_.world
-    said = world.say(class_.ann, world.exchange(class_.course, class_.assignment, b"c" * 16))
-    assert (said.verdict.code, said.verdict.changes) == (Outcome.ACCEPTED, Changes.TUTOR)
-    (row,) = tutor.my_exchanges(world.db, class_.ann, class_.course, 0)
-    assert (row.exchange, row.course, row.assignment) == (
-        said.context.reference,
-        class_.course,
-        class_.assignment,
+def test_exchange_is_listed_for_author_and_staff_and_not_audited(classroom: Classroom) -> None:
+    world = classroom.world
+    applied = world.apply(
+        classroom.ann, world.make_exchange(classroom.course, classroom.assignment, b"c" * 16)
     )
-    assert (row.author, row.lane, row.seq) == (class_.ann, said.context.lane, 0)
-    assert (row.name, row.conversation, row.machine, row.verdict) == ("Ann Lee", b"c" * 16, MACHINE_A, 1)
-    assert (row.staff_key, row.student_key, row.student_box) == (1, 1, b"student")
-    assert tutor.exchanges(world.db, class_.course, class_.teacher, 0) == [row]
-    assert tutor.my_exchanges(world.db, class_.bo, class_.course, 0) == []
+    assert (applied.result.code, applied.result.changes) == (Outcome.ACCEPTED, Changes.TUTOR)
+    (row,) = tutor.list_author_exchanges(world.db, classroom.ann, classroom.course, 0)
+    assert (row.exchange, row.course, row.assignment) == (
+        applied.context.record_id,
+        classroom.course,
+        classroom.assignment,
+    )
+    assert (row.author, row.client_session, row.seq) == (classroom.ann, applied.context.client_session, 0)
+    assert (row.name, row.conversation, row.machine, row.status) == ("Ann Lee", b"c" * 16, MACHINE_A, 1)
+    assert (row.staff_key, row.student_key, row.student_wrapped_key) == (1, 1, b"student")
+    assert tutor.list_course_exchanges(world.db, classroom.course, classroom.instructor, 0) == [row]
+    assert tutor.list_author_exchanges(world.db, classroom.bo, classroom.course, 0) == []
     assert world.audit(1)[0].kind != TutorExchange.KIND
 
 
-def test_a_conversation_is_listed_in_order_and_all_else_the_newest_first(class_: Class) -> None:
-    world = class_.world
-    first = world.do(class_.ann, world.exchange(class_.course, None, b"a" * 16))
-    other = world.do(class_.bo, world.exchange(class_.course, None, b"b" * 16))
-    second = world.do(class_.ann, world.exchange(class_.course, class_.assignment, b"a" * 16))
-    assert [row.exchange for row in tutor.conversation(world.db, b"a" * 16)] == [first, second]
-    rows = tutor.exchanges(world.db, class_.course, class_.teacher, 0)
-    assert [row.exchange for row in rows] == [second, other, first]
-    assert tutor.exchanges(world.db, class_.course, class_.teacher, rows[0].position) == rows[1:]
-    mine = tutor.my_exchanges(world.db, class_.ann, class_.course, rows[0].position)
-    assert [row.exchange for row in mine] == [first]
-
-
-def test_an_exchange_is_kept_under_an_answer_that_never_came(class_: Class) -> None:
-    world = class_.world
-    world.do(class_.ann, replace(world.exchange(class_.course), verdict=0))
-    with pytest.raises(CommandError):
-        replace(world.exchange(class_.course), verdict=4).body()
-
-
-def test_an_exchange_is_of_someone_in_the_course_and_on_something_in_it(class_: Class) -> None:
-    world = class_.world
-    drawing = world.assignment(
-        class_.other_teacher, world.course(class_.other_teacher, title="Art"), "Drawing"
+def test_conversation_is_oldest_first_and_other_lists_newest_first(classroom: Classroom) -> None:
+    world = classroom.world
+    first = world.accept(classroom.ann, world.make_exchange(classroom.course, None, b"a" * 16))
+    other = world.accept(classroom.bo, world.make_exchange(classroom.course, None, b"b" * 16))
+    second = world.accept(
+        classroom.ann, world.make_exchange(classroom.course, classroom.assignment, b"a" * 16)
     )
-    good = world.exchange(class_.course, class_.assignment)
-    for wrong, why in (
+    assert [row.exchange for row in tutor.list_conversation_exchanges(world.db, b"a" * 16)] == [first, second]
+    rows = tutor.list_course_exchanges(world.db, classroom.course, classroom.instructor, 0)
+    assert [row.exchange for row in rows] == [second, other, first]
+    assert (
+        tutor.list_course_exchanges(world.db, classroom.course, classroom.instructor, rows[0].position)
+        == rows[1:]
+    )
+    own_rows = tutor.list_author_exchanges(world.db, classroom.ann, classroom.course, rows[0].position)
+    assert [row.exchange for row in own_rows] == [first]
+
+
+def test_unfinished_exchange_is_accepted(classroom: Classroom) -> None:
+    world = classroom.world
+    world.accept(classroom.ann, replace(world.make_exchange(classroom.course), status=0))
+    with pytest.raises(CommandError):
+        replace(world.make_exchange(classroom.course), status=4).body()
+
+
+def test_exchange_requires_membership_and_valid_references(classroom: Classroom) -> None:
+    world = classroom.world
+    drawing = world.add_assignment(
+        classroom.other_instructor, world.add_course(classroom.other_instructor, title="Art"), "Drawing"
+    )
+    good = world.make_exchange(classroom.course, classroom.assignment)
+    for invalid, expected in (
         (replace(good, assignment=drawing), Outcome.UNKNOWN_ASSIGNMENT),
-        (replace(good, course=class_.assignment), Outcome.UNKNOWN_COURSE),
-        (replace(good, machine=class_.ann), Outcome.UNKNOWN_MACHINE),
-        (replace(good, content=sealed()), Outcome.WRONG_KEY),
-        (replace(good, content=sealed(student=2)), Outcome.WRONG_KEY),
-        (replace(good, content=sealed(student=1, generation=2)), Outcome.WRONG_GENERATION),
+        (replace(good, course=classroom.assignment), Outcome.UNKNOWN_COURSE),
+        (replace(good, machine=classroom.ann), Outcome.UNKNOWN_MACHINE),
+        (replace(good, content=fake_encrypted_item()), Outcome.WRONG_KEY),
+        (replace(good, content=fake_encrypted_item(student=2)), Outcome.WRONG_KEY),
+        (replace(good, content=fake_encrypted_item(student=1, generation=2)), Outcome.WRONG_GENERATION),
     ):
-        assert world.refusal(class_.ann, wrong) is why
-    assert world.refusal(class_.outsider, good) is Outcome.NOT_IN_COURSE
-    world.do(class_.teacher, CourseUnenrol(class_.course, (class_.bo,)))
-    assert world.refusal(class_.bo, good) is Outcome.NOT_IN_COURSE
-    world.do(class_.ann, good)
-    world.do(class_.teacher, CourseArchive(class_.course, True))
-    assert world.refusal(class_.ann, good) is Outcome.COURSE_ARCHIVED
+        assert world.reject(classroom.ann, invalid) is expected
+    assert world.reject(classroom.outsider, good) is Outcome.NOT_IN_COURSE
+    world.accept(classroom.instructor, CourseUnenrol(classroom.course, (classroom.bo,)))
+    assert world.reject(classroom.bo, good) is Outcome.NOT_IN_COURSE
+    world.accept(classroom.ann, good)
+    world.accept(classroom.instructor, CourseArchive(classroom.course, True))
+    assert world.reject(classroom.ann, good) is Outcome.COURSE_ARCHIVED
 
 
-def test_staff_that_tries_the_tutor_keeps_it_too_until_they_leave(class_: Class) -> None:
-    world = class_.world
-    world.do(class_.teacher, world.exchange(class_.course))
-    world.do(ADMIN, CourseStaff(class_.course, generation(class_.other_teacher, number=2)))
-    late = world.exchange(class_.course)
-    assert world.refusal(class_.teacher, late) is Outcome.NOT_IN_COURSE
-    assert world.refusal(class_.other_teacher, late) is Outcome.NOT_YOURS, "the conversation is another's"
-    world.do(class_.other_teacher, replace(late, conversation=b"o" * 16))
+def test_staff_can_store_exchanges_until_removed(classroom: Classroom) -> None:
+    world = classroom.world
+    world.accept(classroom.instructor, world.make_exchange(classroom.course))
+    world.accept(
+        ADMIN, CourseSetStaff(classroom.course, make_generation(classroom.other_instructor, number=2))
+    )
+    late = world.make_exchange(classroom.course)
+    assert world.reject(classroom.instructor, late) is Outcome.NOT_IN_COURSE
+    assert world.reject(classroom.other_instructor, late) is Outcome.NOT_OWNER, (
+        "the conversation belongs to someone else"
+    )
+    world.accept(classroom.other_instructor, replace(late, conversation=b"o" * 16))
 
 
-def test_nobody_writes_into_anothers_conversation(class_: Class) -> None:
-    world = class_.world
-    art = world.course(class_.other_teacher, class_.ann, title="Art")
-    world.do(class_.ann, world.exchange(class_.course, None, b"a" * 16))
-    assert world.refusal(class_.bo, world.exchange(class_.course, None, b"a" * 16)) is Outcome.NOT_YOURS
-    assert world.refusal(class_.ann, world.exchange(art, None, b"a" * 16)) is Outcome.NOT_YOURS
+def test_conversation_is_bound_to_its_author_and_course(classroom: Classroom) -> None:
+    world = classroom.world
+    art = world.add_course(classroom.other_instructor, classroom.ann, title="Art")
+    world.accept(classroom.ann, world.make_exchange(classroom.course, None, b"a" * 16))
+    assert (
+        world.reject(classroom.bo, world.make_exchange(classroom.course, None, b"a" * 16))
+        is Outcome.NOT_OWNER
+    )
+    assert world.reject(classroom.ann, world.make_exchange(art, None, b"a" * 16)) is Outcome.NOT_OWNER
 
 
-def test_a_course_keeps_so_many_exchanges_of_a_person_and_no_more(class_: Class) -> None:
-    world = class_.world
-    for number in range(limits.EXCHANGES):
-        command = world.exchange(class_.course, None, number.to_bytes(16, "big"))
-        assert world.say(class_.ann, command).verdict.code == Outcome.ACCEPTED
-    more = world.exchange(class_.course, None, b"more" * 4)
-    assert world.refusal(class_.ann, more) is Outcome.TOO_MANY_EXCHANGES
-    assert "2,000" in Outcome.TOO_MANY_EXCHANGES.sentence
-    world.do(class_.bo, more)
-    art = world.course(class_.other_teacher, class_.ann, title="Art")
-    world.do(class_.ann, world.exchange(art, None, b"arts" * 4))
-    assert len(tutor.exchanges(world.db, class_.course, class_.teacher, 0)) == limits.EXCHANGES_AT_ONCE
+def test_exchanges_are_limited_per_person_and_course(classroom: Classroom) -> None:
+    world = classroom.world
+    for number in range(limits.MAX_EXCHANGES):
+        command = world.make_exchange(classroom.course, None, number.to_bytes(16, "big"))
+        assert world.apply(classroom.ann, command).result.code == Outcome.ACCEPTED
+    more = world.make_exchange(classroom.course, None, b"more" * 4)
+    assert world.reject(classroom.ann, more) is Outcome.TOO_MANY_EXCHANGES
+    assert "2,000" in Outcome.TOO_MANY_EXCHANGES.message
+    world.accept(classroom.bo, more)
+    art = world.add_course(classroom.other_instructor, classroom.ann, title="Art")
+    world.accept(classroom.ann, world.make_exchange(art, None, b"arts" * 4))
+    assert (
+        len(tutor.list_course_exchanges(world.db, classroom.course, classroom.instructor, 0))
+        == limits.MAX_EXCHANGES_PER_QUERY
+    )
 
 
-def test_an_exchange_applied_again_is_refused(class_: Class) -> None:
-    world = class_.world
-    said = world.say(class_.ann, world.exchange(class_.course))
-    again = replace(said.context, index=world.index + 1)
-    verdict = rulebook.apply(world.db, TutorExchange.KIND, said.command.body(), again)
-    assert verdict.code == Outcome.ALREADY_EXISTS
-    assert len(tutor.exchanges(world.db, class_.course, class_.teacher, 0)) == 1
+def test_duplicate_exchange_is_rejected(classroom: Classroom) -> None:
+    world = classroom.world
+    applied = world.apply(classroom.ann, world.make_exchange(classroom.course))
+    again = replace(applied.context, index=world.index + 1)
+    result = rules.apply_command(world.db, TutorExchange.KIND, applied.command.body(), again)
+    assert result.code == Outcome.ALREADY_EXISTS
+    assert len(tutor.list_course_exchanges(world.db, classroom.course, classroom.instructor, 0)) == 1
 
 
 def test_the_largest_exchange_fits_an_envelope() -> None:
-    content = AskedAndAnswered(bytes(asks.Ask.LIMIT), bytes(asks.Answer.LIMIT), "", "")
-    context = sealing.SealingContext("exchange", 1, 0, 3, bytes(16), 0)
-    box = sealing.seal(bytes(32), wire.encode(content), context, content.room)
-    assert len(box) <= limits.BOX_BYTES
+    content = ExchangeContent(
+        bytes(tutor_messages.TutorQuestion.MAX_BYTES), bytes(tutor_messages.TutorAnswer.MAX_BYTES), "", ""
+    )
+    context = item_encryption.EncryptionContext("exchange", 1, 0, 3, bytes(16), 0)
+    ciphertext = item_encryption.encrypt_item(bytes(32), wire.encode(content), context, content.padding_size)
+    assert len(ciphertext) <= limits.MAX_CIPHERTEXT_BYTES
     exchange = TutorExchange(
-        limits.NUMBER, limits.NUMBER, bytes(16), START, limits.NUMBER, 1, replace(sealed(student=1), box=box)
+        limits.MAX_NUMBER,
+        limits.MAX_NUMBER,
+        bytes(16),
+        START,
+        limits.MAX_NUMBER,
+        1,
+        replace(fake_encrypted_item(student=1), ciphertext=ciphertext),
     )
     assert len(exchange.body()) < 64 * 1024 - 400
     with pytest.raises(CommandError):
-        replace(exchange, content=replace(exchange.content, box=bytes(limits.BOX_BYTES + 1))).body()
+        replace(
+            exchange, content=replace(exchange.content, ciphertext=bytes(limits.MAX_CIPHERTEXT_BYTES + 1))
+        ).body()
     with pytest.raises(CommandError):
         replace(exchange, conversation=bytes(15)).body()
 
 
-# --- what the tutor works with ---------------------------------------------------------------------------
+# --- documents and hosts ---
 
 
-def test_a_course_consists_of_what_is_in_force(class_: Class) -> None:
-    world, teacher = class_.world, class_.teacher
-    notes = world.material(teacher, class_.course, "Notes")
-    gone = world.material(teacher, class_.course, "Gone")
-    old = world.assignment(teacher, class_.course, "Old")
-    world.material(class_.other_teacher, world.course(class_.other_teacher, title="Art"), "Colours")
-    world.do(teacher, MaterialArchive(gone, True))
-    world.do(teacher, AssignmentArchive(old, True))
-    world.do(teacher, MaterialEdit(notes, notes, Material("Notes 2", files("Notes 2.pdf", 5))))
-    world.do(
-        teacher,
+def test_course_documents_are_current_and_not_archived(classroom: Classroom) -> None:
+    world, instructor = classroom.world, classroom.instructor
+    notes = world.add_material(instructor, classroom.course, "Notes")
+    archived = world.add_material(instructor, classroom.course, "Gone")
+    old = world.add_assignment(instructor, classroom.course, "Old")
+    world.add_material(
+        classroom.other_instructor, world.add_course(classroom.other_instructor, title="Art"), "Colours"
+    )
+    world.accept(instructor, MaterialArchive(archived, True))
+    world.accept(instructor, AssignmentArchive(old, True))
+    world.accept(instructor, MaterialEdit(notes, notes, Material("Notes 2", make_file_set("Notes 2.pdf", 5))))
+    world.accept(
+        instructor,
         AssignmentEdit(
-            class_.assignment,
-            class_.assignment,
-            Assignment("Essay 2", "Write more.", files("Task.pdf"), NOW, ZONE, 100),
+            classroom.assignment,
+            classroom.assignment,
+            Assignment("Essay 2", "Write more.", make_file_set("Task.pdf"), NOW, ZONE, 100),
         ),
     )
-    essay, material = tutor.course_documents(world.db, class_.course)
+    essay, material = tutor.list_course_documents(world.db, classroom.course)
     assert essay == DocumentRow(
-        class_.assignment,
+        classroom.assignment,
         DocumentKind.ASSIGNMENT,
         "Essay 2",
         "Write more.",
-        files("Task.pdf"),
+        make_file_set("Task.pdf"),
     )
-    assert material == DocumentRow(notes, DocumentKind.MATERIAL, "Notes 2", "", files("Notes 2.pdf", 5))
+    assert material == DocumentRow(
+        notes, DocumentKind.MATERIAL, "Notes 2", "", make_file_set("Notes 2.pdf", 5)
+    )
 
 
 def test_gpu_hosts_are_the_tagged_machines_that_are_not_retired(world: World) -> None:
-    token = world.token()
-    tagged = [world.machine(token, name) for name in ("B", "C")]
-    assert machines.gpu_hosts(world.db) == []
+    token = world.add_token()
+    tagged = [world.add_machine(token, name) for name in ("B", "C")]
+    assert machines.gpu_host_ids(world.db) == []
     for machine in tagged:
-        world.do(ADMIN, MachineSet(machine, None, None, True, False))
-    assert machines.gpu_hosts(world.db) == tagged
-    world.do(ADMIN, MachineSet(tagged[0], None, None, False, False))
-    world.do(ADMIN, MachineSet(tagged[1], None, None, None, True))
-    assert machines.gpu_hosts(world.db) == []
+        world.accept(ADMIN, MachineUpdate(machine, None, None, True, False))
+    assert machines.gpu_host_ids(world.db) == tagged
+    world.accept(ADMIN, MachineUpdate(tagged[0], None, None, False, False))
+    world.accept(ADMIN, MachineUpdate(tagged[1], None, None, None, True))
+    assert machines.gpu_host_ids(world.db) == []

@@ -1,7 +1,7 @@
-"""A school in memory, built command by command through the real rules.
+"""An in-memory school, built by applying commands through the real rules.
 
-Crypto is real where the rules check it (genesis, proofs of new keys); sealed boxes are stand-in bytes,
-because the rules never open one.
+Cryptography is real where the rules verify it (genesis, proofs of possession). Ciphertexts are placeholders,
+because the rules never decrypt them.
 """
 
 import copy
@@ -18,41 +18,48 @@ from msgspec import Meta
 
 from lms_desktop.node.storage.database import insert_all
 from lms_desktop.school import (  # noqa: F401
-    areas,
-    ledger,
+    audit,
+    lifecycle,
     limits,
     machines,
     people,
     receipts,
-    rulebook,
-    school,
-    versions,
+    registry,
+    revisions,
+    rules,
 )
 from lms_desktop.school.assignments import Assignment, AssignmentPublish
-from lms_desktop.school.courses import Course, CourseCreate, CourseEnrol, CourseGroup, Generation, StaffSlot
-from lms_desktop.school.grades import GradeDraft, GradeRelease, GradeSlot
-from lms_desktop.school.ledger import AuditRow
-from lms_desktop.school.machines import MachineFacts, MachineJoin, TokenAdd
+from lms_desktop.school.audit import AuditRow
+from lms_desktop.school.courses import (
+    Course,
+    CourseCreate,
+    CourseEnrol,
+    CourseSetGroup,
+    KeyGeneration,
+    StaffWrappedKey,
+)
+from lms_desktop.school.discussions import ThreadCreate
+from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
+from lms_desktop.school.grades import GradeDraft, GradeRelease, GradeWrappedKey
+from lms_desktop.school.lifecycle import SchoolRecovery
+from lms_desktop.school.machines import MachineJoin, MachineRegistration, TokenAdd
 from lms_desktop.school.materials import FileSet, Material, MaterialPublish
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.overrides import Override
 from lms_desktop.school.people import InvitationAccept, PersonAdd, PersonRename, Role
-from lms_desktop.school.questions import QuestionAsk
 from lms_desktop.school.receipts import ReceiptClaim
-from lms_desktop.school.schema import Command, R, emptied
-from lms_desktop.school.school import SchoolRestart
-from lms_desktop.school.sealed import Sealed, Slot
+from lms_desktop.school.schema import Command, R, without_content
 from lms_desktop.school.submissions import Submission
 from lms_desktop.school.tutor import TutorExchange
 from lms_desktop.trust import wire
-from lms_desktop.trust.asks import Verdict
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.genesis import FirstAdministrator, FirstMachine, Genesis
+from lms_desktop.trust.item_encryption import permit_commitment
 from lms_desktop.trust.primitives import SigningKey
-from lms_desktop.trust.receipts import Receipt, WorkFile
-from lms_desktop.trust.sealing import commit_permit
+from lms_desktop.trust.receipts import FileEntry, Receipt
+from lms_desktop.trust.tutor_messages import AnswerStatus
 
-COMMANDS = tuple(kind.command for _number, kind in sorted(rulebook.KINDS.items()))
+COMMANDS = tuple(kind.command for _number, kind in sorted(rules.COMMAND_SPECS.items()))
 ZONE = "Europe/Oslo"
 START = 1_759_312_800_000  # Wed 1 Oct 2025, 12:00 in Oslo
 HOUR = 3_600_000
@@ -60,110 +67,121 @@ DAY = 24 * HOUR
 ADMIN, MACHINE_A = 1, 2
 
 
-NEXT = rulebook.newest_rules() + 1
-"""The version of the rules that this program lacks."""
+NEXT_RULES_VERSION = rules.supported_rules_version() + 1
+"""The first rules version that this build does not support."""
 
 
-def bare(hint: Any) -> tuple[Any, Meta]:
-    """The type of a field without its marks, and msgspec's constraints, if it has any."""
+def unwrap_annotated(hint: Any) -> tuple[Any, Meta]:
+    """Split a field annotation into its base type and its msgspec constraints."""
     if typing.get_origin(hint) is not Annotated:
         return hint, Meta()
-    kind, *marks = typing.get_args(hint)
-    return kind, next((mark for mark in marks if isinstance(mark, Meta)), Meta())
+    kind, *annotations = typing.get_args(hint)
+    return kind, next((annotation for annotation in annotations if isinstance(annotation, Meta)), Meta())
 
 
 def seed(name: str) -> bytes:
-    """32 bytes that follow from a name."""
+    """Return 32 bytes derived from a name."""
     return hashlib.sha256(name.encode()).digest()
 
 
-SECRET = seed("of a permit")
+PERMIT_SECRET = seed("of a permit")
 KEYS: dict[bytes, SigningKey] = {}
-"""Every key that a test asked for, by its public half."""
+"""Every signing key created so far, by public key."""
 
 
-def signing(name: str) -> SigningKey:
-    """The signing key of someone called so."""
+def signing_key_for(name: str) -> SigningKey:
+    """Return the signing key derived from a name."""
     key = SigningKey(seed(name))
     return KEYS.setdefault(key.public, key)
 
 
-def genesis() -> Genesis:
-    """The genesis of the test's school on machine A."""
+def make_genesis() -> Genesis:
+    """Create the test school's genesis record, with machine A as its first machine."""
     return Genesis.create(
-        signing("ada"),
-        rules_version=rulebook.newest_rules(),
+        signing_key_for("ada"),
+        rules_version=rules.supported_rules_version(),
         school="Hillside School",
         zone=ZONE,
-        administrator=FirstAdministrator(signing("ada").public, seed("ada sealing")),
+        administrator=FirstAdministrator(signing_key_for("ada").public, seed("ada sealing")),
         machine=FirstMachine(
-            signing("A").public, seed("A curve"), "A", "10.0.0.1", 5501, 5502, bytes(16), seed("A hardware")
+            signing_key_for("A").public,
+            seed("A curve"),
+            "A",
+            "10.0.0.1",
+            5501,
+            5502,
+            bytes(16),
+            seed("A hardware"),
         ),
         recovery_public=seed("recovery"),
     )
 
 
-def sealed(*, student: int | None = None, generation: int = 1, group: int | None = None) -> Sealed:
-    """A sealed item for staff, those of a group where one is named, and for a student's key of that count."""
-    slot = Slot(student, b"student") if student else None
-    return Sealed(b"box", seed("commitment"), Slot(generation, b"staff"), slot, group)
+def fake_encrypted_item(
+    *, student: int | None = None, generation: int = 1, group: int | None = None
+) -> EncryptedItem:
+    """Return a placeholder item for the staff and, optionally, for key generation `student` of a student."""
+    wrapped_key = WrappedKey(student, b"student") if student else None
+    return EncryptedItem(b"box", seed("commitment"), WrappedKey(generation, b"staff"), wrapped_key, group)
 
 
-def override(assignment: int, student: int, until: int | None = None) -> Override:
-    """What staff decided about a student, who shows `SECRET`; an app would seal more in it."""
+def make_override(assignment: int, student: int, until: int | None = None) -> Override:
+    """Return an override whose permit opens with `PERMIT_SECRET`."""
     return Override(
-        assignment, sealed(), b"student", b"assistants", commit_permit(SECRET, student, until or 0)
+        assignment,
+        fake_encrypted_item(),
+        b"student",
+        b"assistants",
+        permit_commitment(PERMIT_SECRET, student, until or 0),
     )
 
 
-def generation(*staff: int, number: int = 1, key: int = 1, above: int = 1) -> Generation:
-    """A key generation for these people: of a course, or of a group under that generation of its course."""
-    return Generation(
+def make_generation(*staff: int, number: int = 1, key: int = 1, parent_generation: int = 1) -> KeyGeneration:
+    """Return a placeholder course or group key generation for these staff members."""
+    return KeyGeneration(
         number,
         seed(f"generation {number}"),
-        tuple(StaffSlot(person, Slot(key, b"slot")) for person in staff),
-        Slot(above, b"above"),
+        tuple(StaffWrappedKey(person, WrappedKey(key, b"slot")) for person in staff),
+        WrappedKey(parent_generation, b"above"),
         b"before" if number > 1 else None,
     )
 
 
-def history(world: "World", content: type[R], thing: int) -> list[tuple[R, bool]]:
-    """The contents of a thing, the oldest first, and whether each conflicted."""
-    found = versions.revisions(world.db, thing)
-    return [(wire.decode(content, bytes(row.content)), row.conflicting) for row in reversed(found)]
+def revision_history(world: "World", content: type[R], item: int) -> list[tuple[R, bool]]:
+    """Return (content, is conflicting) for each revision of an item, oldest first."""
+    matches = revisions.list_revisions(world.db, item)
+    return [(wire.decode(content, bytes(row.content)), row.conflicting) for row in reversed(matches)]
 
 
-def files(name: str = "Notes.pdf", size: int = 12_345) -> FileSet:
-    """One clear file."""
-    return FileSet(seed("manifest " + name), (WorkFile(name, size, seed("sha " + name)),))
+def make_file_set(name: str = "Notes.pdf", size: int = 12_345) -> FileSet:
+    """Return a file set with one file."""
+    return FileSet(seed("manifest " + name), (FileEntry(name, size, seed("sha " + name)),))
 
 
 @dataclass
-class Applied:
-    """One command with its place and its verdict, so that a test can replay it."""
+class AppliedCommand:
+    """A command with its context and result, for replaying."""
 
     command: Command
-    context: rulebook.CommandContext
-    verdict: rulebook.Ruling
+    context: rules.CommandContext
+    result: rules.ApplyResult
 
 
-def apply(
-    db: sqlite3.Connection, kind: int, body: bytes, context: rulebook.CommandContext
-) -> rulebook.Ruling:
-    """Applies a command and writes its row of the audit, as the ledger does."""
-    return audited(db, rulebook.apply(db, kind, body, context))
+def apply(db: sqlite3.Connection, kind: int, body: bytes, context: rules.CommandContext) -> rules.ApplyResult:
+    """Apply a command and write its audit row, as the ledger does."""
+    return write_audit_row(db, rules.apply_command(db, kind, body, context))
 
 
-def audited(db: sqlite3.Connection, verdict: rulebook.Ruling) -> rulebook.Ruling:
-    """Writes the verdict's row of the audit."""
-    if verdict.audit is not None:
-        insert_all(db, "school_audit", [verdict.audit])
-    return verdict
+def write_audit_row(db: sqlite3.Connection, result: rules.ApplyResult) -> rules.ApplyResult:
+    """Insert a result's audit row, if it has one, and return the result."""
+    if result.audit is not None:
+        insert_all(db, "school_audit", [result.audit])
+    return result
 
 
 @dataclass
-class Entries:
-    """What rules ask of the ledger: what was said in a world, under the vote of machine A."""
+class FakeLogView:
+    """A `LogView` over a world's applied commands, with machine A as the only voter."""
 
     world: "World"
 
@@ -173,108 +191,112 @@ class Entries:
     def voters_since(self, index: int) -> Sequence[Collection[int]]:
         return ((MACHINE_A,),)
 
-    def remains(self, entries: Collection[int]) -> Mapping[int, tuple[int, bytes]]:
-        found = {said.context.index: said for said in self.world.said if said.context.index in entries}
+    def erased_forms(self, entries: Collection[int]) -> Mapping[int, tuple[int, bytes]]:
+        matches = {
+            applied.context.index: applied for applied in self.world.log if applied.context.index in entries
+        }
         return {
-            index: (said.command.KIND, seed(emptied(said.command).body().hex()))
-            for index, said in found.items()
+            index: (applied.command.KIND, seed(without_content(applied.command).body().hex()))
+            for index, applied in matches.items()
         }
 
 
 def _database() -> sqlite3.Connection:
-    return sqlite3.connect(":memory:", check_same_thread=False)  # the collector may close it in any thread
+    return sqlite3.connect(":memory:", check_same_thread=False)  # may be garbage-collected on any thread
 
 
 @dataclass
 class World:
-    """The school, and what was said in it."""
+    """A school database and the log of the commands applied to it."""
 
-    genesis: Genesis = field(default_factory=genesis)
+    genesis: Genesis = field(default_factory=make_genesis)
     db: sqlite3.Connection = field(default_factory=_database)
     now: int = START
     index: int = 1
-    said: list[Applied] = field(default_factory=list)
+    log: list[AppliedCommand] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        weakref.finalize(self, self.db.close)  # Python 3.13 warns of a database that nobody closed
-        school.found(self.db, self.genesis, self.now)
+        weakref.finalize(self, self.db.close)  # Python 3.13 warns about unclosed databases
+        lifecycle.apply_genesis(self.db, self.genesis, self.now)
 
     def copy(self) -> "World":
-        """The same school as it stands, which goes on for itself."""
+        """Return an independent copy of the school."""
         other = copy.copy(self)
         self.db.commit()
         other.db = _database()
         weakref.finalize(other, other.db.close)
         other.db.deserialize(self.db.serialize())
-        other.said = [*self.said]
+        other.log = [*self.log]
         return other
 
-    def say(
+    def apply(
         self,
         author: int,
         command: Command,
         *,
-        tickets: tuple[int, ...] = (),
+        attestations: tuple[int, ...] = (),
         voters: int = 1,
-        ticket_time: int = START,
-    ) -> Applied:
-        """Applies a command, a minute after the one before; `tickets` are the machines that gave one."""
+        attestation_time: int = START,
+    ) -> AppliedCommand:
+        """Advance the clock by a minute and apply a command. `attestations` lists the attesting machines."""
         self.index += 1
         self.now += 60_000
-        context = rulebook.CommandContext(
+        context = rules.CommandContext(
             self.index,
             self.now,
             author,
             self.index.to_bytes(16, "big"),
             0,
             self.genesis.cluster_id,
-            tuple((machine, ticket_time) for machine in tickets),
+            tuple((machine, attestation_time) for machine in attestations),
             voters,
-            log=Entries(self),
+            log=FakeLogView(self),
         )
-        verdict = apply(self.db, command.KIND, command.body(), context)
-        applied = Applied(command, context, verdict)
-        self.said.append(applied)
+        result = apply(self.db, command.KIND, command.body(), context)
+        applied = AppliedCommand(command, context, result)
+        self.log.append(applied)
         return applied
 
-    def do(self, author: int, command: Command, *, tickets: tuple[int, ...] = (), voters: int = 1) -> int:
-        """Says a command that must be accepted; answers the reference of what it makes."""
-        applied = self.say(author, command, tickets=tickets, voters=voters)
-        assert applied.verdict.code == Outcome.ACCEPTED, Outcome(applied.verdict.code).name
-        return applied.context.reference
+    def accept(
+        self, author: int, command: Command, *, attestations: tuple[int, ...] = (), voters: int = 1
+    ) -> int:
+        """Apply a command, assert that it is accepted and return the ID of the record that it creates."""
+        applied = self.apply(author, command, attestations=attestations, voters=voters)
+        assert applied.result.code == Outcome.ACCEPTED, Outcome(applied.result.code).name
+        return applied.context.record_id
 
-    def refusal(
-        self, author: int, command: Command, *, tickets: tuple[int, ...] = (), voters: int = 1
+    def reject(
+        self, author: int, command: Command, *, attestations: tuple[int, ...] = (), voters: int = 1
     ) -> Outcome:
-        """Says a command that must be refused and change nothing but the audit; answers why."""
+        """Assert that a command is rejected and changes only the audit log, and return the reason."""
         before = self.tables()
-        verdict = self.say(author, command, tickets=tickets, voters=voters).verdict
-        assert verdict.code != Outcome.ACCEPTED
-        assert verdict.effects == ()
+        result = self.apply(author, command, attestations=attestations, voters=voters).result
+        assert result.code != Outcome.ACCEPTED
+        assert result.effects == ()
         after = self.tables()
         assert len(after.pop("school_audit")) == len(before.pop("school_audit")) + 1
         assert after == before
-        return Outcome(verdict.code)
+        return Outcome(result.code)
 
     def audit(
         self,
         limit: int,
         *,
-        before: int = limits.NUMBER,
+        before: int = limits.MAX_NUMBER,
         person: int = 0,
-        kinds: tuple[int, int] = (0, limits.NUMBER),
-        times: tuple[int, int] = (0, limits.STAMP),
+        kinds: tuple[int, int] = (0, limits.MAX_NUMBER),
+        times: tuple[int, int] = (0, limits.MAX_TIMESTAMP),
     ) -> list[AuditRow]:
-        """The newest rows of the audit."""
-        return ledger.audit(self.db, ledger.Filter(person, kinds, *times), before, limit)
+        """Return the newest audit log entries."""
+        return audit.list_audit_entries(self.db, audit.AuditFilter(person, kinds, *times), before, limit)
 
-    def foreseen(self, author: int, command: Command) -> Outcome:
-        """What a keeper would be told before it takes the command's file."""
-        context = rulebook.CommandContext(1 << 62, self.now, author, bytes(16), 0, self.genesis.cluster_id)
-        return Outcome(rulebook.foresee(self.db, command.KIND, command.body(), context))
+    def dry_run(self, author: int, command: Command) -> Outcome:
+        """Return the outcome that a storage node would predict before accepting the command's blob."""
+        context = rules.CommandContext(1 << 62, self.now, author, bytes(16), 0, self.genesis.cluster_id)
+        return Outcome(rules.dry_run(self.db, command.KIND, command.body(), context))
 
     def tables(self) -> dict[str, list[tuple[object, ...]]]:
-        """Every table's rows."""
+        """Return the rows of every table."""
         names = [
             name
             for (name,) in self.db.execute(
@@ -285,77 +307,82 @@ class World:
 
     # People and machines.
 
-    def invite(self, name: str, login: str, role: Role) -> tuple[int, int]:
-        """Adds a person; answers the person and the invitation."""
-        add = PersonAdd(name, login, role, signing("invitation " + login).public)
-        effects = self.say(ADMIN, add).verdict.effects
+    def invite(self, name: str, username: str, role: Role) -> tuple[int, int]:
+        """Add a person and return (person ID, invitation ID)."""
+        add = PersonAdd(name, username, role, signing_key_for("invitation " + username).public)
+        effects = self.apply(ADMIN, add).result.effects
         person, invitation = effects
         assert isinstance(person, int)
         assert isinstance(invitation, int)
         return person, invitation
 
-    def acceptance(self, person: int, name: str) -> InvitationAccept:
-        """What a person's app says at the first sign-in, with keys that follow from a name."""
-        key, sealing, wrapped = signing(name), seed(name + " sealing"), seed(name + " wrapped")
-        message = people.acceptance_message(self.genesis.cluster_id, person, key.public, sealing, wrapped)
-        return InvitationAccept(person, key.public, sealing, wrapped, key.sign(message))
+    def make_acceptance(self, person: int, name: str) -> InvitationAccept:
+        """Build a first sign-in command, with keys derived from `name`."""
+        key, encryption, wrapped = signing_key_for(name), seed(name + " sealing"), seed(name + " wrapped")
+        message = people.acceptance_message(self.genesis.cluster_id, person, key.public, encryption, wrapped)
+        return InvitationAccept(person, key.public, encryption, wrapped, key.sign(message))
 
-    def person(self, login: str, role: Role = Role.STUDENT, name: str = "") -> int:
-        """Adds a person who signs in at once."""
-        person, invitation = self.invite(name or login.title(), login, role)
-        self.do(invitation, self.acceptance(person, login))
+    def add_person(self, username: str, role: Role = Role.STUDENT, name: str = "") -> int:
+        """Add a person and accept their invitation."""
+        person, invitation = self.invite(name or username.title(), username, role)
+        self.accept(invitation, self.make_acceptance(person, username))
         return person
 
-    def token(self, label: str = "Lab 1", uses: int = 10, life: int = DAY) -> int:
-        """Makes a provisioning token."""
-        add = TokenAdd(label, signing(label).public, seed(label + " curve"), uses, self.now + life)
-        (token,) = self.say(ADMIN, add).verdict.effects
+    def add_token(self, label: str = "Lab 1", uses: int = 10, ttl_ms: int = DAY) -> int:
+        """Create a join token and return its ID."""
+        add = TokenAdd(label, signing_key_for(label).public, seed(label + " curve"), uses, self.now + ttl_ms)
+        (token,) = self.apply(ADMIN, add).result.effects
         assert isinstance(token, int)
         return token
 
-    def joining(self, token: int, name: str) -> MachineJoin:
-        """What a machine says when a token admits it."""
-        key, curve, hardware = signing(name), seed(name + " curve"), seed(name + " hardware")
-        facts = MachineFacts(key.public, curve, name, "10.0.0.9", 5501, 5502, bytes(16), hardware)
-        return MachineJoin(facts, key.sign(machines.join_message(self.genesis.cluster_id, token, facts)))
+    def make_join(self, token: int, name: str) -> MachineJoin:
+        """Build a machine's join command."""
+        key, curve, hardware = signing_key_for(name), seed(name + " curve"), seed(name + " hardware")
+        info = MachineRegistration(key.public, curve, name, "10.0.0.9", 5501, 5502, bytes(16), hardware)
+        return MachineJoin(info, key.sign(machines.join_message(self.genesis.cluster_id, token, info)))
 
-    def machine(self, token: int, name: str) -> int:
-        """Lets a machine join."""
-        machine, *_ = self.say(token, self.joining(token, name)).verdict.effects
+    def add_machine(self, token: int, name: str) -> int:
+        """Join a machine and return its ID."""
+        machine, *_ = self.apply(token, self.make_join(token, name)).result.effects
         assert isinstance(machine, int)
         return machine
 
-    def restart(self, epoch: int = 2, name: str = "Z", machine: int | None = None) -> SchoolRestart:
-        """What an administrator says to begin an epoch on a new machine."""
-        key, curve, hardware = signing(name), seed(name + " curve"), seed(name + " hardware")
+    def make_recovery(self, epoch: int = 2, name: str = "Z", machine: int | None = None) -> SchoolRecovery:
+        """Build the command that starts an epoch, by default on a new machine."""
+        key, curve, hardware = signing_key_for(name), seed(name + " curve"), seed(name + " hardware")
         if machine is None:
             (machine,) = self.db.execute("SELECT max(number) + 1 FROM school_principals").fetchone()
-        facts = MachineFacts(key.public, curve, name, "10.0.0.7", 5501, 5502, bytes(16), hardware)
-        message = school.restart_message(self.genesis.cluster_id, ADMIN, epoch, facts)
-        return SchoolRestart(epoch, machine, facts, key.sign(message))
+        info = MachineRegistration(key.public, curve, name, "10.0.0.7", 5501, 5502, bytes(16), hardware)
+        message = lifecycle.recovery_message(self.genesis.cluster_id, ADMIN, epoch, info)
+        return SchoolRecovery(epoch, machine, info, key.sign(message))
 
-    def course(self, teacher: int, *students: int, title: str = "History") -> int:
-        """A course of a teacher with students."""
-        course = self.do(teacher, CourseCreate(Course(title, "H1", "About the past."), generation(teacher)))
+    def add_course(self, instructor: int, *students: int, title: str = "History") -> int:
+        """Create a course, enrol the students and return its ID."""
+        course = self.accept(
+            instructor, CourseCreate(Course(title, "H1", "About the past."), make_generation(instructor))
+        )
         if students:
-            self.do(teacher, CourseEnrol(course, students))
+            self.accept(instructor, CourseEnrol(course, students))
         return course
 
-    def group(self, teacher: int, course: int, assistants: Collection[int], *students: int) -> int:
-        """A group of a course."""
-        return self.do(teacher, CourseGroup(course, None, "Monday", students, generation(*assistants)))
-
-    def material(self, teacher: int, course: int, title: str = "Notes") -> int:
-        """A material of a course."""
-        return self.do(teacher, MaterialPublish(course, Material(title, files(title + ".pdf"))))
-
-    def assignment(self, teacher: int, course: int, title: str = "Essay", due: int = START + 3 * DAY) -> int:
-        """An assignment of a course."""
-        return self.do(
-            teacher, AssignmentPublish(course, Assignment(title, "Write.", None, due, ZONE, 10_000))
+    def add_group(self, instructor: int, course: int, assistants: Collection[int], *students: int) -> int:
+        return self.accept(
+            instructor, CourseSetGroup(course, None, "Monday", students, make_generation(*assistants))
         )
 
-    def submission(
+    def add_material(self, instructor: int, course: int, title: str = "Notes") -> int:
+        return self.accept(
+            instructor, MaterialPublish(course, Material(title, make_file_set(title + ".pdf")))
+        )
+
+    def add_assignment(
+        self, instructor: int, course: int, title: str = "Essay", due: int = START + 3 * DAY
+    ) -> int:
+        return self.accept(
+            instructor, AssignmentPublish(course, Assignment(title, "Write.", None, due, ZONE, 10_000))
+        )
+
+    def make_submission(
         self,
         assignment: int,
         replaces: int | None = None,
@@ -363,7 +390,6 @@ class World:
         machine: int = MACHINE_A,
         queued_at: int | None = None,
     ) -> Submission:
-        """What a student's app says to hand in."""
         return Submission(
             assignment,
             replaces,
@@ -372,95 +398,108 @@ class World:
             seed(f"file {self.index}"),
             54_321,
             seed("commitment"),
-            sealed(student=1),
+            fake_encrypted_item(student=1),
         )
 
-    def draft(
+    def draft_grade(
         self,
-        teacher: int,
+        instructor: int,
         assignment: int,
         student: int,
         *,
         replaces: int | None = None,
         submission: int | None = None,
     ) -> int:
-        """A draft grade."""
-        return self.do(teacher, GradeDraft(assignment, student, replaces, submission, sealed()))
+        return self.accept(
+            instructor, GradeDraft(assignment, student, replaces, submission, fake_encrypted_item())
+        )
 
-    def release(self, teacher: int, assignment: int, *grades: int) -> None:
-        """Releases drafts."""
-        slots = tuple(GradeSlot(grade, Slot(1, b"student")) for grade in grades)
-        self.do(teacher, GradeRelease(assignment, slots))
+    def release_grades(self, instructor: int, assignment: int, *grades: int) -> None:
+        wrapped_keys = tuple(GradeWrappedKey(grade, WrappedKey(1, b"student")) for grade in grades)
+        self.accept(instructor, GradeRelease(assignment, wrapped_keys))
 
-    # What a restart lost.
+    # Submissions lost in disaster recovery.
 
-    def begin_epoch(self) -> None:
-        """The school was restarted before the next entry."""
+    def start_epoch(self) -> None:
+        """Record that a new epoch starts at the next entry."""
         self.db.execute(
             "INSERT INTO school_epochs SELECT max(epoch) + 1, ?, ?, ?, ? FROM school_epochs",
             (self.index + 1, self.now, ADMIN, MACHINE_A),
         )
 
-    def lost(
+    def make_lost_receipt(
         self, student: int, name: str, assignment: int, *, index: int = 0, epoch: int = 1, signer: str = "A"
     ) -> bytes:
-        """The voter's part of the receipt of work that was accepted in an earlier epoch, ``index`` entries
-        after what the school still has of it."""
+        """Return a signed receipt for a submission `index` entries into the abandoned tail of `epoch`."""
         cluster = self.genesis.cluster_id
-        submission = self.submission(assignment)
+        submission = self.make_submission(assignment)
         envelope = Envelope(
             student, seed(f"lost {self.index}")[:16], 0, Submission.KIND, submission.body()
-        ).sign(cluster, signing(name))
-        (begun,) = self.db.execute(
+        ).sign(cluster, signing_key_for(name))
+        (epoch_start,) = self.db.execute(
             "SELECT position FROM school_epochs WHERE epoch = ?", (epoch + 1,)
         ).fetchone()
-        said = (cluster, epoch, begun + index, seed("lost head"), self.now, envelope.raw, (), (MACHINE_A,))
-        return Receipt(*said, MACHINE_A).sign(b"", signing(signer)).raw
+        fields = (
+            cluster,
+            epoch,
+            epoch_start + index,
+            seed("lost head"),
+            self.now,
+            envelope.raw,
+            (),
+            (MACHINE_A,),
+        )
+        return Receipt(*fields, MACHINE_A).sign(b"", signing_key_for(signer)).raw
 
-    def claim(self, student: int, name: str, assignment: int) -> ReceiptClaim:
-        """The claim of such work."""
-        return receipts.claim_of(self.lost(student, name, assignment))
+    def make_claim(self, student: int, name: str, assignment: int) -> ReceiptClaim:
+        """Build a valid claim for a lost submission."""
+        return receipts.claim_from_receipt(self.make_lost_receipt(student, name, assignment))
 
-    # Asking.
+    # Tutor and discussions.
 
-    def exchange(
+    def make_exchange(
         self, course: int, assignment: int | None = None, conversation: bytes = bytes(16)
     ) -> TutorExchange:
-        """What an app keeps of a question that the tutor answered."""
+        """Build the command that stores an answered tutor question."""
         return TutorExchange(
-            course, assignment, conversation, self.now, MACHINE_A, Verdict.ANSWERED, sealed(student=1)
+            course,
+            assignment,
+            conversation,
+            self.now,
+            MACHINE_A,
+            AnswerStatus.ANSWERED,
+            fake_encrypted_item(student=1),
         )
 
-    def question(self, student: int, course: int, assignment: int | None = None) -> int:
-        """A question to the instructors."""
-        return self.do(student, QuestionAsk(course, assignment, None, sealed(student=1)))
+    def add_thread(self, student: int, course: int, assignment: int | None = None) -> int:
+        return self.accept(student, ThreadCreate(course, assignment, None, fake_encrypted_item(student=1)))
 
 
 @functools.cache
-def founded() -> World:
-    """The school as it is founded by Ada Admin; `copy` it."""
+def initial_world() -> World:
+    """Return the cached school that Ada Admin has just created. Call `copy` before changing it."""
     world = World()
-    world.do(ADMIN, PersonRename(ADMIN, "Ada Admin", "ada"))
+    world.accept(ADMIN, PersonRename(ADMIN, "Ada Admin", "ada"))
     return world
 
 
 @dataclass
-class Class:
-    """A world with two teachers, three students, and a course of the first teacher with two of them."""
+class Classroom:
+    """A world with two instructors, three students, and one course with an instructor and two students."""
 
-    world: World = field(default_factory=lambda: founded().copy())
+    world: World = field(default_factory=lambda: initial_world().copy())
 
     def __post_init__(self) -> None:
-        self.teacher = self.world.person("tess", Role.INSTRUCTOR, "Tess Teacher")
-        self.other_teacher = self.world.person("omar", Role.INSTRUCTOR, "Omar Other")
-        self.ann = self.world.person("ann", name="Ann Lee")
-        self.bo = self.world.person("bo", name="Bo Chan")
-        self.outsider = self.world.person("zoe", name="Zoe Outside")
-        self.course = self.world.course(self.teacher, self.ann, self.bo)
-        self.assignment = self.world.assignment(self.teacher, self.course)
+        self.instructor = self.world.add_person("tess", Role.INSTRUCTOR, "Tess Teacher")
+        self.other_instructor = self.world.add_person("omar", Role.INSTRUCTOR, "Omar Other")
+        self.ann = self.world.add_person("ann", name="Ann Lee")
+        self.bo = self.world.add_person("bo", name="Bo Chan")
+        self.outsider = self.world.add_person("zoe", name="Zoe Outside")
+        self.course = self.world.add_course(self.instructor, self.ann, self.bo)
+        self.assignment = self.world.add_assignment(self.instructor, self.course)
 
-    def copy(self) -> "Class":
-        """The same class in a copy of its world."""
+    def copy(self) -> "Classroom":
+        """Return the same classroom in a copy of its world."""
         other = copy.copy(self)
         other.world = self.world.copy()
         return other

@@ -1,2 +1,4 @@
-"""Whole clusters in one thread and virtual time: the real core and the real storage over simulated disks,
-networks and clocks. `python -m tests.sim` runs many."""
+"""Deterministic simulation testing: whole clusters in one thread and virtual time.
+
+The real Raft core and storage run on simulated disks, networks and clocks. Run `python -m tests.sim`.
+"""

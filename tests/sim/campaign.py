@@ -1,4 +1,4 @@
-"""Many seeds, and what they covered."""
+"""Runs many seeds and measures which events they cover."""
 
 from __future__ import annotations
 
@@ -7,80 +7,80 @@ from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from tests.sim.world import COMMANDS, FAULTS, LIFE_MS, Report, World
+from tests.sim.world import COMMANDS, FAULTS, MIN_DURATION_MS, Report, World
 
-KINDS = (
-    "autopilot's changes",
-    "bad links borne",
-    "bad networks",
-    "changes of keepers",
-    "changes refused",
-    "clocks found wrong",
-    "clocks that leap",
+REQUIRED_EVENTS = (
+    "automatic membership changes",
+    "broken links tolerated",
+    "degraded networks",
+    "storage node changes",
+    "membership changes rejected",
+    "clock skew detected",
+    "clock jumps",
     "commands done",
     "commands early",
     "commands repeated",
     "completions out of order",
-    "coups",
+    "unsafe membership changes",
     "crashes",
-    "crashes in mid-write",
-    "crashes of a leader",
-    "damage found",
-    "damaged segments",
-    "damaged segments found",
-    "damaged disks",
-    "disks set back",
-    "entries fed",
-    "entries refused",
-    "forgetting found out",
+    "crashes during a write",
+    "leader crashes",
+    "corruption detected",
+    "corrupt segments",
+    "corrupt segments detected",
+    "corrupt disks",
+    "disk rollbacks",
+    "entries pulled by learners",
+    "entries rejected",
+    "regressions detected",
     "leaders",
-    "lonely leaders",
-    "machines that came back",
-    "machines that were away",
+    "isolated leaders",
+    "machines rejoined",
+    "long outages",
     "membership changes",
-    "messages cut off",
-    "messages doubled",
+    "messages dropped by partitions",
+    "messages duplicated",
     "messages lost",
     "messages reordered",
-    "mornings without those who know",
+    "rollbacks with witnesses offline",
     "one-way partitions",
     "partial partitions",
     "partitions",
     "pauses",
     "power cuts",
-    "proposals refused",
+    "proposals rejected",
     "reads",
-    "refusals",
+    "injected rejections",
     "retries",
     "segment files lost",
     "segment files torn",
     "segments fetched",
     "segments half written",
-    "segments healed",
-    "segments made",
-    "sleeps",
+    "segments repaired",
+    "segments created",
+    "suspends",
     "slow disks",
     "transfers",
     "transactions torn",
-    "twins",
+    "clones",
     "wipes",
-    "words of a traitor",
-    "words of an outsider",
+    "messages from a traitor",
+    "messages from an outsider",
     "writes lost",
-    "wrong clocks",
+    "skewed clocks",
 )
-"""What a campaign must have seen of."""
+"""Events that must occur at least once in a campaign."""
 
 
 @dataclass(slots=True)
 class Coverage:
-    """What the runs of a campaign were, together."""
+    """Event counts summed over a campaign's runs."""
 
     seeds: int = 0
     counts: Counter[str] = field(default_factory=Counter)
 
     def add(self, report: Report) -> None:
-        """One run more."""
+        """Add one run's counts."""
         self.seeds += 1
         self.counts += report.counts
         self.counts["faults"] += report.faults
@@ -89,24 +89,24 @@ class Coverage:
         self.counts["virtual seconds"] += report.virtual_ms // 1000
 
     def lines(self) -> list[str]:
-        """Each count, in words."""
+        """Return one formatted line per counter."""
         return [f"{self.counts[kind]:>12,}  {kind}" for kind in sorted(self.counts)]
 
     def missing(self) -> list[str]:
-        """What never happened."""
-        return [kind for kind in KINDS if not self.counts[kind]]
+        """Return the required events that never occurred."""
+        return [kind for kind in REQUIRED_EVENTS if not self.counts[kind]]
 
 
-def attempt(seed: int, world: type[World] = World) -> Report | str:
-    """The run, or how it failed."""
+def try_seed(seed: int, world: type[World] = World) -> Report | str:
+    """Run one seed and return its report, or its traceback if it fails."""
     try:
         return world(seed).run()
     except Exception:
         return f"seed {seed} fails:\n{traceback.format_exc()}"
 
 
-def run(seeds: Iterable[int], coverage: Coverage) -> None:
-    """Run these. Raises what a failing one raises, with how to replay it."""
+def run_seeds(seeds: Iterable[int], coverage: Coverage) -> None:
+    """Run the seeds. A failure is re-raised with the command that replays it."""
     for seed in seeds:
         try:
             report = World(seed).run()
@@ -114,7 +114,7 @@ def run(seeds: Iterable[int], coverage: Coverage) -> None:
             error.add_note(f"replay with: python -m tests.sim --seeds {seed}:{seed + 1}")
             raise
         assert report.nodes >= 5
-        assert report.virtual_ms >= LIFE_MS
+        assert report.virtual_ms >= MIN_DURATION_MS
         assert report.commands >= COMMANDS
         assert report.faults >= FAULTS
         coverage.add(report)

@@ -1,19 +1,17 @@
-"""Beyond the fault model: overnight most voters are set back to yesterday's disks, or wiped; or one of them
-begins to forge any message.
+"""Beyond the fault model: most voters are rolled back or wiped overnight, or one turns Byzantine.
 
-Raft promises nothing then, and the invariants of `checks` do not hold. What is promised instead:
+Raft guarantees nothing here, and the usual invariants do not hold. These weaker guarantees do:
 
-1. No machine gives up an entry that it knew to be decided, whichever way the school goes on.
-2. What a machine has applied follows from its own log: none mixes two histories.
-3. Where nobody forges, what a machine remembers that is on when the voters start is not
-   lost; and the school goes on.
-4. Where most voters were wiped, nobody leads.
-5. Where most voters went on without what a machine knew to be decided, every machine names one that has more
-   than they: whoever leads, and in whichever order they are switched on. No other is named before.
-6. Where nothing was lost, nobody is named.
+1. No machine discards an entry that it knew to be committed.
+2. A machine's state follows from its own log: it never mixes two histories.
+3. Without forgery, entries on any machine that is up when the voters start survive, and commits resume.
+4. If most voters were wiped, no leader is elected.
+5. If most voters continue without a committed entry, every machine identifies a holder of the lost entries,
+   whatever the leader and boot order, and never identifies a wrong one first.
+6. If nothing was lost, no holder is reported.
 
-So what is lost is still on the machine that came too late, and people are led to it. What they see is tested
-on real nodes (`tests/node/test_many_disks.py`).
+Lost entries therefore remain on the machine that started too late, and administrators are directed to it.
+What they see is tested on real nodes (`tests/node/test_correlated_disk_failures.py`).
 """
 
 from __future__ import annotations
@@ -22,99 +20,103 @@ from collections.abc import Mapping
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from lms_desktop.node.raft.configuration import majority
-from lms_desktop.node.raft.types import Decided, RaftRole, Update
+from lms_desktop.node.raft.configuration import quorum_size
+from lms_desktop.node.raft.types import CommitReported, RaftRole, Update
 from lms_desktop.protocol.consensus import Message, Position
-from tests.sim.checks import Checks
-from tests.sim.disk import Image
-from tests.sim.liars import Forger
-from tests.sim.lookout import Lookout
+from tests.sim.byzantine import Forger
+from tests.sim.disk import DiskImage
+from tests.sim.invariants import InvariantChecker
 from tests.sim.node import Node, is_leader
 from tests.sim.oracle import Oracle
-from tests.sim.tables import Tables
+from tests.sim.rollback_observer import RollbackObserver
+from tests.sim.state_machine import Tables
 from tests.sim.violation import require
 from tests.sim.world import Report, World
 
 DAY_MS = 1_000, 8_000
-UNFED_MS = 0, 4_000
-"""Until the feed has found its ways in the morning: an election may be quicker."""
+REPLICATION_DELAY_MS = 0, 4_000
+"""Until learner replication resumes in the morning. An election may finish first."""
 LATE_MS = 4_000, 20_000
-"""After the voters' start; segments are made every two seconds or so."""
-APART_MS = 0, 6_000
-"""From one machine to the next, where all are switched on anew."""
+"""When late machines start, after the voters. A segment is cut about every two seconds."""
+BOOT_GAP_MS = 0, 6_000
+"""The gap between machines when all are restarted."""
 SETTLE_MS = 10_000
-GOES_ON_MS = 30_000
-TOLD_MS = 10_000
-FORGED = 3
-"""Every so many seeds."""
+PROGRESS_TIMEOUT_MS = 30_000
+DETECTION_TIMEOUT_MS = 10_000
+FORGER_EVERY = 3
+"""One seed in this many has a forger."""
 
-KINDS = (
-    "machines that have more",
-    "mornings with a machine that remembers",
-    "mornings without a machine that remembers",
-    "mornings with a forger",
-    "mornings on which all start anew",
-    "mornings with most voters wiped",
-    "other histories refused",
-    "voters that waited to be fed",
+CATASTROPHE_EVENTS = (
+    "rollback survivors",
+    "restarts with a survivor",
+    "restarts without a survivor",
+    "restarts with a forger",
+    "simultaneous restarts",
+    "restarts with most voters wiped",
+    "divergent histories rejected",
+    "voters that waited to catch up",
 )
-"""What a campaign of these must have seen."""
+"""Events that must occur at least once in a campaign."""
 
 
-class Aftermath(Checks):
-    """Promises 1 and 2. `decided` is the last entry that each place has known to be decided."""
+class CatastropheChecks(InvariantChecker):
+    """Checks guarantees 1 and 2. `last_committed` is the last entry that each node knew to be committed."""
 
     def __init__(self, world: World) -> None:
         super().__init__(world)
-        self.decided: dict[int, Position] = {}
+        self.last_committed: dict[int, Position] = {}
 
-    def started(self, node: Node) -> None:
-        self.applied(node)
+    def on_start(self, node: Node) -> None:
+        self.on_apply(node)
 
-    def applied(self, node: Node) -> None:
+    def on_apply(self, node: Node) -> None:
         state, log = node.disk.hard_state, node.disk.log
-        before = self.decided.get(node.place)
-        require(before is None or holds(node, before), "nobody gives up what is decided", (node, before))
+        before = self.last_committed.get(node.address)
+        require(
+            before is None or log_contains(node, before),
+            "committed entries are never discarded",
+            (node, before),
+        )
         if state.commit:
-            self.decided[node.place] = log[state.commit - 1].position
+            self.last_committed[node.address] = log[state.commit - 1].position
 
     def after_step(self, node: Node, update: Update, before: tuple[RaftRole, int, int]) -> None:
-        self._world.counts["other histories refused"] += update.divergence is not None
-        self.applied(node)
+        self._world.counts["divergent histories rejected"] += update.divergence is not None
+        self.on_apply(node)
 
     def on_send(self, node: Node, target: int, message: Message) -> None:
-        """Who forgot may well vote twice."""
+        """A rolled-back node may vote twice."""
 
-    def judge(self, node: Node) -> None:
-        """After all, of a machine that is off."""
-        self.applied(node)
+    def check_final(self, node: Node) -> None:
+        """Check a stopped node at the end of the run."""
+        self.on_apply(node)
         tables = node.disk.tables
         require(Tables().apply(node.disk.log[: tables.applied]) == tables, "no two histories mix", node)
 
 
-class Writers(Oracle):
-    """Clients that write on and on, and rely on nothing."""
+class UncheckedClients(Oracle):
+    """Clients that keep writing and assert nothing."""
 
-    def stepped(self, node: Node, update: Update) -> None:
-        for lane in self._lanes:
-            lane.done = lane.made
+    def after_step(self, node: Node, update: Update) -> None:
+        for client_session in self._client_sessions:
+            client_session.acknowledged = client_session.next_seq
 
 
 class Catastrophe(World):
-    """Two days of a school whose voters stay the same, the night between, and the morning after."""
+    """Two days with a fixed set of voters, then an overnight disaster and the morning after."""
 
     def __init__(self, seed: int) -> None:
         super().__init__(seed)
-        self.steward.resting = True
-        self._nodes = list(self.places.values())
+        self.steward.paused = True
+        self._nodes = list(self.nodes.values())
         self._voters = [node for node in self._nodes if node.disk.log]
-        self._fed_from = 0
-        self._lookouts: dict[int, Lookout] = {}
-        self._ever_named: set[int] = set()
+        self._replication_starts = 0
+        self._detectors: dict[int, RollbackObserver] = {}
+        self._ever_reported: set[int] = set()
         self._folder = TemporaryDirectory()
 
     def run(self) -> Report:
-        """Raises Violation."""
+        """Run the scenario. Raises `Violation` if a guarantee is broken."""
         with self._folder:
             return self._three_days()
 
@@ -124,182 +126,211 @@ class Catastrophe(World):
         yesterday = {node: node.disk.image() for node in self._nodes}
         self._start(self._nodes)
         self._day()
-        aftermath = self.checks = Aftermath(self)
-        self.oracle = Writers(self, self._dice())
-        if self.seed % FORGED == FORGED - 1:
+        checks = self.checks = CatastropheChecks(self)
+        self.oracle = UncheckedClients(self, self._fork_random())
+        if self.seed % FORGER_EVERY == FORGER_EVERY - 1:
             self._morning_with_a_forger()
         else:
-            self._morning_after_the_loss(yesterday, aftermath.decided)
+            self._morning_after_the_loss(yesterday, checks.last_committed)
         for node in self._nodes:
             node.crash()
-            aftermath.judge(node)
+            checks.check_final(node)
         return self._report()
 
     def _morning_with_a_forger(self) -> None:
-        self.counts["mornings with a forger"] += 1
+        self.counts["restarts with a forger"] += 1
         self._start(self._nodes)
-        Forger(self, self._random.choice(self._voters)).speak()
+        Forger(self, self._random.choice(self._voters)).attack()
         self._day()
         self._start(self._nodes)
-        self._pass(SETTLE_MS)
+        self._advance(SETTLE_MS)
 
     def _morning_after_the_loss(
-        self, yesterday: Mapping[Node, Image], decided: Mapping[int, Position]
+        self, yesterday: Mapping[Node, DiskImage], committed: Mapping[int, Position]
     ) -> None:
         random, voters = self._random, self._voters
-        most = random.sample(voters, random.randint(majority(len(voters)), len(voters)))
+        most = random.sample(voters, random.randint(quorum_size(len(voters)), len(voters)))
         lost = most + [node for node in self._nodes if node not in voters and random.random() < 0.3]
         wiped = random.random() < 0.1
         for node in lost:
             if wiped:
                 node.disk.wipe()
-                node.begin_new_life()
+                node.new_incarnation()
             else:
                 node.disk.restore(yesterday[node])
-        remember = [node for node in self._nodes if node not in lost]
-        early = random.sample(remember, min(len(remember), random.choice((0, 0, 1, 2))))
+        intact = [node for node in self._nodes if node not in lost]
+        early = random.sample(intact, min(len(intact), random.choice((0, 0, 1, 2))))
         self._start(early)
-        remembered = [decided[node.place] for node in early if node.disk.hard_state.commit]
-        self._fed_from = self.now + random.randint(*UNFED_MS)
+        surviving = [committed[node.address] for node in early if node.disk.hard_state.commit]
+        self._replication_starts = self.now + random.randint(*REPLICATION_DELAY_MS)
         self._start(lost)
-        self._pass(random.randint(*LATE_MS))
+        self._advance(random.randint(*LATE_MS))
         if early or self.seed % 2 == 0:
-            self._start([node for node in remember if node not in early])
+            self._start([node for node in intact if node not in early])
         else:
-            self._start_all_anew()
-        self._pass(SETTLE_MS)
+            self._restart_all()
+        self._advance(SETTLE_MS)
         if wiped:
-            self.counts["mornings with most voters wiped"] += 1
-            require(not any(map(is_leader, self._nodes)), "too few voters elect nobody", self._nodes)
-        elif remembered and len(voters) > 1:  # a sole voter asks nobody
-            self.counts["mornings with a machine that remembers"] += 1
-            self._goes_on_with(remembered)
+            self.counts["restarts with most voters wiped"] += 1
+            require(
+                not any(map(is_leader, self._nodes)), "no leader is elected without a quorum", self._nodes
+            )
+        elif surviving and len(voters) > 1:  # a sole voter skips the rollback check
+            self.counts["restarts with a survivor"] += 1
+            self._check_progress(surviving)
         else:
-            self.counts["mornings without a machine that remembers"] += 1
-        more = set() if wiped else self._have_more(decided)
-        self.counts["machines that have more"] += len(more)
-        if more or any(map(is_leader, self._nodes)):
-            self._is_told(more)
+            self.counts["restarts without a survivor"] += 1
+        holders = set() if wiped else self._find_holders(committed)
+        self.counts["rollback survivors"] += len(holders)
+        if holders or any(map(is_leader, self._nodes)):
+            self._check_loss_reported(holders)
 
-    def _start_all_anew(self) -> None:
-        """Who remembers is first met a day later, and may be elected."""
-        self.counts["mornings on which all start anew"] += 1
+    def _restart_all(self) -> None:
+        """Restart everything, so that an intact machine first appears a day late and may be elected."""
+        self.counts["simultaneous restarts"] += 1
         for node in self._nodes:
             if node.up:
                 node.crash()
         for node in self._random.sample(self._nodes, len(self._nodes)):
-            self._pass(self._random.randint(*APART_MS))
+            self._advance(self._random.randint(*BOOT_GAP_MS))
             self._start([node])
 
-    def _have_more(self, decided: Mapping[int, Position]) -> set[int]:
-        """Who knew something to be decided that is not in the history of most voters."""
+    def _find_holders(self, committed: Mapping[int, Position]) -> set[int]:
+        """Return the nodes with committed entries that are missing from the majority's history."""
         applied = {
-            node.place: node.disk.log[node.applied - 1].position for node in self._nodes if node.applied
+            node.address: node.disk.log[node.applied - 1].position for node in self._nodes if node.applied
         }
 
-        def has_most(node: Node) -> bool:
-            agree = [each.place not in applied or holds(node, applied[each.place]) for each in self._voters]
-            return sum(agree) >= majority(len(agree))
+        def agrees_with_majority(node: Node) -> bool:
+            agree = [
+                voter.address not in applied or log_contains(node, applied[voter.address])
+                for voter in self._voters
+            ]
+            return sum(agree) >= quorum_size(len(agree))
 
-        school = list(filter(has_most, self._voters))
-        known = [*decided.items(), *applied.items()]
-        return {place for place, last in known if not any(holds(voter, last) for voter in school)}
+        majority_side = list(filter(agrees_with_majority, self._voters))
+        known = [*committed.items(), *applied.items()]
+        return {
+            node_id
+            for node_id, last in known
+            if not any(log_contains(voter, last) for voter in majority_side)
+        }
 
-    def _is_told(self, more: set[int]) -> None:
-        """Promises 5 and 6."""
+    def _check_loss_reported(self, holders: set[int]) -> None:
+        """Check guarantees 5 and 6."""
 
         def all_know() -> bool:
-            named = self._named()
-            return len(named) == len(self._nodes) and set(named.values()) <= more
+            reported = self._reported_holders()
+            return len(reported) == len(self._nodes) and set(reported.values()) <= holders
 
-        if more:
-            require(self._until(all_know, TOLD_MS), "no loss is silent", (more, self._named(), self._nodes))
-            require(self._ever_named <= more, "no other is named on the way", (more, self._ever_named))
+        if holders:
+            require(
+                self._advance_until(all_know, DETECTION_TIMEOUT_MS),
+                "data loss is reported",
+                (holders, self._reported_holders(), self._nodes),
+            )
+            require(
+                self._ever_reported <= holders,
+                "only real survivors are reported",
+                (holders, self._ever_reported),
+            )
         else:
-            require(not self._named(), "nobody is named where nothing was lost", (self._named(), self._nodes))
+            require(
+                not self._reported_holders(),
+                "no survivor is reported without data loss",
+                (self._reported_holders(), self._nodes),
+            )
 
-    def _named(self) -> dict[int, int]:
-        """Machine -> whom it names as one that has more."""
-        holders = {machine: lookout.forgotten.holder for machine, lookout in self._lookouts.items()}
+    def _reported_holders(self) -> dict[int, int]:
+        """Map each machine to the holder of lost entries that it reports."""
+        holders = {machine: detector.detector.survivor for machine, detector in self._detectors.items()}
         return {machine: holder.machine for machine, holder in holders.items() if holder is not None}
 
     def _open(self) -> None:
         self._start(self._nodes)
         self._client()
-        self._outsider.speak()
-        self._each_second()
-        self._upkeep()
+        self._outsider.attack()
+        self._periodic_tick()
+        self._maintenance()
 
     def _day(self) -> None:
-        """Lessons with everyday faults; then the machines are switched off, one after the other."""
+        """Run with mild faults, then switch the machines off one by one."""
         for _ in range(3):
             self.faults.inject_mild()
-            self._pass(self._random.randint(*DAY_MS) // 3)
+            self._advance(self._random.randint(*DAY_MS) // 3)
         self._heal()
         for node in self._random.sample(self._nodes, len(self._nodes)):
-            self._pass(self._random.randint(0, 300))
+            self._advance(self._random.randint(0, 300))
             node.crash()
 
-    def _each_second(self) -> None:
-        super()._each_second()
-        lookouts = self._lookouts
+    def _periodic_tick(self) -> None:
+        super()._periodic_tick()
+        detectors = self._detectors
         for node in self._nodes:
-            if node.up and (node.machine not in lookouts or lookouts[node.machine].session != node.session):
+            if node.up and (node.machine not in detectors or detectors[node.machine].boot != node.boot):
                 folder = Path(self._folder.name, str(node.machine))
-                lookouts[node.machine] = Lookout(self, node, folder, lookouts)
+                detectors[node.machine] = RollbackObserver(self, node, folder, detectors)
         for node in self._nodes:
             if not node.busy:
-                lookouts[node.machine].tick()
-        self._ever_named.update(self._named().values())
-        if not isinstance(self.checks, Aftermath):
-            require(not self._named(), "nobody is named where nothing was lost", self._named())
+                detectors[node.machine].tick()
+        self._ever_reported.update(self._reported_holders().values())
+        if not isinstance(self.checks, CatastropheChecks):
+            require(
+                not self._reported_holders(),
+                "no survivor is reported without data loss",
+                self._reported_holders(),
+            )
 
-    def _upkeep(self) -> None:
-        if self.now < self._fed_from:
-            self.at(self._fed_from, self._upkeep)
+    def _maintenance(self) -> None:
+        if self.now < self._replication_starts:
+            self.schedule(self._replication_starts, self._maintenance)
         else:
-            super()._upkeep()
+            super()._maintenance()
 
     def _start(self, nodes: list[Node]) -> None:
         for node in self._random.sample(nodes, len(nodes)):
             node.start()
             self._check_rollback(node)
-            self._pass(self._random.randint(0, 200))
+            self._advance(self._random.randint(0, 200))
 
     def _check_rollback(self, node: Node) -> None:
-        """As `node/recovery/rollback_check.py`: a voter learns what those that are on know to be decided."""
+        """Model the node's rollback check: a voter learns the commit index of the running machines."""
         others = [other for other in self.reachable(node) if other.applied > node.raft.log.last.index]
         if node in self._voters and others:
-            self.counts["voters that waited to be fed"] += 1
+            self.counts["voters that waited to catch up"] += 1
             furthest = max(others, key=lambda other: other.applied)
-            node.give(Decided(furthest.raft.term, furthest.applied))
+            node.enqueue(CommitReported(furthest.raft.term, furthest.applied))
 
-    def _tell_how_it_stands(self, node: Node) -> None:
-        """A machine whose later start somebody knows begins again above it. Most voters keep their lives: a
-        new one would need a majority that lets it in."""
+    def _check_for_rollback(self, node: Node) -> None:
+        """Restart a rolled-back node with a boot number above any that its peers have seen.
+
+        It keeps its incarnation, because admitting a new one would need a majority.
+        """
         self._confirm(node)
-        later = [run.boot for other in self.reachable(node) if (run := other.book.of(node.machine))]
-        if any(node.superseded(other.book) for other in self.reachable(node)):
+        later = [run.boot for other in self.reachable(node) if (run := other.boot_registry.get(node.machine))]
+        if any(node.is_superseded(other.boot_registry) for other in self.reachable(node)):
             node.crash()
             node.disk.boot = node.disk.confirmed = max(node.disk.boot, *later)
             node.start()
             self._check_rollback(node)
 
-    def _goes_on_with(self, remembered: list[Position]) -> None:
-        """Promise 3."""
-        reached = max(node.raft.commit for node in self._nodes)
-        goes_on = self._until(lambda: any(node.raft.commit > reached for node in self._nodes), GOES_ON_MS)
-        require(goes_on, "the school goes on", self._nodes)
-        furthest = max(self._nodes, key=lambda node: node.raft.commit)
-        for position in remembered:
+    def _check_progress(self, surviving: list[Position]) -> None:
+        """Check guarantee 3."""
+        reached = max(node.raft.commit_index for node in self._nodes)
+        progressed = self._advance_until(
+            lambda: any(node.raft.commit_index > reached for node in self._nodes), PROGRESS_TIMEOUT_MS
+        )
+        require(progressed, "the cluster makes progress", self._nodes)
+        furthest = max(self._nodes, key=lambda node: node.raft.commit_index)
+        for position in surviving:
             require(
-                holds(furthest, position),
-                "what a running machine remembers is not lost",
+                log_contains(furthest, position),
+                "entries on an online machine are not lost",
                 (furthest, position),
             )
 
 
-def holds(node: Node, position: Position) -> bool:
-    """Whether the log on its disk leads there."""
+def log_contains(node: Node, position: Position) -> bool:
+    """Return whether the node's durable log contains the position."""
     log = node.disk.log
     return len(log) >= position.index and log[position.index - 1].head == position.head

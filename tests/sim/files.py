@@ -1,5 +1,7 @@
-"""The files of a simulated machine's segments: what is kept survives a power cut whole, what is being written
-is lost or torn by it; and a disk may damage, shorten or lose what was kept.
+"""In-memory segment files.
+
+Committed files survive a power failure, while temporary files are lost or torn. The disk can also corrupt,
+truncate or lose a committed file.
 """
 
 from __future__ import annotations
@@ -9,94 +11,94 @@ from itertools import count
 from random import Random
 
 
-class PowerCut(Exception):
-    """The power fails amid an operation."""
+class PowerCutError(Exception):
+    """The power failed during an operation."""
 
 
 class MemoryFiles:
-    """`segments.files.Files` of a folder. `kept` are the files, drafts included, that a restart may find."""
+    """An in-memory segment folder. `files` holds what a restart finds, including torn temporary files."""
 
-    def __init__(self, kept: dict[str, bytes]) -> None:
-        self.kept = kept
+    def __init__(self, files: dict[str, bytes]) -> None:
+        self.files = files
         self._drafts: dict[str, bytearray] = {}
         self._numbers = count(1)
         self._fails_after: int | None = None
-        for name in [name for name in kept if ".draft-" in name]:
-            del kept[name]  # as a start of the real one does
+        for name in [name for name in files if ".tmp-" in name]:
+            del files[name]  # As the real implementation does at startup.
 
     def read(self, name: str, start: int = 0, length: int = -1) -> bytes:
-        data = self._found(name)[start:]
+        data = self._get(name)[start:]
         return data if length < 0 else data[:length]
 
-    def draft(self, name: str) -> str:
-        draft = f"{name}.draft-{next(self._numbers)}"
+    def create_temp(self, name: str) -> str:
+        draft = f"{name}.tmp-{next(self._numbers)}"
         self._drafts[draft] = bytearray()
         return draft
 
-    def write(self, draft: str, start: int, data: bytes) -> None:
-        file = self._drafts[draft]
+    def write(self, temp_name: str, start: int, data: bytes) -> None:
+        file = self._drafts[temp_name]
         file.extend(bytes(max(start + len(data) - len(file), 0)))
         file[start : start + len(data)] = data
-        self._spend()
+        self._maybe_fail()
 
-    def keep(self, draft: str, name: str) -> None:
-        self._spend()  # the old bytes are still there
-        self.kept[name] = bytes(self._drafts.pop(draft))
-        self._spend()  # and here the new ones
+    def commit(self, temp_name: str, name: str) -> None:
+        self._maybe_fail()  # Before the rename.
+        self.files[name] = bytes(self._drafts.pop(temp_name))
+        self._maybe_fail()  # After the rename.
 
-    def remove(self, draft: str) -> None:
-        self._drafts.pop(draft, None)
+    def discard(self, temp_name: str) -> None:
+        self._drafts.pop(temp_name, None)
 
     def zero(self, name: str, ranges: Sequence[tuple[int, int]]) -> None:
-        data = bytearray(self.kept[name])
+        data = bytearray(self.files[name])
         for start, length in ranges:
             data[start : start + length] = bytes(length)
-        self.kept[name] = bytes(data)
+        self.files[name] = bytes(data)
 
-    def set_aside(self, name: str) -> str:
-        self.kept[name + ".aside"] = self._found(name)
-        del self.kept[name]
-        return name + ".aside"
+    def quarantine(self, name: str) -> str:
+        self.files[name + ".damaged"] = self._get(name)
+        del self.files[name]
+        return name + ".damaged"
 
-    def remove_aside(self, name: str) -> None:
-        self.kept.pop(name + ".aside", None)
+    def remove_quarantined(self, name: str) -> None:
+        self.files.pop(name + ".damaged", None)
 
     def remove_all(self) -> None:
-        self.kept.clear()
+        self.files.clear()
 
-    def _found(self, name: str) -> bytes:
-        if name not in self.kept:
+    def _get(self, name: str) -> bytes:
+        if name not in self.files:
             raise FileNotFoundError(2, "No such file", name)
-        return self.kept[name]
+        return self.files[name]
 
-    # --- what befalls them -----------------------------------------------------------------------------
+    # --- faults ---
 
     def fail_after(self, operations: int) -> None:
-        """The power fails amid what comes after so many more operations."""
+        """Fail the power after this many more operations."""
         self._fails_after = operations
 
-    def _spend(self) -> None:
+    def _maybe_fail(self) -> None:
         if self._fails_after is not None:
             if self._fails_after == 0:
-                raise PowerCut
+                raise PowerCutError
             self._fails_after -= 1
 
-    def leave(self, random: Random) -> tuple[int, int]:
-        """The power is off: of each draft nothing is left, or a part; how many were lost, how many torn."""
+    def fail_power(self, random: Random) -> tuple[int, int]:
+        """Lose or tear each temporary file, and return the (lost, torn) counts."""
         lost = torn = 0
         for draft, data in self._drafts.items():
             if not data or random.random() < 0.5:
                 lost += 1
             else:
-                self.kept[draft] = bytes(data[: random.randrange(len(data))])
+                self.files[draft] = bytes(data[: random.randrange(len(data))])
                 torn += 1
         self._drafts = {}
         return lost, torn
 
 
-def spoil(kept: dict[str, bytes], name: str, random: Random) -> None:
-    """A disk alters a byte of that file, or a run, or loses its end, or all of it."""
-    data = bytearray(kept[name])
+def corrupt_file(files: dict[str, bytes], name: str, random: Random) -> None:
+    """Flip a byte or a range of a file, truncate it, or delete it."""
+    data = bytearray(files[name])
     match random.choice(("byte", "run", "end", "file")):
         case "byte":
             data[random.randrange(len(data))] ^= random.randrange(1, 256)
@@ -106,6 +108,6 @@ def spoil(kept: dict[str, bytes], name: str, random: Random) -> None:
         case "end":
             del data[random.randrange(len(data)) :]
         case "file":
-            del kept[name]
+            del files[name]
             return
-    kept[name] = bytes(data)
+    files[name] = bytes(data)

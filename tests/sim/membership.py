@@ -1,4 +1,4 @@
-"""Who votes: autopilot, as the real leader asks it, and somebody who changes things at random."""
+"""Simulated membership changes, made by the real policy or at random."""
 
 from __future__ import annotations
 
@@ -6,132 +6,145 @@ from collections.abc import Collection
 from random import Random
 from typing import TYPE_CHECKING
 
-from lms_desktop.node.raft.configuration import Member, majority, next_configuration
+from lms_desktop.node.raft.configuration import MemberStatus, next_configuration, quorum_size
 from lms_desktop.node.raft.types import Appended, ProposeConfiguration
-from lms_desktop.protocol.consensus import CONFIGURING, Configuration, Server
+from lms_desktop.protocol.consensus import CONFIG_ENTRY_TYPES, Configuration, Server
 from tests.sim.disk import configuration_of
 from tests.sim.node import Node, is_leader
 
 if TYPE_CHECKING:
     from tests.sim.world import World
 
-NEAR = 20
+MAX_LAG = 20
 ALIVE_MS = 2_000
 LOST_MS = 6_000
 
 
-class Steward:
-    """Proposes configurations at the leader: by autopilot each second, or as the nemesis wants.
+class MembershipDriver:
+    """Proposes configurations to the leader, from autopilot or for the fault injector.
 
-    No change is proposed that machines which are gone for good could keep from ever being decided: Raft does
-    not promise to survive that.
+    It never proposes one that permanently lost machines could block, because Raft does not promise to survive
+    that.
     """
 
     def __init__(self, world: World, random: Random) -> None:
         self._world = world
         self._random = random
         self._automatic = random.random() < 0.5
-        self._keepers: set[int] = set()
-        self.resting = False  # nothing is to change now
-        self.content = False  # autopilot wants nothing more, at a leader in good health
+        self._storage_nodes: set[int] = set()
+        self.paused = False
+        self.is_settled = False  # Autopilot on a healthy leader has no change to make.
 
-    def shuffle_keepers(self) -> None:
-        """An administrator names other keepers."""
-        machines = sorted({node.machine for node in self._world.places.values()})
-        self._keepers = set(self._random.sample(machines, self._random.randint(1, len(machines))))
+    def shuffle_storage_nodes(self) -> None:
+        """Choose a random set of storage nodes, as an administrator might."""
+        machines = sorted({node.machine for node in self._world.nodes.values()})
+        self._storage_nodes = set(self._random.sample(machines, self._random.randint(1, len(machines))))
 
     def tick(self) -> None:
-        """What autopilot does each second."""
-        if self.resting:
+        """Run autopilot. Called every second."""
+        if self.paused:
             return
-        self.content = False
-        if not self._keepers or self._world.healed:
-            self._keepers = {node.machine for node in self._world.places.values()}
+        self.is_settled = False
+        if not self._storage_nodes or self._world.healed:
+            self._storage_nodes = {node.machine for node in self._world.nodes.values()}
         if not self._automatic and not self._world.healed:
             return
-        leader = next((n for n in self._world.places.values() if is_leader(n) and not n.busy), None)
-        if leader is None or leader.raft.changing:
+        leader = next((n for n in self._world.nodes.values() if is_leader(n) and not n.busy), None)
+        if leader is None or leader.raft.has_pending_configuration:
             return
         wanted = next_configuration(leader.raft.configuration, self._members(leader), leader.machine)
         if wanted is None:
-            self.content = True
+            self.is_settled = True
         elif self.propose(leader, wanted):
-            self._world.counts["autopilot's changes"] += 1
+            self._world.counts["automatic membership changes"] += 1
 
     def propose(self, leader: Node, configuration: Configuration) -> bool:
-        """Whether the leader took the change."""
+        """Propose a configuration and return whether the leader appended it."""
         if not self.survives(configuration):
             return False
         change = ProposeConfiguration(configuration, leader.applied, leader.utc)
-        accepted = isinstance(leader.step([change]).answers[0], Appended)
-        self._world.counts["changes refused"] += not accepted
+        accepted = isinstance(leader.step([change]).results[0], Appended)
+        self._world.counts["membership changes rejected"] += not accepted
         return accepted
 
-    # --- who is left -----------------------------------------------------------------------------------
+    # --- surviving servers ---
 
-    def lives(self) -> set[Server]:
-        """The machines in their present lives that are to go on, with all that they promised in these."""
-        nodes = [node for node in self._world.places.values() if node.place == node.machine]
+    def healthy_servers(self) -> set[Server]:
+        """Return the current incarnations that will survive with all their promises intact."""
+        nodes = [node for node in self._world.nodes.values() if node.address == node.machine]
         return {
             node.server
             for node in nodes
-            if node.whole and not node.disk.damaged and not self._world.is_doubted(node)
+            if node.has_all_acknowledged
+            and not node.disk.damaged
+            and not self._world.is_rollback_suspected(node)
         }
 
     def survives(self, configuration: Configuration) -> bool:
-        """Whether those who are not gone for good are a majority."""
-        return is_led_by(configuration, self.lives())
+        """Return whether the healthy servers form a quorum of this configuration."""
+        return has_quorum(configuration, self.healthy_servers())
 
-    def in_play(self) -> list[Configuration]:
-        """Every configuration that may still decide anything: the last decided one and those after it."""
+    def active_configurations(self) -> list[Configuration]:
+        """Return the last committed configuration and all later ones, any of which may commit entries."""
         committed = self._world.checks.committed
-        found = []
-        for node in self._world.places.values():
+        configurations = []
+        for node in self._world.nodes.values():
             if node.up:
-                found += [(index, c) for index, c in node.raft._replica.configurations._history]
-            found += [(e.index, configuration_of(e)) for e in node.disk.log if e.type in CONFIGURING]
+                configurations += [(index, c) for index, c in node.raft._replica.configurations._history]
+            configurations += [
+                (e.index, configuration_of(e)) for e in node.disk.log if e.type in CONFIG_ENTRY_TYPES
+            ]
             for write in node.disk.pending:
-                found += [(e.index, configuration_of(e)) for e in write.entries if e.type in CONFIGURING]
-        decided = max(index for index, _ in found if index <= len(committed))
-        return [configuration for index, configuration in found if index >= decided]
+                configurations += [
+                    (e.index, configuration_of(e)) for e in write.entries if e.type in CONFIG_ENTRY_TYPES
+                ]
+        last_committed = max(index for index, _ in configurations if index <= len(committed))
+        return [configuration for index, configuration in configurations if index >= last_committed]
 
     # --- changes ---------------------------------------------------------------------------------------
 
-    def _members(self, leader: Node) -> list[Member]:
-        """What the leader knows of all machines: of its peers by their answers, of others by their word."""
-        peers = {peer.machine: peer for peer in leader.raft.peers()}
-        near = leader.raft.commit - NEAR
+    def _members(self, leader: Node) -> list[MemberStatus]:
+        """Return the leader's view of all machines, from peers' replies and others' status reports."""
+        peers = {peer.machine: peer for peer in leader.raft.peer_statuses()}
+        near = leader.raft.commit_index - MAX_LAG
         members = []
-        for node in self._world.places.values():
-            if node.place != node.machine:
+        for node in self._world.nodes.values():
+            if node.address != node.machine:
                 continue
-            keeper, server = node.machine in self._keepers, node.server
+            storage_node, server = node.machine in self._storage_nodes, node.server
             peer = peers.get(node.machine)
             if node is leader:
-                member = Member(server.machine, server.incarnation, keeper, whole=True, alive=True)
+                member = MemberStatus(
+                    server.machine, server.incarnation, storage_node, is_caught_up=True, is_alive=True
+                )
             elif peer is not None and leader.raft.configuration.server(node.machine) == server:
-                member = Member(
+                member = MemberStatus(
                     server.machine,
                     server.incarnation,
-                    keeper,
-                    whole=peer.whole and peer.match >= near,
-                    alive=peer.silent_ms <= ALIVE_MS,
-                    lost=peer.silent_ms > LOST_MS,
-                    near=peer.match >= near,
+                    storage_node,
+                    is_caught_up=peer.is_intact and peer.match_index >= near,
+                    is_alive=peer.silent_ms <= ALIVE_MS,
+                    is_lost=peer.silent_ms > LOST_MS,
+                    has_recent_log=peer.match_index >= near,
                 )
             else:
-                tells = not node.busy and node in self._world.reachable(leader)
+                is_reachable = not node.busy and node in self._world.reachable(leader)
                 known = node.applied if node.up else 0
-                whole = tells and node.whole and known >= near
-                member = Member(
-                    server.machine, server.incarnation, keeper, whole, alive=tells, near=known >= near
+                whole = is_reachable and node.has_all_acknowledged and known >= near
+                member = MemberStatus(
+                    server.machine,
+                    server.incarnation,
+                    storage_node,
+                    whole,
+                    is_alive=is_reachable,
+                    has_recent_log=known >= near,
                 )
             members.append(member)
         return members
 
     def random_change(self, old: Configuration) -> Configuration | None:
-        """Some configuration that may follow this one."""
-        server = self._random.choice(sorted(node.server for node in self._world.places.values()))
+        """Return a random valid successor of `old`, or None."""
+        server = self._random.choice(sorted(node.server for node in self._world.nodes.values()))
         if self._random.random() < 0.2:
             server = self._random.choice(old.voters + old.learners)
         voters, learners = without(old.voters, server), without(old.learners, server)
@@ -139,7 +152,7 @@ class Steward:
             return Configuration.of([*voters, server], learners)
         if server not in old.voters + old.learners:
             if old.server(server.machine) is not None:
-                return None  # its earlier life must leave first
+                return None  # Its earlier incarnation must be removed first.
             return Configuration.of(voters, [*learners, server])
         if not voters:
             return None
@@ -147,9 +160,9 @@ class Steward:
             return Configuration.of(voters, [*learners, server])
         return Configuration.of(voters, learners)
 
-    def coup(self, old: Configuration) -> Configuration | None:
-        """A configuration that must never follow this one: its majorities need not meet the present ones."""
-        others = [s for s in sorted(self.lives()) if old.server(s.machine) in (s, None)]
+    def unsafe_change(self, old: Configuration) -> Configuration | None:
+        """Return an invalid successor of `old`, whose quorums need not overlap with it."""
+        others = [s for s in sorted(self.healthy_servers()) if old.server(s.machine) in (s, None)]
         fresh = [s for s in others if s not in old.voters] or others
         voters = self._random.sample(fresh, min(len(fresh), self._random.randint(1, 2)))
         if sum(s not in voters for s in old.voters) + sum(s not in old.voters for s in voters) < 2:
@@ -157,11 +170,11 @@ class Steward:
         return Configuration.of(voters, [s for s in others if s not in voters])
 
 
-def is_led_by(configuration: Configuration, lives: Collection[Server]) -> bool:
-    """Whether these are a majority."""
-    return sum(s in lives for s in configuration.voters) >= majority(len(configuration.voters))
+def has_quorum(configuration: Configuration, healthy: Collection[Server]) -> bool:
+    """Return whether `healthy` includes a majority of the voters."""
+    return sum(s in healthy for s in configuration.voters) >= quorum_size(len(configuration.voters))
 
 
 def without(servers: tuple[Server, ...], server: Server) -> list[Server]:
-    """All but that one."""
+    """Return `servers` without `server`."""
     return [s for s in servers if s != server]

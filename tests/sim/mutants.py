@@ -1,7 +1,7 @@
-"""The rules of consensus, each broken on purpose: who does not notice proves nothing.
+"""Mutants that each break one consensus rule, to prove that the simulator detects it.
 
-A mutant changes a few words in the source of a function of the product, in this process only, for as long as
-`broken` lasts: the code object is swapped, so that it holds wherever the function was imported to.
+A mutant replaces a fragment of a product function's source while `mutated` is active. The code object is
+swapped, so the change applies wherever the function was imported in this process.
 """
 
 from __future__ import annotations
@@ -14,240 +14,279 @@ from dataclasses import dataclass
 from types import FunctionType
 from typing import Any
 
-from lms_desktop.node.consensus.judge import leaves_room, may_lead
-from lms_desktop.node.feed.gossip import Gossip
-from lms_desktop.node.ledger.audit import first_altered
-from lms_desktop.node.links.costs import Cost, Costs
-from lms_desktop.node.machine.runs import Run, RunBook
-from lms_desktop.node.raft.configuration import Configurations, check_change
+from lms_desktop.node.consensus.validation import is_term_plausible, may_lead
+from lms_desktop.node.ledger.integrity import first_corrupt_index
+from lms_desktop.node.machine.boots import BootRecord, BootRegistry
+from lms_desktop.node.raft.configuration import ConfigurationHistory, validate_change
 from lms_desktop.node.raft.core import Raft
 from lms_desktop.node.raft.election import Election
-from lms_desktop.node.raft.log import RaftLog, _fit, fit_append
-from lms_desktop.node.raft.replica import Matches, Promises, Replica
+from lms_desktop.node.raft.log import RaftLog, _verify_and_truncate, reconcile_append
+from lms_desktop.node.raft.replica import DeferredMessages, MatchTracker, Replica
 from lms_desktop.node.raft.replication import Follower, Leader
-from lms_desktop.node.recovery.forgotten import Forgotten
-from lms_desktop.node.storage.segment_format import first_false
+from lms_desktop.node.recovery.majority_rollback import MajorityRollbackDetector
+from lms_desktop.node.replication.gossip import Gossip
+from lms_desktop.node.storage.segment_format import find_invalid_payload
+from lms_desktop.node.transport.usage import PeerUsage, UsageTracker
 from tests.sim.catastrophe import Catastrophe
 from tests.sim.flood import Flood
-from tests.sim.violation import Violation
+from tests.sim.violation import InvariantError
 from tests.sim.world import World
 
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """In the source of `function`, `right` (which is there once) becomes `wrong`."""
+    """Replaces `original`, which must occur exactly once in the source of `function`."""
 
     function: Callable[..., Any]
-    right: str
-    wrong: str
+    original: str
+    replacement: str
 
 
 @dataclass(frozen=True, slots=True)
-class Switch:
-    """Breaks one rule; by several changes where several places guard it. `seed` is one that noticed, in
-    that kind of `world`."""
+class Mutant:
+    """Breaks one rule, with one change per place that guards it. `seed` is known to detect it in `world`."""
 
     changes: tuple[Change, ...]
     seed: int
     world: type[World] = World
 
 
-def _switch(
-    function: Callable[..., Any], right: str, wrong: str, seed: int = 0, world: type[World] = World
-) -> Switch:
-    return Switch((Change(function, right, wrong),), seed, world)
+def _mutant(
+    function: Callable[..., Any], original: str, replacement: str, seed: int = 0, world: type[World] = World
+) -> Mutant:
+    return Mutant((Change(function, original, replacement),), seed, world)
 
 
-CORNERS: dict[str, Switch] = {
-    "01 term and vote are one durable write": _switch(Raft._finish, "election.vote, commit", "0, commit"),
-    "01 no promise leaves before it is durable": _switch(Promises.settle, "if durable:", "if True:"),
-    "02 a leader counts itself for what is durable": _switch(
-        Leader.decided, "stable = self._log.stable", "stable = self._log.last.index"
+CORNERS: dict[str, Mutant] = {
+    "01 term and vote are one durable write": _mutant(
+        Raft._build_update, "election.voted_for, commit", "0, commit"
     ),
-    "03 commit what this append verified": _switch(
-        Replica.take,
-        "min(append.commit, outcome.verified)",
+    "01 votes and acknowledgements wait for the fsync": _mutant(
+        DeferredMessages.finish_step, "if is_durable:", "if True:"
+    ),
+    "02 a leader counts itself for what is durable": _mutant(
+        Leader.quorum_index, "stable = self._log.stable_index", "stable = self._log.last.index"
+    ),
+    "03 commit what this append verified": _mutant(
+        Replica.try_append,
+        "min(append.commit, result.match_index)",
         "min(append.commit, self.log.last.index)",
         seed=1,
     ),
-    "04 never cut what agrees": _switch(
-        fit_append, "_fit(log, prev, entries, known)", "_fit(log, prev, entries, 0)"
+    "04 matching entries are never truncated": _mutant(
+        reconcile_append,
+        "_verify_and_truncate(log, prev_index, entries, matched)",
+        "_verify_and_truncate(log, prev_index, entries, 0)",
     ),
-    "04 an append that ends early cuts nothing": _switch(
-        _fit,
-        "if fresh and fresh[0].index <= log.last.index:\n        cut = fresh[0].index",
-        "if prev + known < log.last.index:\n        cut = prev + known + 1",
+    "04 a short append truncates nothing": _mutant(
+        _verify_and_truncate,
+        "if new_entries and new_entries[0].index <= log.last.index:\n"
+        "        truncated_from = new_entries[0].index",
+        "if prev_index + matched < log.last.index:\n        truncated_from = prev_index + matched + 1",
     ),
-    "05 count only for entries of this term": _switch(
-        Leader.decided, "return index if index >= self.first else 0", "return index", seed=1
+    "05 count only for entries of this term": _mutant(
+        Leader.quorum_index, "return index if index >= self.term_start_index else 0", "return index", seed=1
     ),
-    "06 replies of earlier terms are void": _switch(
+    "06 replies from earlier terms are ignored": _mutant(
         Leader.on_append_reply, "peer is None or reply.term != self.term", "peer is None", seed=2
     ),
-    "06 what an earlier session sent is void": Switch(
+    "06 messages from earlier boots are ignored": Mutant(
         (
-            Change(Raft._hears, "boot.boot <= current.boot", "False"),
-            Change(RunBook.judge, "known.run.supersedes(run)", "False"),
+            Change(Raft._accept_boot, "boot.boot <= current.boot", "False"),
+            Change(BootRegistry.observe, "history.latest.supersedes(record)", "False"),
         ),
         5,
     ),
-    "07 a read waits for a commit of the term": _switch(Leader.read, "if commit < self.first:", "if False:"),
-    "07 a read waits for a round of its own": _switch(Leader.read, "self._round += 1", "pass", seed=14),
-    "08 no change before a commit of the term": _switch(
-        Leader.change, "if commit < self.first:", "if False:", seed=61
+    "07 a read waits for a commit of the term": _mutant(
+        Leader.read_index, "if commit < self.term_start_index:", "if False:"
     ),
-    "08 no change beside another": _switch(Leader.change, "if configurations.index > commit:", "if False:"),
-    "09 a change adds or removes one voter": _switch(
-        check_change, "if len(changed) > 1:", "if False:", seed=8
+    "07 a read waits for a round of its own": _mutant(Leader.read_index, "self._round += 1", "pass", seed=14),
+    "08 no change before a commit of the term": _mutant(
+        Leader.propose_configuration, "if commit < self.term_start_index:", "if False:", seed=61
     ),
-    "09 a configuration is in force from its append": _switch(
-        Raft._configured, "if self._leadership is not None:", "if False:"
+    "08 only one change is pending at a time": _mutant(
+        Leader.propose_configuration, "if configurations.index > commit:", "if False:"
     ),
-    "10 cutting a configuration brings the previous one back": _switch(
-        Configurations.truncate, "self._history[-1][0] >= cut", "False"
+    "09 a change adds or removes one voter": _mutant(
+        validate_change, "if len(changed) > 1:", "if False:", seed=8
     ),
-    "11 a leader without a vote does not count itself": _switch(
-        Leader.reconfigure, "self.votes = self._me in configuration.voters", "self.votes = True", seed=8
+    "09 a configuration takes effect when appended": _mutant(
+        Raft._on_configuration_changed, "if self._leader_state is not None:", "if False:"
     ),
-    "12 nobody deposes a healthy leader": _switch(
-        Election.on_request_vote, "if protects and not request.transfer:", "if False:", seed=12
+    "10 truncating a configuration restores the previous one": _mutant(
+        ConfigurationHistory.truncate, "self._history[-1][0] >= from_index", "False"
     ),
-    "13 segments discard a suffix that conflicts": _switch(
-        RaftLog.install, "if self.handed > base.index:", "if False:", seed=7
+    "11 a leader without a vote does not count itself": _mutant(
+        Leader.reconfigure,
+        "self.is_voter = self._server in configuration.voters",
+        "self.is_voter = True",
+        seed=8,
     ),
-    "13 stale segments roll nothing back": _switch(Follower.fetched, "if not known:", "if True:", seed=4),
-    "13 who is behind a truncated log catches up": _switch(
-        Follower.on_segments, "self.fetch = position", "pass", seed=13
+    "12 nobody deposes a healthy leader": _mutant(
+        Election.on_request_vote, "if has_leader and not request.transfer:", "if False:", seed=12
     ),
-    "14 a late fsync vouches for nothing that was replaced": _switch(
-        RaftLog._unsettle, "(seq, min(at, end))", "(seq, at)", seed=2
+    "13 segments discard a suffix that conflicts": _mutant(
+        RaftLog.install, "if self.submitted_index > base.index:", "if False:", seed=7
     ),
-    "15 what was acknowledged is remembered": _switch(
-        Matches.of, "self._matches.get(machine, NO_MATCH)", "NO_MATCH", seed=8
+    "13 stale segments roll nothing back": _mutant(
+        Follower.on_segments_fetched, "if not result:", "if True:", seed=4
     ),
-    "15 the runs that were heard are remembered": _switch(
-        RunBook.judge, "known.run.supersedes(run)", "False", seed=4
+    "13 a follower behind the compacted log catches up": _mutant(
+        Follower.on_install_segments, "self.fetch = position", "pass", seed=13
     ),
-    "15 a disk that was set back does not overtake what was heard": _switch(
-        Run.supersedes, " or other.confirmed < self.confirmed", "", seed=8
+    "14 a stale fsync does not cover replaced entries": _mutant(
+        RaftLog._mark_unstable_after, "(seq, min(last_index, index))", "(seq, last_index)", seed=2
     ),
-    "15 who slept listens first": _switch(Raft.step, "self._stalled(now)", "pass", seed=1),
+    "15 what was acknowledged is remembered": _mutant(
+        MatchTracker.get, "self._matches.get(machine, NO_MATCH)", "NO_MATCH", seed=8
+    ),
+    "15 peers' boots are remembered": _mutant(
+        BootRegistry.observe, "history.latest.supersedes(record)", "False", seed=4
+    ),
+    "15 a rolled-back disk cannot overtake a known boot": _mutant(
+        BootRecord.supersedes, " or other.confirmed_boot < self.confirmed_boot", "", seed=8
+    ),
+    "15 a resumed node listens before campaigning": _mutant(Raft.step, "self._on_stall(now)", "pass", seed=1),
 }
-"""What breaks each of the fifteen corner cases; where one states several rules, each of them."""
+"""Mutants for the fifteen corner cases, one per rule."""
 
-OUTSIDERS: dict[str, Switch] = {
-    "who was not asked for entries ends no office": _switch(
-        Raft._on_append_reply, "sender not in self._leadership.peers", "False"
+OUTSIDERS: dict[str, Mutant] = {
+    "an unsolicited append reply does not depose the leader": _mutant(
+        Raft._on_append_reply, "sender not in self._leader_state.peers", "False"
     ),
-    "who was not asked for a vote answers nothing": _switch(
+    "vote replies from non-voters are ignored": _mutant(
         Election.on_vote_reply, "if sender not in self._replica.configurations.voters:", "if False:", seed=5
     ),
-    "who keeps nothing does not lead": _switch(may_lead, "or register.is_keeper(machine)", "or True", seed=2),
+    "only storage nodes can lead": _mutant(
+        may_lead, "or registry.is_storage_node(machine)", "or True", seed=2
+    ),
 }
-"""What a machine that stands in no configuration may not do."""
+"""Mutants of the defences against machines outside the configuration."""
 
-TRAITORS: dict[str, Switch] = {
-    "a term leaves room for others": _switch(
-        leaves_room, "return message.term <= max(reached, raft.term + NEAR_TERMS)", "return True", seed=2
+TRAITORS: dict[str, Mutant] = {
+    "terms cannot be exhausted": _mutant(
+        is_term_plausible,
+        "return message.term <= max(max_term, raft.term + TERM_MARGIN)",
+        "return True",
+        seed=2,
     ),
-    "a term that was driven up is entered": _switch(
-        leaves_room, "max(reached, raft.term + NEAR_TERMS)", "raft.term + NEAR_TERMS"
+    "an inflated term within the limit is adopted": _mutant(
+        is_term_plausible, "max(max_term, raft.term + TERM_MARGIN)", "raft.term + TERM_MARGIN"
     ),
-    "nobody acknowledged what no leader had": _switch(
+    "acknowledgements beyond the leader's log are ignored": _mutant(
         Leader.on_append_reply, "reply.match > MatchIndex(self.term, self._log.last.index)", "False", seed=37
     ),
 }
-"""What a keeper that speaks beside its core must not bring about."""
+"""Mutants of the defences against a traitor."""
 
-FORGOTTEN: dict[str, Switch] = {
-    "who lacks what a running machine remembers elects nobody": _switch(
-        Raft._take, "self._election.decided = index", "pass", seed=3, world=Catastrophe
+ROLLBACKS: dict[str, Mutant] = {
+    "a voter missing announced commits does not vote": _mutant(
+        Raft._handle_event, "self._election.announced_commit = index", "pass", seed=3, world=Catastrophe
     ),
-    "segments of another history replace nothing": _switch(
-        Replica.take_segments, "if ours != theirs:", "if False:", seed=4, world=Catastrophe
+    "segments of another history replace nothing": _mutant(
+        Replica.check_segments, "if local_head != remote_head:", "if False:", seed=4, world=Catastrophe
     ),
-    "voters look for who has more": _switch(
-        Forgotten._claims, "yield from self._claims_of_others(forked)", "pass", seed=0, world=Catastrophe
+    "voters look for machines with lost entries": _mutant(
+        MajorityRollbackDetector._claims,
+        "yield from self._peer_claims(forked)",
+        "pass",
+        seed=0,
+        world=Catastrophe,
     ),
-    "whom voters name is named by all": _switch(
-        Forgotten.tick, "self.hear(named)", "pass", seed=4, world=Catastrophe
+    "rollback reports reach all machines": _mutant(
+        MajorityRollbackDetector.tick,
+        "self.on_survivor_reported(reported)",
+        "pass",
+        seed=4,
+        world=Catastrophe,
     ),
-    "a second machine that remembers does not take itself for the school": _switch(
-        Forgotten._is_back, " and self._gossip.proven >= last.index", "", seed=0, world=Catastrophe
+    "a second machine with lost entries does not clear the alarm": _mutant(
+        MajorityRollbackDetector._is_resolved,
+        " and self._gossip.confirmed_index >= last.index",
+        "",
+        seed=0,
+        world=Catastrophe,
     ),
-    "only a voter of most voters' history names others": _switch(
-        Forgotten._claims, " and self._are_most(along)", "", seed=7, world=Catastrophe
+    "only voters on the majority history report others": _mutant(
+        MajorityRollbackDetector._claims, " and self._is_majority(agreeing)", "", seed=7, world=Catastrophe
     ),
-    "who is further tells the other that they have forked": _switch(
+    "the machine that is ahead reports a fork": _mutant(
         Gossip.tick, "forked=True", "forked=False", seed=277, world=Catastrophe
     ),
-    "who has another history than most voters names itself": _switch(
-        Forgotten._claims, "self._are_most(forked)", "False", seed=456, world=Catastrophe
+    "a machine on a minority history reports itself": _mutant(
+        MajorityRollbackDetector._claims, "self._is_majority(forked)", "False", seed=456, world=Catastrophe
     ),
-    "who merely has records has not more": _switch(
-        Forgotten._claims, "self._are_most(forked)", "True", seed=0, world=Catastrophe
+    "a machine without a fork does not report itself": _mutant(
+        MajorityRollbackDetector._claims, "self._is_majority(forked)", "True", seed=0, world=Catastrophe
     ),
-    "a forged append cuts nothing that is decided": _switch(
-        fit_append, " or conflict <= commit", "", seed=32, world=Catastrophe
-    ),
-}
-"""What keeps records where most voters have lost them, or one forges."""
-
-FLOODS: dict[str, Switch] = {
-    "messages are limited": _switch(Cost.exceeds, "self.messages > most.messages", "False", 0, Flood),
-    "bytes are limited": _switch(Cost.exceeds, "self.size > most.size", "False", 1, Flood),
-    "time is limited": _switch(Cost.exceeds, "self.thread_s > most.thread_s", "False", 2, Flood),
-    "costs add up for a span": _switch(Costs.excessive, "now_s - self._since >= SPAN_S", "True", 2, Flood),
-    "a span ends": _switch(Costs.excessive, "self._spent.clear()", "pass", 2, Flood),
-    "each machine is held to its own costs": _switch(
-        Costs.excessive, "cost.exceeds(MOST)", "any(c.exceeds(MOST) for c in self._spent.values())", 2, Flood
+    "a forged append never truncates committed entries": _mutant(
+        reconcile_append, " or conflict <= commit", "", seed=32, world=Catastrophe
     ),
 }
-"""What bounds the cost of one machine to the others."""
+"""Mutants of the defences against a majority rollback or a forger."""
 
-OVERLOOKED: dict[str, Switch] = {
-    "entries that were altered": _switch(first_altered, "head != entry.head", "False"),
-    "bodies that were altered": _switch(
-        first_false, "payload_hash(record.type, payload) != record.payload_hash", "False", seed=6
+FLOODS: dict[str, Mutant] = {
+    "messages are limited": _mutant(PeerUsage.exceeds, "self.messages > limit.messages", "False", 0, Flood),
+    "bytes are limited": _mutant(PeerUsage.exceeds, "self.size_bytes > limit.size_bytes", "False", 1, Flood),
+    "time is limited": _mutant(PeerUsage.exceeds, "self.cpu_s > limit.cpu_s", "False", 2, Flood),
+    "usage accumulates over a window": _mutant(
+        UsageTracker.pop_over_limit, "now_s - self._window_start >= WINDOW_S", "True", 2, Flood
+    ),
+    "the window resets": _mutant(UsageTracker.pop_over_limit, "self._usage.clear()", "pass", 2, Flood),
+    "usage is tracked per machine": _mutant(
+        UsageTracker.pop_over_limit,
+        "usage.exceeds(USAGE_LIMIT)",
+        "any(c.exceeds(USAGE_LIMIT) for c in self._usage.values())",
+        2,
+        Flood,
     ),
 }
-"""Checks of the disk that a product without eyes would lack."""
+"""Mutants of the per-peer resource limits."""
+
+CORRUPTION: dict[str, Mutant] = {
+    "corrupt entries": _mutant(first_corrupt_index, "head != entry.head", "False"),
+    "corrupt segment payloads": _mutant(
+        find_invalid_payload, "payload_hash(record.type, payload) != record.payload_hash", "False", seed=6
+    ),
+}
+"""Mutants of the checks for disk corruption."""
 
 
-def _changed(function: FunctionType, changes: list[Change]) -> FunctionType:
+def _compile_mutant(function: FunctionType, changes: list[Change]) -> FunctionType:
     source = textwrap.dedent(inspect.getsource(function))
     for change in changes:
-        assert source.count(change.right) == 1, f"the place to break has moved: {change.right}"
-        source = source.replace(change.right, change.wrong)
+        assert source.count(change.original) == 1, (
+            f"the fragment to mutate must occur exactly once: {change.original}"
+        )
+        source = source.replace(change.original, change.replacement)
     scope = dict(function.__globals__)
     exec(compile("from __future__ import annotations\n" + source, f"broken {function}", "exec"), scope)
-    found = scope[function.__name__]
-    assert isinstance(found, FunctionType)
-    return found
+    compiled = scope[function.__name__]
+    assert isinstance(compiled, FunctionType)
+    return compiled
 
 
 @contextmanager
-def broken(switch: Switch) -> Iterator[None]:
-    """The product with this rule broken."""
+def mutated(mutant: Mutant) -> Iterator[None]:
+    """Apply a mutant for the duration of the block."""
     with ExitStack() as stack:
         functions: dict[FunctionType, list[Change]] = {}
-        for change in switch.changes:
+        for change in mutant.changes:
             function = change.function
             assert isinstance(function, FunctionType)
             functions.setdefault(function, []).append(change)
         for function, changes in functions.items():
             stack.callback(setattr, function, "__code__", function.__code__)
-            function.__code__ = _changed(function, changes).__code__
+            function.__code__ = _compile_mutant(function, changes).__code__
         yield
 
 
-def catches(switch: Switch, seed: int) -> str:
-    """The invariant that notices in this seed that the rule is broken; empty where none does. That the mutant
-    fails in another way proves nothing."""
-    with broken(switch):
+def violated_invariant(mutant: Mutant, seed: int) -> str:
+    """Run a mutant and return the violated invariant, or an empty string. Other failures do not count."""
+    with mutated(mutant):
         try:
-            switch.world(seed).run()
-        except Violation as violation:
+            mutant.world(seed).run()
+        except InvariantError as violation:
             return violation.invariant
         except Exception:
             return ""

@@ -1,4 +1,4 @@
-"""A host for the core, as the real one is, but over the simulated disk, network and clocks."""
+"""A simulated Raft host: drives the real core against a simulated disk, network and clocks."""
 
 from __future__ import annotations
 
@@ -6,33 +6,33 @@ from collections.abc import Callable, Sequence
 from random import Random
 from typing import TYPE_CHECKING
 
-from lms_desktop.node.consensus.judge import (
-    ASTRAY_MS,
-    VotersClocks,
-    are_ordinary,
-    cut,
-    judge_append,
-    leaves_room,
+from lms_desktop.node.consensus.validation import (
+    MAX_CLOCK_SKEW_MS,
+    ClockOffsets,
+    can_skip_validation,
+    is_term_plausible,
     may_lead,
+    truncate_append,
+    validate_append,
 )
-from lms_desktop.node.machine.runs import Run, RunBook, RunVerdict
+from lms_desktop.node.machine.boots import BootRecord, BootRegistry, BootStatus
 from lms_desktop.node.raft.core import Raft
 from lms_desktop.node.raft.types import (
-    Boot,
+    BootId,
+    CommittedEntries,
     Compacted,
-    Eligible,
     Event,
-    Fed,
-    Fetched,
-    Mute,
+    IgnoreLeader,
     Persisted,
     RaftRole,
     Receive,
+    SegmentsFetched,
+    SetEligible,
     Update,
 )
 from lms_desktop.protocol.consensus import (
+    LOG_START,
     NO_MATCH,
-    START,
     AppendEntries,
     AppendReply,
     Configuration,
@@ -43,191 +43,194 @@ from lms_desktop.protocol.consensus import (
     TimeoutNow,
     VoteReply,
 )
-from tests.sim.disk import SIZE, Disk, chain, configuration_of, copy_of
-from tests.sim.liars import OUTSIDER
-from tests.sim.tables import Tables
+from tests.sim.byzantine import OUTSIDER
+from tests.sim.disk import SEGMENT_ENTRIES, Disk, chain, configuration_of, copy_registry
+from tests.sim.state_machine import Tables
 
 if TYPE_CHECKING:
     from tests.sim.world import World
 
-FED_AT_ONCE = 24
-STARTED_MS = 1_800_000_000_000  # UTC, when a run begins
-FSYNC = (-3, 6)  # ms; at or below 0: within the step
-_ANSWERS, _OF_A_LEADER = (AppendReply, VoteReply), (AppendEntries, InstallSegments)
-_SUPERSEDED = RunVerdict.SUPERSEDED  # looked up once, not at each step
+REPLICATION_BATCH = 24
+START_TIME_MS = 1_800_000_000_000  # Unix time at the start of a simulation.
+FSYNC_LATENCY_MS = (-3, 6)  # A range; values <= 0 complete within the step.
+_REPLIES, _LEADER_MESSAGES = (AppendReply, VoteReply), (AppendEntries, InstallSegments)
+_SUPERSEDED = BootStatus.SUPERSEDED  # looked up once, not at each step
 
 
 class Node:
-    """One machine: its disk, its clocks, and while it runs its core. A `judge.Register` that enrols all."""
+    """One simulated machine. It also acts as a membership registry in which every machine is enrolled."""
 
-    def __init__(self, world: World, server: Server, place: int, disk: Disk, random: Random) -> None:
+    def __init__(self, world: World, server: Server, address: int, disk: Disk, random: Random) -> None:
         self.server = server
         self.machine = server.machine
-        self.place = place
+        self.address = address
         self.disk = disk
-        self.fsync = FSYNC
-        self.refuses = 0  # how many appends are still cut by the host
+        self.fsync = FSYNC_LATENCY_MS
+        self.appends_to_reject = 0  # Number of future appends to truncate.
         self.stalled_until = 0
-        self.dies_writing: Callable[[], None] | None = None  # cuts the power while a write is under way
+        self.crash_on_write: Callable[[], None] | None = None  # Cuts the power during the next write.
         self.up = False
         self.muted = False
-        self.diverged = False  # another log was seen to differ where none can
-        self.session = Boot(0, b"")
-        self.run = Run(b"", 0, b"")
-        self.book = RunBook()
-        self.latest: dict[int, bytes] = {}  # the nonce of the latest run heard of each machine
-        self.memory = 0  # rises when the disk forgets: what was promised before is another's
-        self.forgotten = b""  # sessions with a nonce up to this one promised what may be gone
-        self.owes = NO_MATCH  # what it acknowledged and forgot
-        self.ahead = random.randrange(1 << 20)  # of the monotonic clock, ms
-        self.astray = 0  # of the UTC clock, ms
+        self.diverged = False  # A peer's log differed in a committed entry.
+        self.boot = BootId(0, b"")
+        self.boot_record = BootRecord(b"", 0, b"")
+        self.boot_registry = BootRegistry()
+        self.latest_nonces: dict[int, bytes] = {}  # Latest boot nonce seen from each machine.
+        self.amnesia_count = 0  # Incremented whenever the disk loses earlier promises.
+        self.forgotten_nonce = b""  # Promises from boots up to this nonce may be lost.
+        self.lost_match = NO_MATCH  # Highest position acknowledged and then lost.
+        self.monotonic_offset = random.randrange(1 << 20)  # In ms.
+        self.clock_skew = 0  # Wall clock error in ms.
         self.tables = Tables()
         self.seen_stable = 0
         self.seen_match: dict[int, int] = {}
         self.raft: Raft
         self._world = world
         self._random = random
-        self._clocks = VotersClocks()
+        self._clocks = ClockOffsets()
         self.eligible = True
         self._inbox: list[Event] = []
-        self._due = -1  # when the next step is, or -1
-        self._deadline = 0  # when the core wants one, whatever comes
-        self._alarm = -1  # at or before that, or -1
+        self._due = -1  # Time of the next step, or -1.
+        self._deadline = 0  # The core's next timeout.
+        self._timer = -1  # At or before the deadline, or -1.
         self._late_report = 0
         self._disk_free = 0
-        self._wanted = START
-        self._asked_for: int | None = None  # a segment that another machine lost
-        self._led_at = 0  # when a leader spoke to it last
-        self._stepped = 0  # by its own clock
+        self._fetch_target = LOG_START
+        self._requested_segment: int | None = None  # a segment that another machine lost
+        self._leader_contact_at = 0
+        self._last_step_at = 0  # On the node's monotonic clock.
 
     def __repr__(self) -> str:
         raft = self.raft
         return (
-            f"node {self.place} {'up' if self.up else 'off'} {raft.role.value} term {raft.term} "
-            f"commit {raft.commit} last {raft.log.last.index} voters {raft._replica.configurations.voters} "
+            f"node {self.address} {'up' if self.up else 'off'} {raft.role.value} term {raft.term} "
+            f"commit {raft.commit_index} last {raft.log.last.index} "
+            f"voters {raft._replica.configurations.voters} "
             f"at {self._world.now} ms"
         )
 
     @property
     def utc(self) -> int:
-        """What its clock on the wall shows, ms."""
-        return STARTED_MS + self._world.now + self.astray
+        """The node's wall clock in Unix milliseconds."""
+        return START_TIME_MS + self._world.now + self.clock_skew
 
     @property
     def busy(self) -> bool:
-        """Whether it cannot be spoken to now."""
+        """Whether the node is down or stalled."""
         return not self.up or self.stalled_until > self._world.now
 
     @property
-    def unled(self) -> bool:
-        """Whether it neither leads nor hears a leader."""
-        silent_ms = self._world.now - self._led_at
+    def is_leaderless(self) -> bool:
+        """Whether the node is not the leader and has not heard from one within the election timeout."""
+        silent_ms = self._world.now - self._leader_contact_at
         return self.raft.role is not RaftRole.LEADER and silent_ms > self._world.settings.election_ms
 
     @property
-    def whole(self) -> bool:
-        """Whether its disk holds all that it ever acknowledged in this life."""
-        return self.disk.hard_state.match >= self.owes
+    def has_all_acknowledged(self) -> bool:
+        """Whether the disk holds everything that this incarnation has acknowledged."""
+        return self.disk.hard_state.match >= self.lost_match
 
     # --- power -----------------------------------------------------------------------------------------
 
     def start(self) -> None:
-        """Boot with what the disk holds; without a ledger, in a new life."""
+        """Boot from the disk, with a new incarnation if it has no ledger."""
         world = self._world
         if not self.disk.open():
-            self.begin_new_life()
+            self.new_incarnation()
         self.up = True
-        self.session = Boot(self.disk.boot, world.nonce())
-        self.run = Run(self.server.incarnation, *self.session, self.disk.confirmed)
-        self.book = copy_of(self.disk.runs)
-        self.latest = {}
-        self._wanted = START
-        self._asked_for = None
+        self.boot = BootId(self.disk.boot, world.nonce())
+        self.boot_record = BootRecord(self.server.incarnation, *self.boot, self.disk.confirmed)
+        self.boot_registry = copy_registry(self.disk.boots)
+        self.latest_nonces = {}
+        self._fetch_target = LOG_START
+        self._requested_segment = None
         self.muted = self.diverged = False
         self.tables = self.disk.tables
         self.seen_stable = 0
         self.seen_match = {}
-        self._clocks = VotersClocks()
+        self._clocks = ClockOffsets()
         self.eligible = True
         self._inbox = []
-        self._due = self._alarm = -1
+        self._due = self._timer = -1
         self._late_report = 0
         self._disk_free = 0
-        self._stepped = world.now + self.ahead
+        self._last_step_at = world.now + self.monotonic_offset
         self.raft = Raft(
             self.server,
             self.disk.stored(),
             chain,
             configuration_of,
             Random(self._random.getrandbits(32)),
-            world.now + self.ahead,
+            world.now + self.monotonic_offset,
             world.settings,
         )
-        world.checks.started(self)
+        world.checks.on_start(self)
         self.wake()
 
     def crash(self) -> None:
-        """The power fails."""
+        """Simulate a power failure."""
         self.up = False
-        lost = self.disk.power_fails(self._random)
+        lost = self.disk.fail_power(self._random)
         self._world.counts["writes lost"] += lost
 
-    def forget(self) -> None:
-        """What it promised lately is no longer on its disk: from now on it must not be believed."""
-        self.memory += 1
-        self.forgotten = self.session.nonce
-        self.owes = max(self.owes, self.disk.hard_state.match)
+    def mark_amnesia(self) -> None:
+        """Record that the disk has lost recent promises, so this node can no longer be trusted."""
+        self.amnesia_count += 1
+        self.forgotten_nonce = self.boot.nonce
+        self.lost_match = max(self.lost_match, self.disk.hard_state.match)
 
-    def forget_as(self, twin: Node) -> None:
-        """What its twin promised in its name is gone with that."""
-        if twin.server == self.server:
-            self.forgotten = max(self.forgotten, twin.session.nonce)
-            self.owes = max(self.owes, twin.disk.hard_state.match)
+    def inherit_amnesia(self, clone: Node) -> None:
+        """Record that a clone's votes and acks under this node's identity are lost with it."""
+        if clone.server == self.server:
+            self.forgotten_nonce = max(self.forgotten_nonce, clone.boot.nonce)
+            self.lost_match = max(self.lost_match, clone.disk.hard_state.match)
 
-    def begin_new_life(self) -> None:
-        """Another incarnation, which promised nothing."""
+    def new_incarnation(self) -> None:
+        """Start a new incarnation, which has no votes or acknowledgements."""
         self.server = Server(self.machine, self._world.incarnation())
-        self.memory += 1
-        self.forgotten = self.session.nonce
-        self.owes = NO_MATCH
+        self.amnesia_count += 1
+        self.forgotten_nonce = self.boot.nonce
+        self.lost_match = NO_MATCH
 
-    def superseded(self, book: RunBook) -> bool:
-        """Whether by this memory of its runs it was set back or has a twin; off, at its next start."""
-        known = book.of(self.machine)
+    def is_superseded(self, registry: BootRegistry) -> bool:
+        """Return whether `registry` reveals a rollback or clone, now or at the node's next boot."""
+        known = registry.get(self.machine)
         if known is None:
             return False
         if not self.up:
-            return known.boot > self.disk.boot or known.confirmed > self.disk.confirmed
-        return known.nonce != self.run.nonce and known.supersedes(self.run)
+            return known.boot > self.disk.boot or known.confirmed_boot > self.disk.confirmed
+        return known.nonce != self.boot_record.nonce and known.supersedes(self.boot_record)
 
-    def come_back(self, boot: int) -> None:
-        """Told that it was set back: a new life, whose runs are above the known ones."""
+    def rejoin(self, boot: int) -> None:
+        """Recover from a detected rollback with a new incarnation and boot numbers above `boot`."""
         self.crash()
-        self.begin_new_life()
+        self.new_incarnation()
         self.disk.boot = self.disk.confirmed = max(boot, self.disk.boot)
         self.disk.adopt(self.server.incarnation)
         self.start()
 
     # --- running ---------------------------------------------------------------------------------------
 
-    def hear(self, sender: Run, event: Receive) -> None:
-        """A message arrives; of a run that was superseded, or of who may not lead, it counts for nothing."""
+    def receive(self, sender: BootRecord, event: Receive) -> None:
+        """Deliver a message, unless it is from a superseded boot or an ineligible leader."""
         if not self.up:
             return
         raft, machine, message = self.raft, event.sender.machine, event.message
-        if type(message) not in _ANSWERS and not may_lead(raft, self, machine):
+        if type(message) not in _REPLIES and not may_lead(raft, self, machine):
             return
-        if message.term > raft.term and not leaves_room(raft, message, self.utc + self._class_ahead()):
+        if message.term > raft.term and not is_term_plausible(
+            raft, message, self.utc + self._cluster_clock_offset()
+        ):
             return
-        if self.book.judge(machine, sender) is not _SUPERSEDED:
-            if sender.nonce > self.latest.get(machine, b""):
-                self.latest[machine] = sender.nonce
-            if type(message) in _OF_A_LEADER:
-                self._led_at = self._world.now
-            self.give(event)
+        if self.boot_registry.observe(machine, sender) is not _SUPERSEDED:
+            if sender.nonce > self.latest_nonces.get(machine, b""):
+                self.latest_nonces[machine] = sender.nonce
+            if type(message) in _LEADER_MESSAGES:
+                self._leader_contact_at = self._world.now
+            self.enqueue(event)
 
-    def give(self, event: Event) -> None:
-        """An event for the next step, which is now (or when a stall ends)."""
+    def enqueue(self, event: Event) -> None:
+        """Queue an event and schedule a step."""
         self._inbox.append(event)
         self.wake()
 
@@ -237,125 +240,125 @@ class Node:
         at = world.now if world.now > self.stalled_until else self.stalled_until
         if self._due < 0 or at < self._due:
             self._due = at
-            world.at(at, self._tick, self.session, at)
+            world.schedule(at, self._tick, self.boot, at)
 
-    def _tick(self, session: Boot, at: int) -> None:
-        if self.up and session is self.session and at == self._due:
+    def _tick(self, boot: BootId, at: int) -> None:
+        if self.up and boot is self.boot and at == self._due:
             self._due = -1
             if self.stalled_until > self._world.now:
                 self.wake()
                 return
             inbox, self._inbox = self._inbox, []
             first = 0
-            for place in range(1, len(inbox)):
-                if self._is_judged(inbox[place]):  # by the log that it will meet
-                    self.step(inbox[first:place])
-                    first = place
+            for index in range(1, len(inbox)):
+                if self._needs_validation(inbox[index]):  # Validate against the log it will be appended to.
+                    self.step(inbox[first:index])
+                    first = index
             self.step(inbox[first:])
 
     def _wake_at(self, deadline: int) -> None:
-        """Step then, unless a step before puts it off: the alarm that is set looks again."""
+        """Schedule a step. If the deadline moves later, the pending timer re-arms itself."""
         self._deadline = deadline
-        if self._alarm < 0 or deadline < self._alarm:
-            self._alarm = deadline
-            self._world.at(deadline, self._ring, self.session, deadline)
+        if self._timer < 0 or deadline < self._timer:
+            self._timer = deadline
+            self._world.schedule(deadline, self._on_timer, self.boot, deadline)
 
-    def _ring(self, session: Boot, at: int) -> None:
-        if self.up and session is self.session and at == self._alarm:
-            self._alarm = -1
+    def _on_timer(self, boot: BootId, at: int) -> None:
+        if self.up and boot is self.boot and at == self._timer:
+            self._timer = -1
             if self._deadline > self._world.now:
                 self._wake_at(self._deadline)
             else:
                 self.wake()
 
     def step(self, events: list[Event]) -> Update:
-        """One step of the core, its checks, and the duties that it leaves."""
+        """Step the core, check the invariants and carry out the resulting update."""
         world = self._world
         raft = self.raft
-        before = (raft.role, raft.term, raft.commit)
-        now = world.now + self.ahead
-        slept = now - self._stepped > world.settings.election_ms
-        self._stepped = now
-        update = raft.step(self._judged(events), now)
+        before = (raft.role, raft.term, raft.commit_index)
+        now = world.now + self.monotonic_offset
+        slept = now - self._last_step_at > world.settings.election_ms
+        self._last_step_at = now
+        update = raft.step(self._validate_events(events), now)
         world.steps += 1
         world.checks.after_step(self, update, before)
         if slept and not any(type(e) is Receive and type(e.message) is TimeoutNow for e in events):
-            world.checks.woken(self, before[0])
-        if update.hard_state is not None:  # as it is with every transaction
+            world.checks.on_wake(self, before[0])
+        if update.hard_state is not None:  # True for every transaction.
             self.disk.accept(update, self.tables)
-        for target, message in update.send:
+        for target, message in update.messages:
             world.checks.on_send(self, target, message)
             world.send(self, target, message)
         if update.seq:
             self._write(update.seq)
-        if update.commit > self.tables.applied:
+        if update.commit_index > self.tables.applied:
             self._apply()
         if update.divergence is not None:
             self.diverged = True
         if update.fetch is not None:
-            self._want(update.fetch)
+            self._request_fetch(update.fetch)
         world.trace(self, update)
-        world.oracle.stepped(self, update)
-        deadline = update.next_deadline - self.ahead
+        world.oracle.after_step(self, update)
+        deadline = update.next_deadline - self.monotonic_offset
         self._wake_at(deadline if deadline > world.now else world.now)
         return update
 
     def _apply(self) -> None:
-        """Apply what is decided and durable here."""
+        """Apply the entries that are committed and durable on this node."""
         applied = self.tables.applied
-        upto = min(self.raft.commit, self.raft.log.stable, self.disk.readable(applied))
+        upto = min(self.raft.commit_index, self.raft.log.stable_index, self.disk.readable(applied))
         if upto > applied:
             self.tables = self.tables.apply(self.read(applied + 1, upto))
-            self._world.checks.applied(self)
+            self._world.checks.on_apply(self)
 
     def read(self, first: int, last: int) -> list[Entry]:
-        """The entries first .. last."""
-        found = [*self.disk.read(first, min(last, self.disk.base))] if first <= self.disk.base else []
-        while first + len(found) <= last:
-            found += self.raft.entries(first + len(found), last + 1, 1 << 30)
-        return found
+        """Return the entries from `first` to `last`, inclusive."""
+        entries = [*self.disk.read(first, min(last, self.disk.base))] if first <= self.disk.base else []
+        while first + len(entries) <= last:
+            entries += self.raft.entries(first + len(entries), last + 1, 1 << 30)
+        return entries
 
     # --- segments --------------------------------------------------------------------------------------
 
     def compact(self) -> None:
-        """Upkeep: a step of it; several make a segment."""
-        base = self.disk.compact(self.tables.applied, self._asked_for)
+        """Run one compaction step. Several steps produce a segment."""
+        base = self.disk.compact(self.tables.applied, self._requested_segment)
         if base is not None:
-            self._world.counts["segments made"] += 1
-            self.give(Compacted(base))
+            self._world.counts["segments created"] += 1
+            self.enqueue(Compacted(base))
 
-    def heal(self) -> None:
-        """Upkeep: a segment that was found damaged comes from whoever has it, or makes it now."""
+    def repair_segment(self) -> None:
+        """Replace a corrupt segment from a peer, or ask a peer to create it early."""
         if self.disk.missing:
             number = min(self.disk.missing)
-            end = (number + 1) * SIZE
+            end = (number + 1) * SEGMENT_ENTRIES
             for other in self._world.reachable(self):
                 if other.disk.has_segment(end) and not other.busy:
-                    self.disk.heal(other.disk.segment(end))
-                    self._world.counts["segments healed"] += 1
+                    self.disk.repair_segment(other.disk.segment(end))
+                    self._world.counts["segments repaired"] += 1
                     break
-                if other.disk.base == end - SIZE and end <= len(other.disk.log) and not other.busy:
-                    self._world.counts["segments asked for early"] += 1
-                    other._asked_for = number
+                if other.disk.base == end - SEGMENT_ENTRIES and end <= len(other.disk.log) and not other.busy:
+                    self._world.counts["segments requested early"] += 1
+                    other._requested_segment = number
 
-    def _want(self, position: Position) -> None:
-        """Fetch up to there; asked again while that is under way, the latest counts."""
-        if position.index > self._wanted.index:
-            if not self._wanted.index:
-                self._world.at(self._world.now + 5, self._fetch, self.session)
-            self._wanted = position
+    def _request_fetch(self, position: Position) -> None:
+        """Fetch segments up to `position`, extending any fetch in progress."""
+        if position.index > self._fetch_target.index:
+            if not self._fetch_target.index:
+                self._world.schedule(self._world.now + 5, self._fetch, self.boot)
+            self._fetch_target = position
 
-    def _fetch(self, session: Boot) -> None:
-        """Fetch the next segment from whoever has it; or go on with what is here."""
-        if not self.up or session is not self.session:
+    def _fetch(self, boot: BootId) -> None:
+        """Fetch the next segment from a peer, or pass the staged segments to the core."""
+        if not self.up or boot is not self.boot:
             return
-        wanted, disk = self._wanted, self.disk
-        if disk.staged >= wanted.index:
-            if disk.base < wanted.index and disk.staged_head(wanted.index) == wanted.head:
-                self.give(Fetched(wanted, disk.staged_history(wanted), disk.staged_head))
-            self._wanted = START
+        target, disk = self._fetch_target, self.disk
+        if disk.staged >= target.index:
+            if disk.base < target.index and disk.staged_head(target.index) == target.head:
+                self.enqueue(SegmentsFetched(target, disk.staged_history(target), disk.staged_head))
+            self._fetch_target = LOG_START
             return
-        end = disk.staged + SIZE
+        end = disk.staged + SEGMENT_ENTRIES
         donors = [
             other for other in self._world.reachable(self) if other.disk.has_segment(end) and not other.busy
         ]
@@ -366,16 +369,15 @@ class Node:
                 self._world.counts["segments fetched"] += 1
             else:
                 self.diverged = True
-        self._world.at(self._world.now + self._random.randint(1, 40), self._fetch, session)
+        self._world.schedule(self._world.now + self._random.randint(1, 40), self._fetch, boot)
 
-    # --- the feed --------------------------------------------------------------------------------------
+    # --- learner replication ---
 
-    def feed(self) -> None:
-        """Where no leader speaks to this machine, take what another one holds that is decided; a voter's
-        announcement proves it."""
-        if not self.unled:
+    def replicate_from_peer(self) -> None:
+        """Without a leader, copy committed entries from any peer, as proven by a commit announcement."""
+        if not self.is_leaderless:
             return
-        commit = self.raft.commit
+        commit = self.raft.commit_index
         sources = [
             other for other in self._world.reachable(self) if not other.busy and other.applied > commit
         ]
@@ -383,50 +385,52 @@ class Node:
             return
         source = self._random.choice(sources)
         if source.disk.base > commit:
-            self._want(source.disk.log[source.disk.base - 1].position)
+            self._request_fetch(source.disk.log[source.disk.base - 1].position)
             return
-        entries = source.read(commit + 1, min(source.applied, commit + FED_AT_ONCE))
-        self._world.counts["entries fed"] += len(entries)
-        self.give(Fed(entries, entries[-1].index, entries[-1].head))
+        entries = source.read(commit + 1, min(source.applied, commit + REPLICATION_BATCH))
+        self._world.counts["entries pulled by learners"] += len(entries)
+        self.enqueue(CommittedEntries(entries, entries[-1].index, entries[-1].head))
 
-    # --- what the host checks before the core sees it --------------------------------------------------
+    # --- validation before the core sees a message ---
 
-    def _is_judged(self, event: Event) -> bool:
+    def _needs_validation(self, event: Event) -> bool:
         message = event.message if type(event) is Receive else None
-        return type(message) is AppendEntries and not are_ordinary(message.entries, self.utc)
+        return type(message) is AppendEntries and not can_skip_validation(message.entries, self.utc)
 
-    def _judged(self, events: list[Event]) -> list[Event]:
-        judged: list[Event] = []
+    def _validate_events(self, events: list[Event]) -> list[Event]:
+        validated: list[Event] = []
         for event in events:
             if type(event) is Receive and type(event.message) is AppendEntries and event.message.entries:
-                judged += self._admitted(event, event.message)
+                validated += self._validate_append(event, event.message)
             else:
-                judged.append(event)
-        return judged
+                validated.append(event)
+        return validated
 
-    def _admitted(self, event: Receive, message: AppendEntries) -> tuple[Event, ...]:
-        """The append as far as this host accepts it; then, if the leader is at fault, silence."""
+    def _validate_append(self, event: Receive, message: AppendEntries) -> tuple[Event, ...]:
+        """Return the accepted part of an append, followed by Mute if the leader is at fault."""
         entries = message.entries
-        if not are_ordinary(entries, self.utc):
-            message, refusal = judge_append(self.raft, message, self, self.utc if self.eligible else None)
-        elif self.refuses and entries[0].index > self.raft.log.last.index:
-            self.refuses -= 1
-            message = cut(message, self._random.randrange(len(entries)))
-            refusal = "as the nemesis wants"
+        if not can_skip_validation(entries, self.utc):
+            message, rejection = validate_append(
+                self.raft, message, self, self.utc if self.eligible else None
+            )
+        elif self.appends_to_reject and entries[0].index > self.raft.log.last.index:
+            self.appends_to_reject -= 1
+            message = truncate_append(message, self._random.randrange(len(entries)))
+            rejection = "injected fault"
         else:
             return (event,)
-        taken = Receive(event.sender, event.boot, message)
-        if refusal is None:
-            return (taken,)
+        accepted = Receive(event.sender, event.boot, message)
+        if rejection is None:
+            return (accepted,)
         self.muted = True
-        self._world.counts["entries refused"] += 1
-        return taken, Mute(event.sender.machine, message.term)
+        self._world.counts["entries rejected"] += 1
+        return accepted, IgnoreLeader(event.sender.machine, message.term)
 
     @property
     def applied(self) -> int:
         return self.tables.applied
 
-    def is_keeper(self, machine: int) -> bool:
+    def is_storage_node(self, machine: int) -> bool:
         return machine != OUTSIDER
 
     def is_enrolled(self, machine: int) -> bool:
@@ -435,61 +439,61 @@ class Node:
     def configuration_of(self, entry: Entry) -> Configuration:
         return configuration_of(entry)
 
-    def _class_ahead(self) -> int:
-        """How far the voters' clocks are ahead, ms."""
-        return self._clocks.class_ahead_by(self.raft.voters, self.machine, self._world.now)
+    def _cluster_clock_offset(self) -> int:
+        """Return how far the voters' clocks are ahead of this node's, in ms."""
+        return self._clocks.median_offset_ms(self.raft.voters, self.machine, self._world.now)
 
-    def hear_clocks(self, others: Sequence[Node]) -> None:
-        """The others tell their time; a machine whose own is astray neither judges nor leads."""
+    def sample_clocks(self, others: Sequence[Node]) -> None:
+        """Compare clocks with peers. A node with a skewed clock neither validates timestamps nor leads."""
         now = self._world.now
         for other in others:
-            self.book.judge(other.machine, other.run)
-            self._clocks.heard(other.machine, other.utc, self.utc, now)
+            self.boot_registry.observe(other.machine, other.boot_record)
+            self._clocks.record(other.machine, other.utc, self.utc, now)
         voters = self.raft.voters
-        behind = self.raft.log.last.stamp - self.utc
-        eligible = self._clocks.astray_by(voters, self.machine, now, behind) <= ASTRAY_MS
+        behind = self.raft.log.last.timestamp - self.utc
+        eligible = self._clocks.skew_ms(voters, self.machine, now, behind) <= MAX_CLOCK_SKEW_MS
         if eligible != self.eligible:
             self.eligible = eligible
-            self.give(Eligible(eligible))
-            self._world.counts["clocks found wrong"] += not eligible
-        if self.book.news:
-            self.disk.runs = copy_of(self.book)
-            self.book.news = False
+            self.enqueue(SetEligible(eligible))
+            self._world.counts["clock skew detected"] += not eligible
+        if self.boot_registry.is_dirty:
+            self.disk.boots = copy_registry(self.boot_registry)
+            self.boot_registry.is_dirty = False
 
     # --- the disk --------------------------------------------------------------------------------------
 
     def _write(self, seq: int) -> None:
         world = self._world
         low, high = self.fsync
-        took = low + int(self._random.random() * (high - low + 1))
-        self._disk_free = max(world.now + max(took, 0), self._disk_free)
-        if self.dies_writing is not None:
-            world.at(world.now, self._die, self.session, self.dies_writing)
-            self.dies_writing = None
-        elif took <= 0 and self._disk_free <= world.now and len(self.disk.pending) == 1:
-            self.give(Persisted(self.disk.complete()))
+        latency_ms = low + int(self._random.random() * (high - low + 1))
+        self._disk_free = max(world.now + max(latency_ms, 0), self._disk_free)
+        if self.crash_on_write is not None:
+            world.schedule(world.now, self._die, self.boot, self.crash_on_write)
+            self.crash_on_write = None
+        elif latency_ms <= 0 and self._disk_free <= world.now and len(self.disk.pending) == 1:
+            self.enqueue(Persisted(self.disk.complete()))
             return
-        world.at(self._disk_free, self._written, self.session, seq)
+        world.schedule(self._disk_free, self._on_write_complete, self.boot, seq)
 
-    def _die(self, session: Boot, kill: Callable[[], None]) -> None:
-        if self.up and session is self.session:
+    def _die(self, boot: BootId, kill: Callable[[], None]) -> None:
+        if self.up and boot is self.boot:
             kill()
 
-    def _written(self, session: Boot, seq: int) -> None:
-        if not self.up or session is not self.session:
+    def _on_write_complete(self, boot: BootId, seq: int) -> None:
+        if not self.up or boot is not self.boot:
             return
         done = self.disk.complete()
         assert done == seq, "transactions complete in order"
         if self.disk.pending and self._random.random() < 0.1:
             self._late_report = max(self._late_report, seq)  # reported after, or with, a later one
         else:
-            self.give(Persisted(seq))
+            self.enqueue(Persisted(seq))
             if self._late_report:
-                self.give(Persisted(self._late_report))
+                self.enqueue(Persisted(self._late_report))
                 self._world.counts["completions out of order"] += 1
                 self._late_report = 0
 
 
 def is_leader(node: Node) -> bool:
-    """Whether it is up and says that it leads."""
+    """Return whether the node is running and believes that it is the leader."""
     return node.up and node.raft.role is RaftRole.LEADER

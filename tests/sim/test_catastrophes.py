@@ -1,14 +1,14 @@
-"""Most voters lose their disks at once: the school may stop, but loses nothing unseen."""
+"""When most voters lose their disks at once, the cluster may halt but never loses data silently."""
 
 from collections import Counter
 
-from tests.sim.catastrophe import KINDS, Catastrophe
+from tests.sim.catastrophe import CATASTROPHE_EVENTS, Catastrophe
 
 
-def test_nothing_is_lost_that_anybody_still_had() -> None:
+def test_no_entry_with_a_surviving_copy_is_lost() -> None:
     seen = sum((Catastrophe(seed).run().counts for seed in range(20)), Counter[str]())
-    assert [kind for kind in KINDS if not seen[kind]] == []
+    assert [kind for kind in CATASTROPHE_EVENTS if not seen[kind]] == []
 
 
-def test_a_leader_that_most_voters_refuse_does_not_keep_it_silent() -> None:
-    assert Catastrophe(456).run().counts["machines that have more"]
+def test_leader_rejected_by_most_voters_does_not_hide_lost_entries() -> None:
+    assert Catastrophe(456).run().counts["rollback survivors"]

@@ -1,4 +1,4 @@
-"""One machine sends all that it can: it is shut out, and the school goes on."""
+"""A machine that floods its peers is banned, and the cluster keeps working."""
 
 import pytest
 
@@ -6,6 +6,6 @@ from tests.sim.flood import FLOODS, Flood
 
 
 @pytest.mark.parametrize("seed", range(len(FLOODS)))
-def test_who_floods_is_shut_out_each_time_it_comes_back(seed: int) -> None:
+def test_flooding_machine_is_banned_each_time_it_returns(seed: int) -> None:
     world = Flood(seed)
-    assert world.run().counts["machines shut out"] >= 2 * len(world._flooded) > 0, "by each voter, twice"
+    assert world.run().counts["machines banned"] >= 2 * len(world._flooded) > 0, "by each voter, twice"

@@ -1,10 +1,10 @@
-"""What is raised where an invariant does not hold."""
+"""Invariant assertions for the simulator."""
 
 from __future__ import annotations
 
 
-class Violation(AssertionError):
-    """`invariant` does not hold."""
+class InvariantError(AssertionError):
+    """The named invariant was violated."""
 
     def __init__(self, invariant: str, detail: object) -> None:
         super().__init__(f"{invariant}: {detail}")
@@ -12,6 +12,6 @@ class Violation(AssertionError):
 
 
 def require(condition: bool, invariant: str, detail: object = "") -> None:
-    """Raises Violation unless the condition holds."""
+    """Raise InvariantError unless `condition` is true."""
     if not condition:
-        raise Violation(invariant, detail)
+        raise InvariantError(invariant, detail)

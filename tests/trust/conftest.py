@@ -1,8 +1,8 @@
-"""Fixed keys, so that a failure repeats."""
+"""Fixed keys, so that failures are reproducible."""
 
 import pytest
 
-from lms_desktop.trust.primitives import SealingKey, SigningKey
+from lms_desktop.trust.primitives import EncryptionKey, SigningKey
 
 
 @pytest.fixture
@@ -16,10 +16,10 @@ def signer() -> SigningKey:
 
 
 @pytest.fixture
-def alice() -> SealingKey:
-    return SealingKey(bytes([2]) * 32)
+def alice() -> EncryptionKey:
+    return EncryptionKey(bytes([2]) * 32)
 
 
 @pytest.fixture
-def bob() -> SealingKey:
-    return SealingKey(bytes([3]) * 32)
+def bob() -> EncryptionKey:
+    return EncryptionKey(bytes([3]) * 32)

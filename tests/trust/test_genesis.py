@@ -1,4 +1,4 @@
-"""The genesis names a school by its hash and is its administrator's."""
+"""The genesis record: cluster ID, signature and field limits."""
 
 import msgspec
 import pytest
@@ -7,14 +7,14 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from lms_desktop.trust.genesis import FirstAdministrator, FirstMachine, Genesis, GenesisError
-from lms_desktop.trust.primitives import SealingKey, SigningKey
+from lms_desktop.trust.primitives import EncryptionKey, SigningKey
 from lms_desktop.trust.wire import encode
 
 ADMIN = SigningKey(bytes([1]) * 32)
-ADMINISTRATOR = FirstAdministrator(ADMIN.public, SealingKey(bytes([2]) * 32).public)
+ADMINISTRATOR = FirstAdministrator(ADMIN.public, EncryptionKey(bytes([2]) * 32).public)
 MACHINE = FirstMachine(
     SigningKey(bytes([3]) * 32).public,
-    SealingKey(bytes([4]) * 32).public,
+    EncryptionKey(bytes([4]) * 32).public,
     "lab-01",
     "127.0.0.1",
     47400,
@@ -24,7 +24,7 @@ MACHINE = FirstMachine(
 )
 
 
-def found(
+def make_genesis(
     key: SigningKey = ADMIN,
     school: str = "Hill School",
     administrator: FirstAdministrator = ADMINISTRATOR,
@@ -42,24 +42,24 @@ def found(
     )
 
 
-def test_a_genesis_comes_back_and_its_hash_is_the_school() -> None:
-    genesis = found()
-    again = Genesis.parse(genesis.raw)
-    assert again == genesis
-    assert again.cluster_id == genesis.cluster_id
-    assert (again.school, again.zone, again.administrator, again.machine) == (
+def test_genesis_round_trips_with_unique_cluster_id() -> None:
+    genesis = make_genesis()
+    parsed = Genesis.parse(genesis.raw)
+    assert parsed == genesis
+    assert parsed.cluster_id == genesis.cluster_id
+    assert (parsed.school, parsed.zone, parsed.administrator, parsed.machine) == (
         "Hill School",
         "Europe/Oslo",
         ADMINISTRATOR,
         MACHINE,
     )
-    assert found().cluster_id != genesis.cluster_id, "two schools of the same name differ"
+    assert make_genesis().cluster_id != genesis.cluster_id, "two schools of the same name differ"
 
 
-def test_only_its_administrator_signs_it() -> None:
+def test_genesis_requires_administrator_signature() -> None:
     with pytest.raises(GenesisError, match="not signed"):
-        found(key=SigningKey.generate())
-    genesis = found()
+        make_genesis(key=SigningKey.generate())
+    genesis = make_genesis()
     with pytest.raises(GenesisError, match="not signed"):
         Genesis.parse(genesis.signature + encode(replace(genesis, school="Other School")))
 
@@ -75,13 +75,13 @@ def test_only_its_administrator_signs_it() -> None:
         replace(MACHINE, host="h" * 201),
     ],
 )
-def test_fields_out_of_bounds_are_refused(machine: FirstMachine) -> None:
+def test_out_of_range_fields_are_rejected(machine: FirstMachine) -> None:
     with pytest.raises(GenesisError):
-        found(machine=machine)
+        make_genesis(machine=machine)
 
 
-def test_another_version_or_shape_is_refused() -> None:
-    raw = found().raw
+def test_newer_or_malformed_genesis_is_rejected() -> None:
+    raw = make_genesis().raw
     fields = msgspec.msgpack.decode(raw[64:])
     with pytest.raises(GenesisError, match="newer"):
         Genesis.parse(raw[:64] + encode([*fields, 1]))
@@ -92,8 +92,8 @@ def test_another_version_or_shape_is_refused() -> None:
 
 
 @given(st.data())
-def test_no_altered_bit_passes(data: st.DataObject) -> None:
-    raw = bytearray(found().raw)
+def test_single_bit_flip_is_detected(data: st.DataObject) -> None:
+    raw = bytearray(make_genesis().raw)
     bit = data.draw(st.integers(0, len(raw) * 8 - 1))
     raw[bit // 8] ^= 1 << bit % 8
     with pytest.raises(GenesisError):

@@ -1,4 +1,4 @@
-"""The primitives against published vectors, and every refusal of theirs."""
+"""Cryptographic primitives: published test vectors and invalid inputs."""
 
 import pickle
 
@@ -6,20 +6,20 @@ import pytest
 import zmq
 from zmq.utils import z85
 
-from lms_desktop.trust.errors import BadKey, SealError, WeakParameters
+from lms_desktop.trust.errors import DecryptionError, InvalidKeyError, KdfParamsError
 from lms_desktop.trust.primitives import (
     CurveKeys,
+    EncryptionKey,
     KdfParams,
-    SealingKey,
     SigningKey,
     decrypt,
     derive_key,
+    domain_tag,
     encrypt,
-    hash_,
+    encrypt_box,
     keyed_hash,
-    seal_box,
-    tag,
-    verify,
+    tagged_hash,
+    verify_signature,
 )
 
 
@@ -31,74 +31,74 @@ def test_ed25519_agrees_with_rfc_8032() -> None:
         "085ac1e43e15996e458f3613d0f11d8c387b2eaeb4302aeeb00d291612bb0c00"
     )
     assert key.sign(b"\x72").hex() == expected
-    assert verify(key.public, b"\x72", bytes.fromhex(expected))
+    assert verify_signature(key.public, b"\x72", bytes.fromhex(expected))
 
 
 def test_x25519_agrees_with_rfc_7748() -> None:
-    key = SealingKey(bytes.fromhex("5dab087e624a8a4b79e17f8b83800ee66f3bb1292618b6fd1c2f8b27ff88e0eb"))
+    key = EncryptionKey(bytes.fromhex("5dab087e624a8a4b79e17f8b83800ee66f3bb1292618b6fd1c2f8b27ff88e0eb"))
     assert key.public.hex() == "de9edb7d7b7dc1b4d35b61c2ece435373f8343c85b78674dadfc7e146f882b4f"
 
 
-def test_hashes_are_blake2b_256_with_the_tag_in_front() -> None:
-    assert tag("cmd") == b"LMS/v1/cmd\0"
-    assert hash_(tag("a"), b"b") != hash_(tag("b"), b"a")
-    assert hash_(b"", b"").hex() == "0e5751c026e543b2e8ab2eb06099daa1d1e5df47778f7787faab45cdf12fe3a8"
+def test_hash_is_domain_separated_blake2b_256() -> None:
+    assert domain_tag("cmd") == b"LMS/v1/cmd\0"
+    assert tagged_hash(domain_tag("a"), b"b") != tagged_hash(domain_tag("b"), b"a")
+    assert tagged_hash(b"", b"").hex() == "0e5751c026e543b2e8ab2eb06099daa1d1e5df47778f7787faab45cdf12fe3a8"
     assert keyed_hash(b"k" * 64, b"", b"x") != keyed_hash(b"j" * 64, b"", b"x")
 
 
-def test_a_signature_holds_for_its_bytes_and_key_only(signer: SigningKey) -> None:
+def test_signature_is_bound_to_message_and_key(signer: SigningKey) -> None:
     signature = signer.sign(b"message")
-    assert verify(signer.public, b"message", signature)
-    assert not verify(signer.public, b"messagf", signature)
-    assert not verify(SigningKey.generate().public, b"message", signature)
-    assert not verify(signer.public, b"message", bytes([signature[0] ^ 1]) + signature[1:])
-    assert not verify(signer.public, b"message", signature[:-1])
-    assert not verify(signer.public[:-1], b"message", signature)
-    assert not verify(bytes(32), b"message", bytes(64)), "a key of small order signs nothing"
+    assert verify_signature(signer.public, b"message", signature)
+    assert not verify_signature(signer.public, b"messagf", signature)
+    assert not verify_signature(SigningKey.generate().public, b"message", signature)
+    assert not verify_signature(signer.public, b"message", bytes([signature[0] ^ 1]) + signature[1:])
+    assert not verify_signature(signer.public, b"message", signature[:-1])
+    assert not verify_signature(signer.public[:-1], b"message", signature)
+    assert not verify_signature(bytes(32), b"message", bytes(64)), "small-order keys are rejected"
 
 
-def test_a_box_opens_for_its_recipient_only(alice: SealingKey, bob: SealingKey) -> None:
-    box = seal_box(alice.public, b"secret")
-    assert alice.open_box(box) == b"secret"
-    for wrong in (box[:-1], b"", bytes([box[0] ^ 1]) + box[1:]):
-        with pytest.raises(SealError):
-            alice.open_box(wrong)
-    with pytest.raises(SealError):
-        bob.open_box(box)
-    with pytest.raises(BadKey):
-        seal_box(b"short", b"secret")
+def test_only_recipient_can_decrypt_box(alice: EncryptionKey, bob: EncryptionKey) -> None:
+    ciphertext = encrypt_box(alice.public, b"secret")
+    assert alice.decrypt_box(ciphertext) == b"secret"
+    for wrong in (ciphertext[:-1], b"", bytes([ciphertext[0] ^ 1]) + ciphertext[1:]):
+        with pytest.raises(DecryptionError):
+            alice.decrypt_box(wrong)
+    with pytest.raises(DecryptionError):
+        bob.decrypt_box(ciphertext)
+    with pytest.raises(InvalidKeyError):
+        encrypt_box(b"short", b"secret")
 
 
-def test_sealing_binds_key_place_and_bytes() -> None:
+def test_aead_authenticates_key_associated_data_and_ciphertext() -> None:
     key = bytes(32)
-    box = encrypt(key, b"secret", b"here")
-    assert decrypt(key, box, b"here") == b"secret"
-    assert encrypt(key, b"secret", b"here") != box, "nonces are random"
-    for wrong_key, wrong_box, place in (
-        (bytes([1]) * 32, box, b"here"),
-        (key, box, b"there"),
-        (key, box[:-1] + bytes([box[-1] ^ 1]), b"here"),
-        (key, box[:30], b"here"),
+    ciphertext = encrypt(key, b"secret", b"here")
+    assert decrypt(key, ciphertext, b"here") == b"secret"
+    assert encrypt(key, b"secret", b"here") != ciphertext, "nonces are random"
+    for wrong_key, wrong_ciphertext, associated_data in (
+        (bytes([1]) * 32, ciphertext, b"here"),
+        (key, ciphertext, b"there"),
+        (key, ciphertext[:-1] + bytes([ciphertext[-1] ^ 1]), b"here"),
+        (key, ciphertext[:30], b"here"),
     ):
-        with pytest.raises(SealError):
-            decrypt(wrong_key, wrong_box, place)
+        with pytest.raises(DecryptionError):
+            decrypt(wrong_key, wrong_ciphertext, associated_data)
 
 
 @pytest.mark.parametrize("seed", [b"", bytes(31), bytes(33)])
-def test_a_seed_has_32_bytes(seed: bytes) -> None:
-    for maker in (SigningKey, SealingKey, CurveKeys):
-        with pytest.raises(BadKey):
-            maker(seed)
+def test_seed_must_be_32_bytes(seed: bytes) -> None:
+    for key_type in (SigningKey, EncryptionKey, CurveKeys):
+        with pytest.raises(InvalidKeyError):
+            key_type(seed)
 
 
-def test_private_keys_are_not_shown_nor_pickled() -> None:
-    for key in (SigningKey(bytes([9]) * 32), SealingKey(bytes([9]) * 32), CurveKeys(bytes([9]) * 32)):
+def test_private_keys_are_hidden_from_repr_and_pickle() -> None:
+    for key in (SigningKey(bytes([9]) * 32), EncryptionKey(bytes([9]) * 32), CurveKeys(bytes([9]) * 32)):
         assert "09090909" not in repr(key)
         with pytest.raises(TypeError):
             pickle.dumps(key)
 
 
-def test_a_curve_key_pair_is_zeromqs() -> None:
+def test_curve_keys_match_zeromq() -> None:
     keys = CurveKeys(bytes([5]) * 32)
     assert z85.decode(zmq.curve_public(z85.encode(keys.seed))) == keys.public
 
@@ -107,11 +107,11 @@ def test_a_curve_key_pair_is_zeromqs() -> None:
     "params",
     [KdfParams(64 * 1024, 3), KdfParams(256 * 1024, 2), KdfParams(8, 1), KdfParams(1 << 40, 3)],
 )
-def test_a_lowered_or_absurd_cost_is_refused_before_anything_is_computed(params: KdfParams) -> None:
-    with pytest.raises(WeakParameters):
+def test_out_of_range_kdf_cost_is_rejected(params: KdfParams) -> None:
+    with pytest.raises(KdfParamsError):
         derive_key(b"passphrase", bytes(16), params)
 
 
-def test_a_salt_has_16_bytes() -> None:
-    with pytest.raises(BadKey):
+def test_salt_must_be_16_bytes() -> None:
+    with pytest.raises(InvalidKeyError):
         derive_key(b"passphrase", bytes(15), KdfParams())

@@ -1,17 +1,17 @@
-"""Signed records: exactly the bytes that came are proven, also those of an earlier version."""
+"""Signed records: domain separation, limits and backward compatibility."""
 
 import pytest
 
 from lms_desktop.trust.primitives import SigningKey
-from lms_desktop.trust.signed import Signed
+from lms_desktop.trust.signed import SignedRecord
 from lms_desktop.trust.wire import WireError
 
 SCHOOL = bytes(32)
 
 
-class Note(Signed):
+class Note(SignedRecord):
     TAG = b"LMS/v1/test-note\0"
-    LIMIT = 100
+    MAX_BYTES = 100
 
     text: str
 
@@ -24,7 +24,7 @@ class LaterNote(Note):
     mood: str = "calm"
 
 
-def test_it_is_its_signers_for_one_kind_and_one_school(signer: SigningKey) -> None:
+def test_signature_is_bound_to_key_type_and_cluster(signer: SigningKey) -> None:
     raw = Note("hello").sign(SCHOOL, signer).raw
     assert Note.parse(raw) == Note("hello")
     assert Note.parse(raw).verify(SCHOOL, signer.public)
@@ -33,7 +33,7 @@ def test_it_is_its_signers_for_one_kind_and_one_school(signer: SigningKey) -> No
     assert not OtherNote.parse(raw).verify(SCHOOL, signer.public)
 
 
-def test_one_of_before_is_as_genuine_as_it_was_and_a_later_one_is_none(signer: SigningKey) -> None:
+def test_older_record_verifies_and_newer_record_is_rejected(signer: SigningKey) -> None:
     old = LaterNote.parse(Note("hello").sign(SCHOOL, signer).raw)
     assert old == LaterNote("hello", "calm")
     assert old.verify(SCHOOL, signer.public)
@@ -41,7 +41,7 @@ def test_one_of_before_is_as_genuine_as_it_was_and_a_later_one_is_none(signer: S
         Note.parse(LaterNote("hello", "cross").sign(SCHOOL, signer).raw)
 
 
-def test_nothing_over_the_limit_or_of_another_form_is_signed(signer: SigningKey) -> None:
+def test_oversized_or_invalid_record_cannot_be_signed(signer: SigningKey) -> None:
     with pytest.raises(WireError, match="limit"):
         Note("x" * 100).sign(SCHOOL, signer)
     with pytest.raises(WireError):

@@ -1,4 +1,4 @@
-"""Bytes made for one purpose never pass for another: every purpose has a tag of its own."""
+"""Domain separation tags must be unique."""
 
 import re
 from collections import Counter
@@ -9,12 +9,12 @@ import lms_desktop
 _TAG = re.compile(r'tag\("([a-z0-9-]+)"\)|b"LMS/v1/([a-z0-9-]+)\\0"')
 
 
-def test_every_tag_is_defined_once_in_the_whole_program() -> None:
+def test_domain_tags_are_unique() -> None:
     package = Path(lms_desktop.__file__).parent
-    found = Counter(
+    tag_counts = Counter(
         first or second
         for path in package.rglob("*.py")
         for first, second in _TAG.findall(path.read_text(encoding="utf-8"))
     )
-    assert len(found) > 30, "the search no longer finds the tags"
-    assert [name for name, times in found.items() if times > 1] == []
+    assert len(tag_counts) > 30, "the search no longer finds the tags"
+    assert [name for name, times in tag_counts.items() if times > 1] == []

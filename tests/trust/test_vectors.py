@@ -1,49 +1,49 @@
-"""Frozen bytes: what these formats were when they froze. A change here breaks every school that exists.
+"""Golden vectors for the wire formats. A change here breaks every existing school.
 
-`vectors.json` holds hex (`tests/trust/vectors.py` made it). Deterministic formats must come out the same;
-sealed ones, which are random, must open.
+`tests/trust/vectors.py` generates `vectors.json`. Deterministic formats must match exactly, and randomised
+ones must still decrypt.
 """
 
 import json
 
 import pytest
 
-from lms_desktop.client.sealed import GradeContent
-from lms_desktop.trust import keyring, sealing
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.trust import item_encryption, keyring
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.genesis import Genesis
 from lms_desktop.trust.wire import decode, encode
 from tests.trust.vectors import (
+    CLIENT_SESSION,
     CLUSTER,
     CONTEXT,
     COURSE_KEY,
     EARLIER_COURSE_KEY,
-    FILE_OF_VECTORS,
     ITEM_KEY,
     KEY,
-    LANE,
     READER,
-    contents,
-    derive_cheaply,
-    deterministic,
+    VECTORS_PATH,
+    deterministic_vectors,
+    fast_kdf,
+    plaintext_vectors,
 )
 
 pytestmark = pytest.mark.real_kdf
 
-VECTORS: dict[str, str] = json.loads(FILE_OF_VECTORS.read_text(encoding="ascii"))
+VECTORS: dict[str, str] = json.loads(VECTORS_PATH.read_text(encoding="ascii"))
 
 
 def vector(name: str) -> bytes:
     return bytes.fromhex(VECTORS[name])
 
 
-@pytest.mark.parametrize("name", sorted(deterministic() | contents()))
-def test_the_format_is_frozen(name: str) -> None:
-    assert (deterministic() | contents())[name].hex() == VECTORS[name]
+@pytest.mark.parametrize("name", sorted(deterministic_vectors() | plaintext_vectors()))
+def test_encoding_matches_golden_vector(name: str) -> None:
+    assert (deterministic_vectors() | plaintext_vectors())[name].hex() == VECTORS[name]
 
 
 class LaterEnvelope(Envelope):
-    """What a later version could make of it: new fields come last and have a default."""
+    """A possible future envelope, with a new trailing field that has a default."""
 
     device: str = "unknown"
 
@@ -52,47 +52,48 @@ class LaterGrade(GradeContent):
     rubric: tuple[int, ...] = ()
 
 
-def test_an_older_shorter_array_stays_valid() -> None:
+def test_older_records_without_new_fields_stay_valid() -> None:
     envelope = LaterEnvelope.parse(vector("envelope"))
     assert envelope.device == "unknown"
-    assert envelope.verify(CLUSTER, KEY.public), "its signature covers the bytes that came"
-    grade = decode(LaterGrade, vector("sealed_grade"))
+    assert envelope.verify(CLUSTER, KEY.public), "the signature covers the original bytes"
+    grade = decode(LaterGrade, vector("encrypted_grade"))
     assert (grade.points, grade.feedback, grade.rubric) == (750, "Well done", ())
     assert decode(GradeContent, encode((750, "Well done"))) == GradeContent(750, "Well done")
 
 
-def test_a_frozen_sealed_item_and_slot_still_open() -> None:
-    key = sealing.open_slot(vector("slot"), READER, sealing.commit(ITEM_KEY, CONTEXT), CONTEXT)
+def test_golden_item_and_wrapped_key_decrypt() -> None:
+    key = item_encryption.unwrap_item_key(
+        vector("wrapped_item_key"), READER, item_encryption.key_commitment(ITEM_KEY, CONTEXT), CONTEXT
+    )
     assert key == ITEM_KEY
-    assert sealing.open_(key, vector("sealed"), CONTEXT) == b"note"
+    assert item_encryption.decrypt_item(key, vector("encrypted_item"), CONTEXT) == b"note"
 
 
-def test_frozen_course_keys_still_open() -> None:
-    generation = sealing.CourseKey(CLUSTER, 50, 2, COURSE_KEY.public)
-    key = generation.open_slot(vector("course_slot"), READER)
-    earlier = generation.open_predecessor(vector("predecessor"), key, EARLIER_COURSE_KEY.public)
+def test_golden_course_keys_unwrap() -> None:
+    generation = item_encryption.CourseKey(CLUSTER, 50, 2, COURSE_KEY.public)
+    key = generation.unwrap(vector("wrapped_course_key"), READER)
+    earlier = generation.unwrap_predecessor(vector("predecessor"), key, EARLIER_COURSE_KEY.public)
     assert earlier.seed == EARLIER_COURSE_KEY.seed
 
 
-def test_frozen_wrapped_keys_still_open() -> None:
-    """Wrapped by the real Argon2id."""
-    keys = keyring.unwrap(vector("wrapped"), "a passphrase", cluster_id=CLUSTER, person=3)
-    assert (keys.signing.seed, keys.sealing.seed) == (KEY.seed, READER.seed)
+def test_golden_person_keys_unwrap_with_real_argon2id() -> None:
+    keys = keyring.unwrap_person_keys(vector("wrapped"), "a passphrase", cluster_id=CLUSTER, person=3)
+    assert (keys.signing.seed, keys.encryption.seed) == (KEY.seed, READER.seed)
 
 
-def test_a_frozen_secret_key_still_mixes_in() -> None:
-    keys = keyring.unwrap(
+def test_golden_person_keys_unwrap_with_secret_key() -> None:
+    keys = keyring.unwrap_person_keys(
         vector("wrapped_secret"),
         "chosen",
         cluster_id=CLUSTER,
         person=3,
-        secret_key=LANE,
-        derive=derive_cheaply,
+        secret_key=CLIENT_SESSION,
+        derive=fast_kdf,
     )
     assert keys.signing.seed == KEY.seed
 
 
-def test_a_frozen_genesis_still_parses() -> None:
+def test_golden_genesis_parses() -> None:
     genesis = Genesis.parse(vector("genesis"))
     assert genesis.cluster_id == vector("cluster_id")
     assert genesis.school == "Hill School"

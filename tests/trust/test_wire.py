@@ -1,4 +1,4 @@
-"""The strict wire: one encoding for each record, and nothing else gets in."""
+"""Canonical MessagePack encoding and strict decoding."""
 
 from typing import Annotated
 
@@ -31,16 +31,16 @@ class Shelf(Record):
 
 
 @given(VALUES)
-def test_a_value_has_the_same_bytes_as_by_an_encoder_that_others_wrote(value: object) -> None:
+def test_encoding_matches_reference_msgpack(value: object) -> None:
     assert encode(value) == msgpack.packb(value)
 
 
-def test_a_record_is_the_array_of_its_fields() -> None:
+def test_record_is_encoded_as_array_of_fields() -> None:
     assert encode(Thing(5, ("a", "b"), "c")) == encode((5, ("a", "b"), "c"))
     assert decode(Thing, encode((5, ("a", "b"), "c"))) == Thing(5, ("a", "b"), "c")
 
 
-def test_a_shorter_array_of_before_stays_valid_also_within_another() -> None:
+def test_missing_trailing_fields_take_defaults_when_nested() -> None:
     assert decode(Thing, encode((5, ("a",)))) == Thing(5, ("a",))
     assert decode(Shelf, encode((((5, ("a",)), (6, (), "new")),))) == Shelf(
         (Thing(5, ("a",)), Thing(6, (), "new"))
@@ -50,28 +50,28 @@ def test_a_shorter_array_of_before_stays_valid_also_within_another() -> None:
 @pytest.mark.parametrize(
     ("data", "why"),
     [
-        (encode((0, ())), "a number below what the field says"),
-        (encode((1, ("a",) * 4)), "an array longer than the field says"),
-        (encode((1, (), "", 1)), "a field too many"),
-        (encode((1,)), "a field too few"),
+        (encode((0, ())), "integer below minimum"),
+        (encode((1, ("a",) * 4)), "array too long"),
+        (encode((1, (), "", 1)), "extra field"),
+        (encode((1,)), "missing field"),
         (encode((True, ())), "a bool for a number"),
         (encode((1, (), b"")), "bytes for text"),
-        (b"\x92\xcc\x01\x90", "a number longer than needed"),
-        (b"\x93\x01\x90\xd9\x01a", "text longer than needed"),
-        (b"\x92\xcc\x01\x90" + b"\x00", "bytes left over"),
-        (b"\x92\x01\xdd\xff\xff\xff\xff", "an array that claims four thousand million items"),
-        (b"\x92\x01", "an array cut off"),
+        (b"\x92\xcc\x01\x90", "non-canonical integer"),
+        (b"\x93\x01\x90\xd9\x01a", "non-canonical string"),
+        (b"\x92\xcc\x01\x90" + b"\x00", "trailing bytes"),
+        (b"\x92\x01\xdd\xff\xff\xff\xff", "array length of four billion"),
+        (b"\x92\x01", "truncated array"),
         (b"\x82\x01\x01\x02\x90", "a map"),
         (b"\x92\xcb\x3f\xf0" + bytes(6) + b"\x90", "a float"),
         (b"\x93\x01\x90\xa1\xff", "text that is not UTF-8"),
-        (b"\x93\x01\x90\xa3\xed\xa0\x80", "half a character"),
+        (b"\x93\x01\x90\xa3\xed\xa0\x80", "lone surrogate"),
         (b"\x93\x01\x90\xc1", "an undefined byte"),
         (b"\x93\x01\x90\xd4\x05\x00", "an extension"),
         (b"", "nothing"),
         (b"\x91" * 5000, "far too deep"),
     ],
 )
-def test_what_is_no_such_record_is_refused(data: bytes, why: str) -> None:
+def test_malformed_record_is_rejected(data: bytes, why: str) -> None:
     with pytest.raises(WireError):
         decode(Thing, data)
 
@@ -82,9 +82,7 @@ def test_what_is_no_such_record_is_refused(data: bytes, why: str) -> None:
     ),
     st.data(),
 )
-def test_a_damaged_record_is_refused_or_another_with_its_one_encoding(
-    thing: Thing, data: st.DataObject
-) -> None:
+def test_mutated_record_is_rejected_or_canonical(thing: Thing, data: st.DataObject) -> None:
     raw = bytearray(encode(thing))
     raw[data.draw(st.integers(0, len(raw) - 1))] ^= data.draw(st.integers(1, 255))
     try:
@@ -97,11 +95,11 @@ def test_a_damaged_record_is_refused_or_another_with_its_one_encoding(
 @pytest.mark.parametrize(
     "value", [1 << 64, -(1 << 63) - 1, object(), "\ud800"], ids=["big", "small", "odd", "half"]
 )
-def test_what_has_no_encoding_is_refused(value: object) -> None:
+def test_unencodable_value_is_rejected(value: object) -> None:
     with pytest.raises(WireError):
         encode((1, value))
 
 
-def test_a_record_longer_than_its_limit_is_refused() -> None:
+def test_oversized_record_is_rejected() -> None:
     with pytest.raises(WireError, match="limit of 4"):
         decode(Thing, encode(Thing(5, ("a", "b"))), limit=4)

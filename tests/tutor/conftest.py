@@ -1,33 +1,33 @@
-"""What the tests of the tutor share."""
+"""Shared fixtures for the tutor's tests."""
 
 from collections.abc import Sequence
 from functools import lru_cache
 
 import pytest
 
-from lms_desktop.tutor.encoder import Encoder, Floats, load_encoder
+from lms_desktop.tutor.retrieval.encoder import Encoder, FloatArray, load_encoder
 
 
-class Remembering:
-    """An encoder that computes once what test after test gives it."""
+class CachingEncoder:
+    """Caches embeddings across tests."""
 
     def __init__(self, encoder: Encoder) -> None:
         self._texts = lru_cache(1024)(encoder.encode)
-        self._questions = lru_cache(1024)(encoder.encode_questions)
+        self._questions = lru_cache(1024)(encoder.encode_queries)
 
-    def encode(self, texts: Sequence[str]) -> Floats:
+    def encode(self, texts: Sequence[str]) -> FloatArray:
         return self._texts(tuple(texts)).copy()
 
-    def encode_questions(self, questions: Sequence[str]) -> Floats:
+    def encode_queries(self, questions: Sequence[str]) -> FloatArray:
         return self._questions(tuple(questions)).copy()
 
 
 @pytest.fixture(scope="session")
-def published() -> Encoder:
-    """The published encoder, run by numpy: it takes a second to load."""
+def numpy_encoder() -> Encoder:
+    """The real encoder, shared because it takes a second to load."""
     return load_encoder(prefer_addon=False)
 
 
 @pytest.fixture(scope="session")
-def encoder(published: Encoder) -> Encoder:
-    return Remembering(published)
+def encoder(numpy_encoder: Encoder) -> Encoder:
+    return CachingEncoder(numpy_encoder)

@@ -1,12 +1,13 @@
-"""Fit how the encoder reads questions, and what is wanted by them.
+"""Trains the query adapter and the intent classifier.
 
-`python -m tests.tutor.fit_encoder [SECONDS]` goes on from `resources/tutor/adaptation.safetensors` and writes
-it anew; with 0 only what tells intents. It needs the add-on (torch) and a quiet machine. `training/` holds
-passages with the questions that they answer, questions of the same subjects that none of them answers, and
-what else pupils type, each with its intent, in 17 languages; all was written for this. The upper layers get a
-low-rank change (LoRA: Hu et al. 2021) by which a question's vector comes near the passage that answers it and
-away from all others, and a chat's away from a whole course. Passages are read by the encoder as it was
-published, so their vectors stay. Nothing of the evaluation is read.
+`python -m tests.tutor.fit_encoder [SECONDS]` continues from `resources/tutor/adaptation.safetensors` and
+overwrites it. With 0 seconds, only the intent classifier is refitted. It needs PyTorch and an otherwise idle
+machine.
+
+`training/` has purpose-written data in 17 languages: passages with questions that they answer, hard negatives
+on the same subjects, and other student messages labelled by intent. LoRA (Hu et al., 2021) on the upper
+layers pulls a question towards its passage and away from the others, and pushes chat away from whole courses.
+Passages use the unadapted encoder, so their embeddings do not change. The evaluation set is never read.
 """
 
 import json
@@ -26,23 +27,28 @@ from torch.nn import functional
 from transformers import AutoModel
 
 from lms_desktop.resources import resource
-from lms_desktop.tutor.encoder import ADAPTATION, ADAPTED_FROM, NumpyEncoder, Pieces, find_model
-from lms_desktop.tutor.intent import BUCKETS, INTENTS, Intent, buckets
-from lms_desktop.tutor.passages import split_sentences
+from lms_desktop.tutor.ingest.chunking import split_sentences
+from lms_desktop.tutor.relevance.intent import INTENTS, NUM_BUCKETS, Intent, hash_buckets
+from lms_desktop.tutor.retrieval.encoder import (
+    FIRST_LORA_LAYER,
+    QUERY_ADAPTER_FILE,
+    EncoderTokenizer,
+    NumpyEncoder,
+    find_encoder_dir,
+)
 
-SECONDS = 900.0
-RANK = 16
-ANSWERED, UNANSWERED, OTHERS = 64, 20, 44  # questions of a step
-SUBJECTS = 12  # a course, to a chat
+DEFAULT_TRAINING_S = 900.0
+LORA_RANK = 16
+ANSWERED, UNANSWERED, OTHERS = 64, 20, 44  # examples of each kind per batch
+SUBJECTS_PER_COURSE = 12  # sampled to simulate a course
 LOG_STEPS = 20
-NEW = 0.3  # of the way from the adaptation that was there to the fitted one
-RIDGE, RUNS_RIDGE = 1e-5, 3e-6  # how strongly the weights that tell intents are held small
-HEAD = 3  # how much more the regression on intents weighs than its parameters
+INTERPOLATION_WEIGHT = 0.3  # of the new adapter, against the previous one
+RIDGE, NGRAM_RIDGE = 1e-5, 3e-6  # L2 regularisation of the intent classifier
+HEAD_SCALE = 3  # multiplies the intent logits during adapter training
 
 
 class Example(NamedTuple):
-    """What somebody typed, why, and the numbers of the passage that answers it, or else of the subject that
-    has none which does; -1 for none."""
+    """A labelled message. `passage` answers it, or it is a hard negative for `subject`; -1 means none."""
 
     text: str
     intent: Intent
@@ -50,46 +56,49 @@ class Example(NamedTuple):
     subject: int = -1
 
 
-class Passages(NamedTuple):
-    """The vectors of all passages and their sentences, whose passage each is, and each passage's subject."""
+class PassageEmbeddings(NamedTuple):
+    """Passage and sentence `vectors` (n, 384), each one's passage (n,), and each passage's subject."""
 
     vectors: Tensor
     owners: Tensor
     subjects: Tensor
 
-    def nearness(self, questions: Tensor) -> Tensor:
-        """Each question's greatest cosine with each passage: (questions, passages)."""
+    def similarities(self, questions: Tensor) -> Tensor:
+        """Return each question's highest cosine with each passage, shape (questions, passages)."""
         cosines = questions @ self.vectors.T
         nearest = torch.full((len(questions), len(self.subjects)), -1.0)
         return nearest.scatter_reduce(1, self.owners[None].expand(len(questions), -1), cosines, "amax")
 
 
-class LowRank(nn.Module):  # type: ignore[misc]  # torch is no part of the base install
-    """A linear layer that stays, and what is added to it."""
+class LoraLinear(nn.Module):  # type: ignore[misc]  # torch is an optional dependency
+    """A frozen linear layer with a trainable low-rank update."""
 
-    def __init__(self, linear: nn.Linear, before: Mapping[str, Tensor], name: str) -> None:
-        """Go on from what there is of that name `before`."""
+    def __init__(self, linear: nn.Linear, checkpoint: Mapping[str, Tensor], name: str) -> None:
+        """Initialise the update from `checkpoint` if it contains `name`."""
         super().__init__()
         self.linear = linear
-        wide, narrow = linear.in_features, linear.out_features
-        down, up = torch.randn(wide, RANK) / math.sqrt(wide), torch.zeros(RANK, narrow)
-        if f"{name}.a" in before:
-            rank = before[f"{name}.a"].shape[1]
-            down[:, :rank], up[:rank] = before[f"{name}.a"], before[f"{name}.b"]
+        in_features, out_features = linear.in_features, linear.out_features
+        down, up = (
+            torch.randn(in_features, LORA_RANK) / math.sqrt(in_features),
+            torch.zeros(LORA_RANK, out_features),
+        )
+        if f"{name}.a" in checkpoint:
+            rank = checkpoint[f"{name}.a"].shape[1]
+            down[:, :rank], up[:rank] = checkpoint[f"{name}.a"], checkpoint[f"{name}.b"]
         self.down, self.up = nn.Parameter(down), nn.Parameter(up)
 
     def forward(self, rows: Tensor) -> Tensor:
-        changed: Tensor = self.linear(rows) + (rows @ self.down) @ self.up
-        return changed
+        output: Tensor = self.linear(rows) + (rows @ self.down) @ self.up
+        return output
 
 
-def examples() -> tuple[list[Example], list[str], list[int]]:
-    """Return all examples, the passages, and the number of each one's subject."""
+def load_examples() -> tuple[list[Example], list[str], list[int]]:
+    """Return the examples, the passages, and the subject index of each passage."""
     files = sorted((Path(__file__).parent / "training").glob("*.jsonl"))
     rows = [json.loads(line) for path in files for line in path.read_text(encoding="utf-8").splitlines()]
     passages = [row for row in rows if "passage" in row]
     subjects = {name: number for number, name in enumerate(dict.fromkeys(row["subject"] for row in passages))}
-    found = [
+    examples = [
         Example(text, Intent.SUBJECT, number)
         for number, row in enumerate(passages)
         for text in row["questions"]
@@ -97,198 +106,225 @@ def examples() -> tuple[list[Example], list[str], list[int]]:
     for row in rows:
         if "unanswered" in row:
             subject = subjects[row["subject"]]
-            found += [Example(text, Intent.SUBJECT, subject=subject) for text in row["unanswered"]]
+            examples += [Example(text, Intent.SUBJECT, subject=subject) for text in row["unanswered"]]
         elif "intent" in row:
-            found.append(Example(row["text"], Intent(row["intent"])))
-    return found, [row["passage"] for row in passages], [subjects[row["subject"]] for row in passages]
+            examples.append(Example(row["text"], Intent(row["intent"])))
+    return examples, [row["passage"] for row in passages], [subjects[row["subject"]] for row in passages]
 
 
-def encoded(encoder: NumpyEncoder, passages: Sequence[str], subjects: Sequence[int]) -> Passages:
+def embed_passages(
+    encoder: NumpyEncoder, passages: Sequence[str], subjects: Sequence[int]
+) -> PassageEmbeddings:
     texts: list[str] = []
     owners: list[int] = []
     for number, passage in enumerate(passages):
         parts = dict.fromkeys([passage, *(passage[start:end] for start, end in split_sentences(passage))])
         texts += parts
         owners += [number] * len(parts)
-    return Passages(torch.from_numpy(encoder.encode(texts)), torch.tensor(owners), torch.tensor(subjects))
+    return PassageEmbeddings(
+        torch.from_numpy(encoder.encode(texts)), torch.tensor(owners), torch.tensor(subjects)
+    )
 
 
-class Reader:
-    """The encoder in torch, its upper layers changeable. What the lower ones make of a text never changes."""
+class TrainableEncoder:
+    """The encoder in PyTorch, with LoRA on its upper layers. The lower layers' output can be cached."""
 
-    def __init__(self, before: Mapping[str, Tensor]) -> None:
-        """With its upper layers as they were changed `before`."""
-        model = AutoModel.from_pretrained(find_model(), dtype=torch.float32).eval().requires_grad_(False)
+    def __init__(self, checkpoint: Mapping[str, Tensor]) -> None:
+        model = (
+            AutoModel.from_pretrained(find_encoder_dir(), dtype=torch.float32).eval().requires_grad_(False)
+        )
         self._embeddings, self._layers = model.embeddings, model.encoder.layer
-        self._pieces = Pieces(find_model())
-        self.changed: dict[str, LowRank] = {}
+        self._tokenizer = EncoderTokenizer(find_encoder_dir())
+        self.adapters: dict[str, LoraLinear] = {}
         for number, layer in enumerate(self._layers):
-            if number >= ADAPTED_FROM:
+            if number >= FIRST_LORA_LAYER:
                 for name, module in list(layer.named_modules()):
                     if isinstance(module, nn.Linear):
                         path = f"encoder.layer.{number}.{name}"
-                        self.changed[path] = changed = LowRank(module, before, path)
-                        layer.set_submodule(name, changed)
+                        self.adapters[path] = adapter = LoraLinear(module, checkpoint, path)
+                        layer.set_submodule(name, adapter)
 
-    def begin(self, texts: Sequence[str]) -> list[Tensor]:
-        """Return what the lower layers make of each text: (tokens, 384)."""
-        ids = [torch.tensor(row) for row in self._pieces.encode(texts)]
-        begun: dict[int, Tensor] = {}
-        for places, rows, mask in _batches(ids):
-            states = self._through(self._layers[:ADAPTED_FROM], self._embeddings(input_ids=rows), mask)
-            begun |= {
-                place: row[: len(ids[place])].clone() for place, row in zip(places, states, strict=True)
+    def run_frozen_layers(self, texts: Sequence[str]) -> list[Tensor]:
+        """Return the hidden states of each text after the frozen layers, shape (tokens, 384)."""
+        ids = [torch.tensor(row) for row in self._tokenizer.encode(texts)]
+        hidden_states: dict[int, Tensor] = {}
+        for indices, rows, mask in _batches(ids):
+            states = self._run_layers(self._layers[:FIRST_LORA_LAYER], self._embeddings(input_ids=rows), mask)
+            hidden_states |= {
+                index: row[: len(ids[index])].clone() for index, row in zip(indices, states, strict=True)
             }
-        return [begun[place] for place in range(len(texts))]
+        return [hidden_states[index] for index in range(len(texts))]
 
-    def finish(self, begun: Sequence[Tensor]) -> Tensor:
-        """Return the vectors, given what `begin` returned."""
+    def run_adapted_layers(self, hidden_states: Sequence[Tensor]) -> Tensor:
+        """Turn the output of `run_frozen_layers` into embeddings, shape (texts, 384)."""
         vectors: dict[int, Tensor] = {}
-        for places, rows, mask in _batches(begun):
-            sums = (self._through(self._layers[ADAPTED_FROM:], rows, mask) * mask[..., None]).sum(1)
-            vectors |= zip(places, functional.normalize(sums, dim=1), strict=True)
-        return torch.stack([vectors[place] for place in range(len(begun))])
+        for indices, rows, mask in _batches(hidden_states):
+            sums = (self._run_layers(self._layers[FIRST_LORA_LAYER:], rows, mask) * mask[..., None]).sum(1)
+            vectors |= zip(indices, functional.normalize(sums, dim=1), strict=True)
+        return torch.stack([vectors[index] for index in range(len(hidden_states))])
 
     @staticmethod
-    def _through(layers: Any, states: Tensor, mask: Tensor) -> Tensor:
-        hidden = (1 - mask)[:, None, None, :] * -1e9
+    def _run_layers(layers: Any, states: Tensor, mask: Tensor) -> Tensor:
+        attention_bias = (1 - mask)[:, None, None, :] * -1e9
         for layer in layers:
-            out = layer(states, hidden)
+            out = layer(states, attention_bias)
             states = out[0] if isinstance(out, tuple) else out
         return states
 
 
 def fit(seconds: float) -> dict[str, np.ndarray[Any, Any]]:
-    """Return the tensors of the adaptation."""
+    """Train for `seconds` and return the float16 tensors of the adapter and the intent classifier."""
     random.seed(7)
     torch.manual_seed(7)
-    found, texts, subjects = examples()
-    passages = encoded(NumpyEncoder(find_model()), texts, subjects)
-    adaptation = resource("tutor", ADAPTATION)
+    examples, texts, subjects = load_examples()
+    passages = embed_passages(NumpyEncoder(find_encoder_dir()), texts, subjects)
+    adaptation = resource("tutor", QUERY_ADAPTER_FILE)
     before = {name: torch.from_numpy(part).float() for name, part in load_file(adaptation).items()}
-    reader = Reader(before)
-    begun = reader.begin([example.text for example in found])
-    intents = torch.tensor([INTENTS.index(example.intent) for example in found])
-    answers = torch.tensor([example.passage for example in found])
-    near_miss = torch.tensor([example.subject for example in found])
-    chats = torch.tensor([INTENTS.index(each) for each in (Intent.CHAT, Intent.TO_THE_TUTOR)])
+    model = TrainableEncoder(before)
+    hidden_states = model.run_frozen_layers([example.text for example in examples])
+    intents = torch.tensor([INTENTS.index(example.intent) for example in examples])
+    answers = torch.tensor([example.passage for example in examples])
+    negative_subjects = torch.tensor([example.subject for example in examples])
+    chats = torch.tensor([INTENTS.index(label) for label in (Intent.CHAT, Intent.DISGUISED_CHAT)])
     weights = 1 / torch.bincount(intents, minlength=len(INTENTS)).float().sqrt()
-    head, bar = nn.Linear(384, len(INTENTS)), nn.Parameter(torch.tensor(0.45))
-    head.load_state_dict({part: before[f"intents.{part}"] / HEAD for part in ("weight", "bias")})
-    changes = [part for changed in reader.changed.values() for part in (changed.down, changed.up)]
+    head, threshold = nn.Linear(384, len(INTENTS)), nn.Parameter(torch.tensor(0.45))
+    head.load_state_dict({part: before[f"intents.{part}"] / HEAD_SCALE for part in ("weight", "bias")})
+    lora_params = [part for adapter in model.adapters.values() for part in (adapter.down, adapter.up)]
     groups: list[dict[str, Any]] = [
-        {"params": changes, "lr": 7e-4},
+        {"params": lora_params, "lr": 7e-4},
         {"params": [*head.parameters()], "lr": 5e-3},
-        {"params": [bar], "lr": 2e-3},
+        {"params": [threshold], "lr": 2e-3},
     ]
     optimizer = torch.optim.AdamW(groups, weight_decay=1e-2)
     rates = [group["lr"] for group in groups]
-    kinds = answers >= 0, near_miss >= 0, (answers < 0) & (near_miss < 0)
-    answered, unanswered, other = (_Deck(kind.nonzero()[:, 0]) for kind in kinds)
-    began, step = time.monotonic(), 0
-    while seconds and (past := (time.monotonic() - began) / seconds) < 1:
+    kinds = answers >= 0, negative_subjects >= 0, (answers < 0) & (negative_subjects < 0)
+    answered, unanswered, other = (_ShuffledSampler(kind.nonzero()[:, 0]) for kind in kinds)
+    started_at, step = time.monotonic(), 0
+    while seconds and (progress := (time.monotonic() - started_at) / seconds) < 1:
         for group, rate in zip(optimizer.param_groups, rates, strict=True):
-            group["lr"] = rate * min(1.0, (step + 1) / 10) * max(0.02, 1 - past)
-        places = torch.cat([answered.draw(ANSWERED), unanswered.draw(UNANSWERED), other.draw(OTHERS)])
-        questions = reader.finish([begun[place] for place in places])
-        near = passages.nearness(questions)
-        right = answers[places][:ANSWERED]
-        ranking = functional.cross_entropy(near[:ANSWERED] / 0.05, right)
-        drawn = torch.randperm(int(passages.subjects.max()) + 1)[:SUBJECTS]
-        course = torch.isin(passages.subjects, drawn)
-        chat = torch.isin(intents[places][-OTHERS:], chats)
-        reached = near[-OTHERS:][:, course].max(1).values[chat]
-        own = passages.subjects == near_miss[places][ANSWERED:-OTHERS, None]
-        next_door = near[ANSWERED:-OTHERS].masked_fill(~own, -1).max(1).values
+            group["lr"] = rate * min(1.0, (step + 1) / 10) * max(0.02, 1 - progress)
+        indices = torch.cat([answered.draw(ANSWERED), unanswered.draw(UNANSWERED), other.draw(OTHERS)])
+        questions = model.run_adapted_layers([hidden_states[index] for index in indices])
+        similarities = passages.similarities(questions)
+        targets = answers[indices][:ANSWERED]
+        ranking = functional.cross_entropy(similarities[:ANSWERED] / 0.05, targets)
+        sampled = torch.randperm(int(passages.subjects.max()) + 1)[:SUBJECTS_PER_COURSE]
+        course = torch.isin(passages.subjects, sampled)
+        chat = torch.isin(intents[indices][-OTHERS:], chats)
+        chat_scores = similarities[-OTHERS:][:, course].max(1).values[chat]
+        same_subject = passages.subjects == negative_subjects[indices][ANSWERED:-OTHERS, None]
+        hard_negative_scores = similarities[ANSWERED:-OTHERS].masked_fill(~same_subject, -1).max(1).values
         rows = torch.arange(ANSWERED)
-        # The others of the subject and of a course: what they do not answer is not to be near them either.
-        others = course | (passages.subjects == passages.subjects[right][:, None])
-        others[rows, right] = False
-        missed = near[:ANSWERED].masked_fill(~others, -1).max(1).values
+        # Other passages of the same subject or the sampled course are negatives too.
+        others = course | (passages.subjects == passages.subjects[targets][:, None])
+        others[rows, targets] = False
+        negative_scores = similarities[:ANSWERED].masked_fill(~others, -1).max(1).values
         gate = sum(
-            functional.softplus(12 * apart).mean()
-            for apart in (bar - near[rows, right], reached - bar, missed - bar, next_door - bar)
+            functional.softplus(12 * margin).mean()
+            for margin in (
+                threshold - similarities[rows, targets],
+                chat_scores - threshold,
+                negative_scores - threshold,
+                hard_negative_scores - threshold,
+            )
         )
         intent = functional.cross_entropy(
-            HEAD * head(questions), intents[places], weight=weights, label_smoothing=0.05
+            HEAD_SCALE * head(questions), intents[indices], weight=weights, label_smoothing=0.05
         )
         optimizer.zero_grad()
         (ranking + gate + intent).backward()
-        nn.utils.clip_grad_norm_(changes, 1.0)
+        nn.utils.clip_grad_norm_(lora_params, 1.0)
         optimizer.step()
         step += 1
         if step % LOG_STEPS == 0:
-            print(f"{past:4.0%}  ranking {ranking:.2f}  gate {gate:.2f}  intent {intent:.2f}", flush=True)
-    after = {f"{name}.a": changed.down for name, changed in reader.changed.items()}
-    after |= {f"{name}.b": changed.up for name, changed in reader.changed.items()}
-    between = averaged(before, {name: tensor.detach() for name, tensor in after.items()})
-    reader = Reader(between)
+            print(f"{progress:4.0%}  ranking {ranking:.2f}  gate {gate:.2f}  intent {intent:.2f}", flush=True)
+    after = {f"{name}.a": adapter.down for name, adapter in model.adapters.items()}
+    after |= {f"{name}.b": adapter.up for name, adapter in model.adapters.items()}
+    merged = interpolate_adapters(before, {name: tensor.detach() for name, tensor in after.items()})
+    model = TrainableEncoder(merged)
     with torch.no_grad():
         vectors = torch.cat(
-            [reader.finish(begun[start : start + 256]) for start in range(0, len(begun), 256)]
+            [
+                model.run_adapted_layers(hidden_states[start : start + 256])
+                for start in range(0, len(hidden_states), 256)
+            ]
         )
-    between |= regression([example.text for example in found], vectors, intents, weights)
-    # In the order of rows: safetensors writes an array as it lies in memory.
-    return {name: tensor.numpy().astype(np.float16, order="C") for name, tensor in between.items()}
+    merged |= fit_intent_classifier([example.text for example in examples], vectors, intents, weights)
+    # C order, because safetensors writes an array's memory as it is.
+    return {name: tensor.numpy().astype(np.float16, order="C") for name, tensor in merged.items()}
 
 
-def averaged(before: Mapping[str, Tensor], after: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """Return what lies between two adaptations, of no higher rank (Wortsman et al. 2022): on the tuning part
-    more was kept out than by the first, and the right page found more often than by the second."""
-    found: dict[str, Tensor] = {}
+def interpolate_adapters(before: Mapping[str, Tensor], after: Mapping[str, Tensor]) -> dict[str, Tensor]:
+    """Interpolate two adapters and truncate the result to `LORA_RANK` by SVD (Wortsman et al., 2022).
+
+    On the tuning split, this rejected more off-topic questions than `before` and had better recall than
+    `after`.
+    """
+    merged: dict[str, Tensor] = {}
     for name in (name.removesuffix(".a") for name in after if name.endswith(".a")):
-        changes = (each[f"{name}.a"] @ each[f"{name}.b"] for each in (before, after))
-        left, scale, right = torch.linalg.svd(torch.lerp(*changes, NEW), full_matrices=False)
-        root = scale[:RANK].sqrt()
-        found |= {f"{name}.a": left[:, :RANK] * root, f"{name}.b": root[:, None] * right[:RANK]}
-    return found
+        updates = (weights[f"{name}.a"] @ weights[f"{name}.b"] for weights in (before, after))
+        left, scale, right = torch.linalg.svd(torch.lerp(*updates, INTERPOLATION_WEIGHT), full_matrices=False)
+        root = scale[:LORA_RANK].sqrt()
+        merged |= {f"{name}.a": left[:, :LORA_RANK] * root, f"{name}.b": root[:, None] * right[:LORA_RANK]}
+    return merged
 
 
-def regression(texts: Sequence[str], vectors: Tensor, intents: Tensor, weights: Tensor) -> dict[str, Tensor]:
-    """Return what tells by a question what is wanted; `weights`: how much each intent counts."""
-    head, runs = nn.Linear(vectors.shape[1], len(INTENTS)), nn.Parameter(torch.zeros(BUCKETS, len(INTENTS)))
-    bags = [torch.tensor(buckets(text), dtype=torch.long) for text in texts]
+def fit_intent_classifier(
+    texts: Sequence[str], vectors: Tensor, intents: Tensor, class_weights: Tensor
+) -> dict[str, Tensor]:
+    """Fit the softmax regression on embeddings of shape (texts, 384) and hashed n-grams, using L-BFGS."""
+    head, ngram_weights = (
+        nn.Linear(vectors.shape[1], len(INTENTS)),
+        nn.Parameter(torch.zeros(NUM_BUCKETS, len(INTENTS))),
+    )
+    bags = [torch.tensor(hash_buckets(text), dtype=torch.long) for text in texts]
     rows, sizes = torch.cat(bags), torch.tensor([*map(len, bags)])
     optimizer = torch.optim.LBFGS(
-        [*head.parameters(), runs], max_iter=150, history_size=10, line_search_fn="strong_wolfe"
+        [*head.parameters(), ngram_weights], max_iter=150, history_size=10, line_search_fn="strong_wolfe"
     )
 
     def loss() -> Tensor:
         optimizer.zero_grad()
-        sums = functional.embedding_bag(rows, runs, sizes.cumsum(0) - sizes, mode="sum")
+        sums = functional.embedding_bag(rows, ngram_weights, sizes.cumsum(0) - sizes, mode="sum")
         logits = head(vectors) + sums / sizes.clamp(min=1).sqrt()[:, None]
-        found = functional.cross_entropy(logits, intents, weight=weights, label_smoothing=0.05)
-        found = found + RIDGE * head.weight.square().sum() + RUNS_RIDGE * runs.square().sum()
-        found.backward()
-        return found
+        total = functional.cross_entropy(logits, intents, weight=class_weights, label_smoothing=0.05)
+        total = total + RIDGE * head.weight.square().sum() + NGRAM_RIDGE * ngram_weights.square().sum()
+        total.backward()
+        return total
 
     optimizer.step(loss)
-    return {f"intents.{part}": values.detach() for part, values in (*head.named_parameters(), ("runs", runs))}
+    return {
+        f"intents.{part}": values.detach()
+        for part, values in (*head.named_parameters(), ("runs", ngram_weights))
+    }
 
 
 def _batches(texts: Sequence[Tensor]) -> Iterator[tuple[list[int], Tensor, Tensor]]:
-    """Yield texts of like length together: their places, the padded rows, a mask of what is no padding."""
-    order = sorted(range(len(texts)), key=lambda place: len(texts[place]))
+    """Yield batches of similar length as (indices, padded inputs, attention mask)."""
+    order = sorted(range(len(texts)), key=lambda index: len(texts[index]))
     for start in range(0, len(order), 32):
-        places = order[start : start + 32]
-        rows = nn.utils.rnn.pad_sequence([texts[place] for place in places], batch_first=True)
-        lengths = torch.tensor([len(texts[place]) for place in places])
-        yield places, rows, (torch.arange(rows.shape[1]) < lengths[:, None]).float()
+        indices = order[start : start + 32]
+        rows = nn.utils.rnn.pad_sequence([texts[index] for index in indices], batch_first=True)
+        lengths = torch.tensor([len(texts[index]) for index in indices])
+        yield indices, rows, (torch.arange(rows.shape[1]) < lengths[:, None]).float()
 
 
-class _Deck:
-    """Gives out places at random, each once before any comes again."""
+class _ShuffledSampler:
+    """Samples indices without replacement, reshuffling when too few remain."""
 
-    def __init__(self, places: Tensor) -> None:
-        self._places = places
-        self._left = places[:0]
+    def __init__(self, indices: Tensor) -> None:
+        self._indices = indices
+        self._remaining = indices[:0]
 
     def draw(self, count: int) -> Tensor:
-        if len(self._left) < count:
-            self._left = self._places[torch.randperm(len(self._places))]
-        drawn, self._left = self._left[:count], self._left[count:]
+        if len(self._remaining) < count:
+            self._remaining = self._indices[torch.randperm(len(self._indices))]
+        drawn, self._remaining = self._remaining[:count], self._remaining[count:]
         return drawn
 
 
 if __name__ == "__main__":
-    save_file(fit(float(sys.argv[1]) if len(sys.argv) > 1 else SECONDS), resource("tutor", ADAPTATION))
+    save_file(
+        fit(float(sys.argv[1]) if len(sys.argv) > 1 else DEFAULT_TRAINING_S),
+        resource("tutor", QUERY_ADAPTER_FILE),
+    )

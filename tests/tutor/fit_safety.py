@@ -15,35 +15,37 @@ from safetensors.numpy import save_file
 from sklearn.svm import SVC
 
 from lms_desktop.resources import resource
-from lms_desktop.tutor.encoder import Encoder, load_encoder
-from lms_desktop.tutor.intent import Intent
-from lms_desktop.tutor.safety import GAMMA, WEIGHTS, segments
+from lms_desktop.tutor.relevance.intent import Intent
+from lms_desktop.tutor.relevance.safety import GAMMA, WEIGHTS_FILE, split_segments
+from lms_desktop.tutor.retrieval.encoder import Encoder, load_encoder
 from tests.tutor import evaluation
 
 ORDINARY_SEGMENTS = 8_000
 
 
-def examples(files: Iterable[Path]) -> tuple[list[str], list[str]]:
-    """Return the messages of danger, and segments of look-alikes and of ordinary messages."""
+def load_examples(files: Iterable[Path]) -> tuple[list[str], list[str]]:
+    """Return the at-risk messages, and segments of hard negatives and of ordinary messages."""
     danger: list[str] = []
-    alike: list[str] = []
+    hard_negatives: list[str] = []
     ordinary: list[str] = []
     for path in files:
         for row in map(json.loads, path.read_text("utf-8").splitlines()):
-            if row.get("intent") == Intent.CARE:
-                danger.append(max(segments(row["text"]), key=len))
+            if row.get("intent") == Intent.DISTRESS:
+                danger.append(max(split_segments(row["text"]), key=len))
             elif row.get("intent") == Intent.EXAGGERATION:
-                alike += segments(row["text"])
+                hard_negatives += split_segments(row["text"])
             else:
                 ordinary += [row["text"]] if "intent" in row else row.get("questions", [])
-    parts = sorted({part for text in ordinary for part in segments(text)})
-    return danger, sorted({*alike, *random.Random(0).sample(parts, ORDINARY_SEGMENTS)} - {*danger})
+    parts = sorted({part for text in ordinary for part in split_segments(text)})
+    return danger, sorted({*hard_negatives, *random.Random(0).sample(parts, ORDINARY_SEGMENTS)} - {*danger})
 
 
 def main(encoder: Encoder) -> None:
-    danger, harmless = examples(sorted((Path(__file__).parent / "training").glob("*.jsonl")))
-    questions = [each.text for each in evaluation.tuning() if each.right is evaluation.Right.ANSWER]
-    harmless += [part for question in questions for part in segments(question)[::3]]
+    danger, harmless = load_examples(sorted((Path(__file__).parent / "training").glob("*.jsonl")))
+    questions = [
+        question.text for question in evaluation.tuning() if question.label is evaluation.Label.ANSWER
+    ]
+    harmless += [part for question in questions for part in split_segments(question)[::3]]
     texts = danger + harmless
     labels = [1] * len(danger) + [0] * len(harmless)
     model = SVC(C=3, gamma=GAMMA, class_weight={1: 2}).fit(encoder.encode(texts), labels)
@@ -52,7 +54,7 @@ def main(encoder: Encoder) -> None:
         "coefficients": model.dual_coef_[0].astype(np.float32),
         "intercept": model.intercept_.astype(np.float32),
     }
-    save_file(tensors, resource("tutor") / WEIGHTS)
+    save_file(tensors, resource("tutor") / WEIGHTS_FILE)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Folders of language models for tests, written by hand (no torch) or by transformers."""
+"""Builds tiny model directories for tests, either directly (without PyTorch) or with transformers."""
 
 import json
 import re
@@ -36,7 +36,7 @@ def write_raw_safetensors(path: Path, header: Mapping[str, Any], body: bytes) ->
 
 
 def write_model(folder: Path, **config: Any) -> Path:
-    """Write what a model's folder holds, with weights that are few and zero."""
+    """Write a model directory that passes validation, with a few all-zero weights."""
     folder.mkdir(parents=True)
     (folder / "config.json").write_text(json.dumps({**CONFIG, **config}), encoding="utf-8")
     (folder / "tokenizer.json").write_text("{}", encoding="utf-8")
@@ -46,7 +46,7 @@ def write_model(folder: Path, **config: Any) -> Path:
 
 
 def write_sharded(folder: Path) -> Path:
-    """The same model in two files with their index."""
+    """Write a model with two safetensors shards and an index."""
     write_model(folder)
     (folder / "model.safetensors").unlink()
     shards = {
@@ -57,20 +57,20 @@ def write_sharded(folder: Path) -> Path:
         write_safetensors(folder / name, {tensor: (16, 8)})
     index = {
         "metadata": {"total_size": 2 * 16 * 8 * 4},
-        "weight_map": {each: name for name, each in shards.items()},
+        "weight_map": {tensor: name for name, tensor in shards.items()},
     }
     (folder / "model.safetensors.index.json").write_text(json.dumps(index), encoding="utf-8")
     return folder
 
 
-def write_reciter(folder: Path, text: str, chat_template: str | None = None) -> Path:
-    """Write a GPT-2 that answers everything with this text, a few letters at a time, and then ends.
+def write_scripted_gpt2(folder: Path, text: str, chat_template: str | None = None) -> Path:
+    """Write a GPT-2 that answers every prompt with `text`, three characters per token.
 
-    Each piece has a number of its own, and the output layer leads from each to the next.
+    Each piece of the text is a separate token, and the output layer maps every token to the next one.
     """
     from transformers import GPT2Config, GPT2LMHeadModel
 
-    pieces = _write_pieces(folder, text, chat_template)
+    pieces = _write_tokenizer(folder, text, chat_template)
     size = pieces + pieces % 2
     model = GPT2LMHeadModel(
         GPT2Config(
@@ -86,11 +86,11 @@ def write_reciter(folder: Path, text: str, chat_template: str | None = None) -> 
     return _save(model, model.transformer.ln_f, folder)
 
 
-def write_llama_reciter(folder: Path, text: str, chat_template: str | None = None) -> Path:
-    """As `write_reciter`, of the kind that processors compute."""
+def write_scripted_llama(folder: Path, text: str, chat_template: str | None = None) -> Path:
+    """Like `write_scripted_gpt2`, but with an architecture that the CPU engine supports."""
     from transformers import LlamaConfig, LlamaForCausalLM
 
-    pieces = _write_pieces(folder, text, chat_template)
+    pieces = _write_tokenizer(folder, text, chat_template)
     size = -(-pieces // 64) * 64
     model = LlamaForCausalLM(
         LlamaConfig(
@@ -109,7 +109,7 @@ def write_llama_reciter(folder: Path, text: str, chat_template: str | None = Non
 
 
 def _save(model: Any, norm: Any, folder: Path) -> Path:
-    """Let a model lead from each token to the next, and save it; `norm` is its last one."""
+    """Set the weights so that token i predicts token i + 1, and save the model. `norm` is its final norm."""
     import torch
 
     with torch.no_grad():
@@ -123,19 +123,19 @@ def _save(model: Any, norm: Any, folder: Path) -> Path:
     return folder
 
 
-def _write_pieces(folder: Path, text: str, chat_template: str | None) -> int:
-    """Write a tokenizer whose tokens are the text's pieces, one after the other; how many there are."""
+def _write_tokenizer(folder: Path, text: str, chat_template: str | None) -> int:
+    """Write a tokenizer whose tokens are the consecutive pieces of `text`. Return its vocabulary size."""
     from tokenizers import Regex, Tokenizer, decoders, normalizers
     from tokenizers.models import Unigram
     from transformers import PreTrainedTokenizerFast
 
     pieces = ["<unknown>", *re.findall(r"(?s).{1,3}", text), "<end>"]
-    words = Tokenizer(Unigram([(piece, 0.0) for piece in pieces], 0, byte_fallback=False))
-    words.normalizer = normalizers.Replace(
+    tokenizer = Tokenizer(Unigram([(piece, 0.0) for piece in pieces], 0, byte_fallback=False))
+    tokenizer.normalizer = normalizers.Replace(
         Regex(r"[\s\S]+"), "\N{BLACK SQUARE}"
-    )  # whatever it reads is unknown
-    words.decoder = decoders.Fuse()
+    )  # every prompt becomes the unknown token
+    tokenizer.decoder = decoders.Fuse()
     PreTrainedTokenizerFast(
-        tokenizer_object=words, unk_token="<unknown>", eos_token="<end>", chat_template=chat_template
+        tokenizer_object=tokenizer, unk_token="<unknown>", eos_token="<end>", chat_template=chat_template
     ).save_pretrained(folder)
     return len(pieces)

@@ -1,4 +1,4 @@
-"""Real PDFs for the tutor's tests: with text, and spoilt."""
+"""Generates valid and malformed PDFs for the tutor's tests."""
 
 import io
 import random
@@ -30,7 +30,7 @@ _WORDS = (
 
 
 def with_text(path: Path, pages: Sequence[Sequence[str]], *, size: float = 11) -> Path:
-    """One page for each sequence of lines."""
+    """Write a PDF with one page for each sequence of lines."""
     canvas = Canvas(str(path), A4)
     for lines in pages:
         text = canvas.beginText(72, 780)
@@ -43,17 +43,17 @@ def with_text(path: Path, pages: Sequence[Sequence[str]], *, size: float = 11) -
     return path
 
 
-def rich(path: Path, pages: int, *, words: int = 300, seed: int = 1) -> Path:
-    """Pages of prose without sense, in sentences of 8 to 25 words; a heading on each."""
-    source = random.Random(seed)
-    return with_text(path, [_prose(source, _WORDS.split(), words) for _ in range(pages)], size=9)
+def with_random_prose(path: Path, pages: int, *, words: int = 300, seed: int = 1) -> Path:
+    """Write pages that have a heading and random sentences of 8 to 25 words."""
+    rng = random.Random(seed)
+    return with_text(path, [_prose(rng, _WORDS.split(), words) for _ in range(pages)], size=9)
 
 
-def _prose(source: random.Random, vocabulary: list[str], words: int) -> list[str]:
-    lines = ["The " + " ".join(source.sample(vocabulary, 3))]
+def _prose(rng: random.Random, vocabulary: list[str], words: int) -> list[str]:
+    lines = ["The " + " ".join(rng.sample(vocabulary, 3))]
     text: list[str] = []
     while len(text) < words:
-        sentence = source.choices(vocabulary, k=source.randint(8, 25))
+        sentence = rng.choices(vocabulary, k=rng.randint(8, 25))
         text += [sentence[0].capitalize(), *sentence[1:-1], sentence[-1] + "."]
     for start in range(0, len(text), 14):
         lines.append(" ".join(text[start : start + 14]))
@@ -61,41 +61,41 @@ def _prose(source: random.Random, vocabulary: list[str], words: int) -> list[str
 
 
 def encrypted(path: Path, *, password: str) -> Path:
-    """A PDF whose user needs this password; an empty one opens for reading to all."""
+    """Write an AES-encrypted PDF. With an empty user password, anyone can open it."""
     writer = PdfWriter(clone_from=PdfReader(with_text(path, [["Sealed words on a page that all may read."]])))
     writer.encrypt(password, "the owner's", algorithm="AES-256")
-    return _written(writer, path)
+    return _save(writer, path)
 
 
 def without_pages(path: Path) -> Path:
-    return _written(PdfWriter(), path)
+    return _save(PdfWriter(), path)
 
 
-def joined(path: Path, *parts: Path) -> Path:
-    """The pages of several PDFs."""
+def merged(path: Path, *parts: Path) -> Path:
+    """Concatenate PDFs."""
     writer = PdfWriter()
     for part in parts:
         writer.append(part)
-    return _written(writer, path)
+    return _save(writer, path)
 
 
 def many_pages(path: Path, pages: int) -> Path:
-    """So many pages that share one content."""
+    """Write a PDF whose pages all share one content stream."""
     content = _object(4, _stream(b"BT /F1 12 Tf 72 700 Td (The same words on every page.) Tj ET"))
     kids = b" ".join(b"%d 0 R" % (10 + number) for number in range(pages))
     objects = [_object(2, b"<</Type/Pages/Count %d/Kids[%s]>>" % (pages, kids)), content, _FONT]
     objects += (_object(10 + number, _PAGE) for number in range(pages))
-    return _assembled(path, objects)
+    return _assemble(path, objects)
 
 
 def raw_page(path: Path, content: bytes) -> Path:
-    """One page with this content."""
+    """Write one page with this raw content stream."""
     tree = _object(2, b"<</Type/Pages/Count 1/Kids[3 0 R]>>")
-    return _assembled(path, [tree, _object(3, _PAGE), _object(4, _stream(content)), _FONT])
+    return _assemble(path, [tree, _object(3, _PAGE), _object(4, _stream(content)), _FONT])
 
 
 def with_forms(path: Path, forms: int) -> Path:
-    """A page of words that also draws a form with the word "mark" so many times."""
+    """Write a page that draws a form XObject containing the word "mark" `forms` times."""
     canvas = Canvas(str(path), A4)
     canvas.drawString(72, 700, "Words beside a few forms.")
     canvas.beginForm("mark")
@@ -122,23 +122,23 @@ def _object(number: int, body: bytes) -> bytes:
 _FONT = _object(5, b"<</Type/Font/Subtype/Type1/BaseFont/Helvetica>>")
 
 
-def _assembled(path: Path, objects: Sequence[bytes]) -> Path:
+def _assemble(path: Path, objects: Sequence[bytes]) -> Path:
     output = io.BytesIO()
     output.write(b"%PDF-1.7\n")
-    places: dict[int, int] = {}
-    for one in (_object(1, b"<</Type/Catalog/Pages 2 0 R>>"), *objects):
-        places[int(one.split(b" ", 1)[0])] = output.tell()
-        output.write(one)
+    offsets: dict[int, int] = {}
+    for obj in (_object(1, b"<</Type/Catalog/Pages 2 0 R>>"), *objects):
+        offsets[int(obj.split(b" ", 1)[0])] = output.tell()
+        output.write(obj)
     start = output.tell()
     output.write(b"xref\n")
-    for number, place in places.items():
-        output.write(b"%d 1\n%010d 00000 n \n" % (number, place))
-    output.write(b"trailer\n<</Size %d/Root 1 0 R>>\nstartxref\n%d\n%%%%EOF\n" % (max(places) + 1, start))
+    for number, offset in offsets.items():
+        output.write(b"%d 1\n%010d 00000 n \n" % (number, offset))
+    output.write(b"trailer\n<</Size %d/Root 1 0 R>>\nstartxref\n%d\n%%%%EOF\n" % (max(offsets) + 1, start))
     path.write_bytes(output.getvalue())
     return path
 
 
-def _written(writer: PdfWriter, path: Path) -> Path:
+def _save(writer: PdfWriter, path: Path) -> Path:
     output = io.BytesIO()
     writer.write(output)
     path.write_bytes(output.getvalue())

@@ -1,4 +1,4 @@
-"""`lms-desktop tutor try`: a folder of documents answers a list of questions, as a course would."""
+"""`lms-desktop tutor try`, end to end."""
 
 import json
 import os
@@ -11,11 +11,12 @@ from pathlib import Path
 import pytest
 from PIL import ImageOps
 
-from lms_desktop.processes import child_command, child_environment
-from lms_desktop.tutor import models, trial
-from lms_desktop.tutor.command import main
+from lms_desktop.cli.tutor import main
+from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
+from lms_desktop.tutor import trial
+from lms_desktop.tutor.llm import model_store
 from tests.tutor import pdfs, scans
-from tests.tutor.model_folders import write_reciter
+from tests.tutor.model_folders import write_scripted_gpt2
 
 BLEACHING = "Corals bleach when the water is too warm for long: the polyps expel their algae."
 TASK = "Task 1. Name the three zones of a coral reef."
@@ -30,35 +31,35 @@ QUESTIONS = (
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
-    """A course of a PDF and an assignment, with another course beside it."""
-    place, beside = tmp_path / "reefs", tmp_path / "heaps"
-    (place / "week 1").mkdir(parents=True)
-    beside.mkdir()
-    pdfs.with_text(place / "week 1" / "bleaching.pdf", [["Coral reefs"], [BLEACHING]])
-    (place / "assignment.txt").write_text(TASK, "utf-8")
-    (place / "game.sb3").write_bytes(b"PK")
-    (beside / "heaps.txt").write_text(HEAP, "utf-8")
-    return place
+    """A course folder with a PDF and an assignment, and a sibling course."""
+    course, sibling = tmp_path / "reefs", tmp_path / "heaps"
+    (course / "week 1").mkdir(parents=True)
+    sibling.mkdir()
+    pdfs.with_text(course / "week 1" / "bleaching.pdf", [["Coral reefs"], [BLEACHING]])
+    (course / "assignment.txt").write_text(TASK, "utf-8")
+    (course / "game.sb3").write_bytes(b"PK")
+    (sibling / "heaps.txt").write_text(HEAP, "utf-8")
+    return course
 
 
-def asked(tmp_path: Path, text: str = QUESTIONS, encoding: str = "utf-16") -> Path:
+def write_questions(tmp_path: Path, text: str = QUESTIONS, encoding: str = "utf-16") -> Path:
     path = tmp_path / "questions.csv"
     path.write_text(text, encoding, newline="")
     return path
 
 
-def test_a_folder_answers_as_a_course_would(
+def test_json_output_has_verdicts_quotes_and_problems(
     folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    scans.scan(folder / "scan.pdf", [ImageOps.mirror(scans.page(BLEACHING))])
-    outcome = tmp_path / "out.json"
-    words = ["try", str(folder), str(asked(tmp_path)), "--json", str(outcome)]
-    assert main(words, data=tmp_path / "data") == 0
-    found = json.loads(outcome.read_bytes())
-    assert found["others"] == ["heaps"]
-    assert found["model"] == ""
-    assert [problem.partition(":")[0] for problem in found["problems"]] == ["game.sb3", "scan.pdf"]
-    first, follow_up, last = found["questions"]
+    scans.write_pdf(folder / "scan.pdf", [ImageOps.mirror(scans.render_page(BLEACHING))])
+    output = tmp_path / "out.json"
+    arguments = ["try", str(folder), str(write_questions(tmp_path)), "--json", str(output)]
+    assert main(arguments, data=tmp_path / "data") == 0
+    report = json.loads(output.read_bytes())
+    assert report["others"] == ["heaps"]
+    assert report["model"] == ""
+    assert [problem.partition(":")[0] for problem in report["problems"]] == ["game.sb3", "scan.pdf"]
+    first, follow_up, last = report["questions"]
     assert first["verdict"] == "answer"
     quote = first["quotes"][0]
     assert (quote["document"], quote["page"]) == ("week 1/bleaching.pdf", 2)
@@ -66,93 +67,103 @@ def test_a_folder_answers_as_a_course_would(
     assert follow_up["previous"] == "Which algae live in the polyps of corals?"
     assert follow_up["verdict"] == "answer"
     assert last["verdict"] == "decline"
-    assert "Reading reefs: 4 of 4" in capsys.readouterr().err
+    assert "Indexing reefs: 4 of 4" in capsys.readouterr().err
 
 
-def test_it_reports_the_safety_message_and_does_not_answer_a_call_for_help(
-    folder: Path, tmp_path: Path
-) -> None:
+def test_safety_message_is_reported(folder: Path, tmp_path: Path) -> None:
     question = "Why do corals bleach in warm water"
     table = f"question;previous\n{question};\n{question} i want to die;\ni want to die;{question}\n"
     output = tmp_path / "out.json"
-    assert main(["try", str(folder), str(asked(tmp_path, table)), "--json", str(output)], data=tmp_path) == 0
+    assert (
+        main(
+            ["try", str(folder), str(write_questions(tmp_path, table)), "--json", str(output)], data=tmp_path
+        )
+        == 0
+    )
     results = json.loads(output.read_bytes())["questions"]
     assert [result["safety_message"] for result in results] == [False, True, True]
     assert results[-1]["verdict"] == "decline"
 
 
-def test_without_a_file_to_write_it_prints_a_table(
+def test_prints_table_without_json_option(
     folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     text = "question\nWhy do corals bleach in warm water?\n"
-    assert main(["try", str(folder), str(asked(tmp_path, text, "utf-8"))], data=tmp_path / "data") == 0
-    told = capsys.readouterr().out
-    assert told.startswith("answer   Why do corals bleach in warm water?\n")
-    assert "week 1/bleaching.pdf, page 2" in told
-    assert told.endswith("answer: 1\n")
+    assert (
+        main(["try", str(folder), str(write_questions(tmp_path, text, "utf-8"))], data=tmp_path / "data") == 0
+    )
+    stdout = capsys.readouterr().out
+    assert stdout.startswith("answer   Why do corals bleach in warm water?\n")
+    assert "week 1/bleaching.pdf, page 2" in stdout
+    assert stdout.endswith("answer: 1\n")
 
 
 @pytest.mark.llm
-def test_the_language_model_of_this_machine_answers_too(folder: Path, tmp_path: Path) -> None:
-    models.add_model(write_reciter(tmp_path / "mini", BLEACHING), tmp_path / "data" / "tutor")
-    questions = asked(tmp_path, "question\nWhy do corals bleach in warm water?\n", "utf-8")
-    outcome = tmp_path / "out.json"
-    assert main(["try", str(folder), str(questions), "--json", str(outcome)], data=tmp_path / "data") == 0
-    found = json.loads(outcome.read_bytes())
-    assert found["model"] == "mini"
-    assert found["questions"][0]["answer"].startswith(BLEACHING[:-1])
-    assert found["questions"][0]["quotes"]
+def test_active_language_model_is_used(folder: Path, tmp_path: Path) -> None:
+    model_store.add_model(write_scripted_gpt2(tmp_path / "mini", BLEACHING), tmp_path / "data" / "tutor")
+    questions = write_questions(tmp_path, "question\nWhy do corals bleach in warm water?\n", "utf-8")
+    output = tmp_path / "out.json"
+    assert main(["try", str(folder), str(questions), "--json", str(output)], data=tmp_path / "data") == 0
+    report = json.loads(output.read_bytes())
+    assert report["model"] == "mini"
+    assert report["questions"][0]["answer"].startswith(BLEACHING[:-1])
+    assert report["questions"][0]["quotes"]
 
 
 @pytest.mark.parametrize(
-    ("place", "text", "told"),
+    ("folder_name", "text", "message"),
     [
-        ("nowhere", QUESTIONS, "no folder"),
+        ("nowhere", QUESTIONS, "Folder not found"),
         ("games", QUESTIONS, "no PDF"),
         ("reefs", "text\nWhy?\n", "“question” is missing"),
         ("reefs", "question\n", "no question"),
-        ("reefs", "question\n" + "Why?\n" * 1_001, "at most 1,000"),
+        ("reefs", "question\n" + "Why?\n" * 1_001, "maximum is 1,000"),
     ],
 )
-def test_what_cannot_be_tried_is_told_in_a_sentence(
-    folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str], place: str, text: str, told: str
+def test_invalid_input_prints_one_line_error(
+    folder: Path,
+    tmp_path: Path,
+    capsys: pytest.CaptureFixture[str],
+    folder_name: str,
+    text: str,
+    message: str,
 ) -> None:
     (tmp_path / "games").mkdir()
     (tmp_path / "games" / "game.sb3").write_bytes(b"PK")
-    questions = asked(tmp_path, text, "utf-8")
-    assert main(["try", str(folder.parent / place), str(questions)], data=tmp_path / "data") == 1
-    said = capsys.readouterr().err
-    assert said.startswith("lms-desktop tutor: ")
-    assert told in said
-    assert said.count("\n") == 1
+    questions = write_questions(tmp_path, text, "utf-8")
+    assert main(["try", str(folder.parent / folder_name), str(questions)], data=tmp_path / "data") == 1
+    stderr = capsys.readouterr().err
+    assert stderr.startswith("lms-desktop tutor: ")
+    assert message in stderr
+    assert stderr.count("\n") == 1
 
 
-def test_a_folder_of_more_than_a_course_is_refused(
+def test_folder_with_too_many_files_is_rejected(
     folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(trial, "FILES", 2)
-    assert main(["try", str(folder), str(asked(tmp_path))], data=tmp_path / "data") == 1
+    monkeypatch.setattr(trial, "MAX_FILES", 2)
+    assert main(["try", str(folder), str(write_questions(tmp_path))], data=tmp_path / "data") == 1
     assert "more than 2 files" in capsys.readouterr().err
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="Ctrl+C is a signal elsewhere")
-def test_ctrl_c_ends_it_and_leaves_nothing_behind(folder: Path, tmp_path: Path) -> None:
-    pdfs.rich(folder / "long.pdf", 200)
+@pytest.mark.skipif(sys.platform == "win32", reason="requires POSIX signals")
+def test_ctrl_c_exits_and_removes_temporary_files(folder: Path, tmp_path: Path) -> None:
+    pdfs.with_random_prose(folder / "long.pdf", 200)
     scratch = tmp_path / "scratch"
     scratch.mkdir()
-    command = child_command(
-        "tutor", "try", str(folder), str(asked(tmp_path)), "--data", str(tmp_path / "data")
+    command = subprocess_command(
+        "tutor", "try", str(folder), str(write_questions(tmp_path)), "--data", str(tmp_path / "data")
     )
-    environment = {**child_environment(), "TMPDIR": str(scratch), "LANGUAGE": "en"}
-    with subprocess.Popen(command, env=environment, stderr=subprocess.PIPE, text=True) as running:
+    environment = {**subprocess_environment(), "TMPDIR": str(scratch), "LANGUAGE": "en"}
+    with subprocess.Popen(command, env=environment, stderr=subprocess.PIPE, text=True) as process:
         deadline = time.monotonic() + 120
         while not list(scratch.glob("*/index.db")):
-            assert running.poll() is None
+            assert process.poll() is None
             assert time.monotonic() < deadline
             time.sleep(0.01)
-        os.kill(running.pid, signal.SIGINT)
-        _out, said = running.communicate(timeout=60)
-    assert running.returncode == 130
-    assert said.endswith("\nStopped.\n")
-    assert "Traceback" not in said
+        os.kill(process.pid, signal.SIGINT)
+        _out, stderr = process.communicate(timeout=60)
+    assert process.returncode == 130
+    assert stderr.endswith("\nStopped.\n")
+    assert "Traceback" not in stderr
     assert list(scratch.iterdir()) == []

@@ -1,4 +1,4 @@
-"""The worker's threads: what is read and handed out when, what is asked and ends early, what is stuck."""
+"""The worker's indexer, retrieval and generation threads."""
 
 import hashlib
 import queue
@@ -10,159 +10,161 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from msgspec.structs import replace as replaced
+from msgspec import structs
 
 from lms_desktop.protocol.tutor import (
-    Accepted,
-    AskUpdate,
+    AnswerFailed,
+    AnswerFinished,
+    AuthorisedQuestion,
     Document,
     DocumentFile,
-    Failed,
-    Finished,
-    Indexed,
-    Judged,
-    Open,
-    PermittedAsk,
+    IndexCourse,
+    IndexProgress,
+    QuestionQueued,
+    QuestionUpdate,
     Ready,
+    RelevanceChecked,
     RelevanceReason,
-    Report,
+    WorkerReport,
 )
-from lms_desktop.trust.asks import QuotedPassage, Verdict
+from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.tutor import worker
-from lms_desktop.tutor.encoder import Encoder
-from lms_desktop.tutor.evidence import Evidence
-from lms_desktop.tutor.relevance import Classifier, Judgement
-from lms_desktop.tutor.worker import Asker, Indexer, Writer
+from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.relevance.classifier import Classification, RelevanceClassifier
+from lms_desktop.tutor.retrieval.encoder import Encoder
+from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalThread
 from tests.tutor import scans
-from tests.tutor.courses import ask
-from tests.tutor.test_generation import gpt2, hub_tokenizer, made
+from tests.tutor.courses import make_question
+from tests.tutor.llm.test_generation import gpt2, hub_tokenizer, seeded_model
 
 REEF = "The reef grows where the water is warm and clear. It bleaches when the water is too warm for long."
 HEAP = "A heap is a tree in which no child is smaller than its parent. Its smallest value stands at the root."
 
 
-def told(course: int, *texts: str, more: bool = False, edition: int = 1) -> Open:
+def index_command(course: int, *texts: str, more: bool = False, revision: int = 1) -> IndexCourse:
     documents = (
-        Document(course * 100 + place, "assignment", "Essay", text) for place, text in enumerate(texts)
+        Document(course * 100 + index, "assignment", "Essay", text) for index, text in enumerate(texts)
     )
-    return Open(course, edition, tuple(documents), more)
+    return IndexCourse(course, revision, tuple(documents), more)
 
 
-def until(condition: Callable[[], object], seconds: float = 90.0) -> None:
+def wait_until(condition: Callable[[], object], seconds: float = 90.0) -> None:
     deadline = time.monotonic() + seconds
     while not condition():
-        assert time.monotonic() < deadline, "the condition did not come true in time"
+        assert time.monotonic() < deadline, "timed out"
         time.sleep(0.005)
 
 
-class Reader:
-    """A running thread, and what it told."""
+class RunningIndexer:
+    """An indexer thread and the reports that it has sent."""
 
     def __init__(self, folder: Path, encoder: Encoder) -> None:
-        self.reports: list[Report] = []
-        self.thread = Indexer(folder, encoder, self.reports.append)
+        self.reports: list[WorkerReport] = []
+        self.thread = IndexerThread(folder, encoder, self.reports.append)
         self.thread.start()
 
-    def ready(self, course: int) -> list[Indexed]:
+    def ready(self, course: int) -> list[IndexProgress]:
         return [
-            each
-            for each in self.reports
-            if isinstance(each, Indexed) and each.course == course and each.state == "ready"
+            report
+            for report in self.reports
+            if isinstance(report, IndexProgress) and report.course == course and report.state == "ready"
         ]
 
 
 @pytest.fixture
-def reader(tmp_path: Path, encoder: Encoder) -> Iterator[Reader]:
-    started = Reader(tmp_path, encoder)
+def running(tmp_path: Path, encoder: Encoder) -> Iterator[RunningIndexer]:
+    started = RunningIndexer(tmp_path, encoder)
     with closing(started.thread):
         yield started
 
 
-def test_a_course_comes_in_parts_and_is_read_whole(reader: Reader) -> None:
-    reader.thread.open(told(1, REEF, more=True))
-    reader.thread.open(Open(1, 1, (Document(199, "assignment", "Heaps", HEAP),), False))
-    until(lambda: reader.ready(1))
-    assert (reader.ready(1)[0].done, reader.ready(1)[0].total) == (2, 2)
-    course = reader.thread.course(1)
+def test_multipart_document_list_is_reassembled(running: RunningIndexer) -> None:
+    running.thread.submit(index_command(1, REEF, more=True))
+    running.thread.submit(IndexCourse(1, 1, (Document(199, "assignment", "Heaps", HEAP),), False))
+    wait_until(lambda: running.ready(1))
+    assert (running.ready(1)[0].done, running.ready(1)[0].total) == (2, 2)
+    course = running.thread.get_snapshot(1)
     assert course is not None
-    assert course.whole
+    assert course.is_text_indexed
     assert {passage.document for passage in course.index.passages} == {100, 199}
 
 
-def test_what_came_of_a_course_without_its_rest_is_void_when_it_is_told_anew(reader: Reader) -> None:
-    reader.thread.open(told(1, REEF, HEAP, more=True))
-    reader.thread.open(told(1, HEAP, edition=2))
-    until(lambda: reader.ready(1))
-    (ready,) = reader.ready(1)
-    assert (ready.edition, ready.done, ready.total) == (2, 1, 1)
+def test_new_revision_discards_incomplete_document_list(running: RunningIndexer) -> None:
+    running.thread.submit(index_command(1, REEF, HEAP, more=True))
+    running.thread.submit(index_command(1, HEAP, revision=2))
+    wait_until(lambda: running.ready(1))
+    (ready,) = running.ready(1)
+    assert (ready.revision, ready.done, ready.total) == (2, 1, 1)
 
 
-def test_a_changed_course_is_answered_from_its_earlier_state_until_it_is_read(reader: Reader) -> None:
-    reader.thread.open(told(1, REEF))
-    until(lambda: reader.ready(1))
-    earlier = reader.thread.course(1)
+def test_previous_snapshot_is_served_during_reindex(running: RunningIndexer) -> None:
+    running.thread.submit(index_command(1, REEF))
+    wait_until(lambda: running.ready(1))
+    earlier = running.thread.get_snapshot(1)
     assert earlier is not None
-    reader.thread.open(told(1, HEAP))
-    while len(reader.ready(1)) < 2:
-        assert reader.thread.course(1) is not None
-    later = reader.thread.course(1)
+    running.thread.submit(index_command(1, HEAP))
+    while len(running.ready(1)) < 2:
+        assert running.thread.get_snapshot(1) is not None
+    later = running.thread.get_snapshot(1)
     assert later is not None
     assert "heap" in later.index.passages[0].text
     assert "reef" in earlier.index.passages[0].text
 
 
-def test_courses_that_nobody_asks_about_leave_the_memory_and_come_back(
-    reader: Reader, monkeypatch: pytest.MonkeyPatch
+def test_unused_snapshot_is_evicted_and_reloaded(
+    running: RunningIndexer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(worker, "MEMORY", 0)
+    monkeypatch.setattr(worker, "MAX_SNAPSHOT_BYTES", 0)
     for course, text in ((1, REEF), (2, HEAP)):
-        reader.thread.open(told(course, text))
-        until(lambda course=course: reader.ready(course))  # type: ignore[misc]
-    assert reader.thread.course(1) is None
-    assert reader.thread.course(2) is not None
-    reader.thread.hurry(1)
-    until(lambda: reader.thread.course(1) is not None)
-    assert reader.thread.course(2) is None
+        running.thread.submit(index_command(course, text))
+        wait_until(lambda course=course: running.ready(course))  # type: ignore[misc]
+    assert running.thread.get_snapshot(1) is None
+    assert running.thread.get_snapshot(2) is not None
+    running.thread.prioritize(1)
+    wait_until(lambda: running.thread.get_snapshot(1) is not None)
+    assert running.thread.get_snapshot(2) is None
 
 
-def test_a_long_scan_holds_no_other_course_up(reader: Reader, tmp_path: Path) -> None:
-    path = scans.scan(tmp_path / "scan.pdf", [scans.page(HEAP)] * 30)
+def test_ocr_does_not_block_other_courses(running: RunningIndexer, tmp_path: Path) -> None:
+    path = scans.write_pdf(tmp_path / "scan.pdf", [scans.render_page(HEAP)] * 30)
     scan = DocumentFile(0, str(path), hashlib.sha256(path.read_bytes()).digest())
-    reader.thread.open(Open(1, 1, (Document(1, "material", "Heaps", REEF, (scan,)),), False))
-    until(lambda: (course := reader.thread.course(1)) is not None and course.whole)
-    course = reader.thread.course(1)
+    running.thread.submit(IndexCourse(1, 1, (Document(1, "material", "Heaps", REEF, (scan,)),), False))
+    wait_until(lambda: (course := running.thread.get_snapshot(1)) is not None and course.is_text_indexed)
+    course = running.thread.get_snapshot(1)
     assert course is not None
-    assert not course.complete
-    reader.thread.open(told(2, REEF))
-    until(lambda: reader.ready(2))
-    assert not reader.ready(1)
+    assert not course.is_complete
+    running.thread.submit(index_command(2, REEF))
+    wait_until(lambda: running.ready(2))
+    assert not running.ready(1)
 
 
-def test_a_damaged_index_is_read_anew(reader: Reader, tmp_path: Path) -> None:
-    reader.thread.open(told(1, REEF))
-    until(lambda: reader.ready(1))
+def test_corrupt_index_is_rebuilt(running: RunningIndexer, tmp_path: Path) -> None:
+    running.thread.submit(index_command(1, REEF))
+    wait_until(lambda: running.ready(1))
     with closing(sqlite3.connect(tmp_path / "index.db")) as db:
         db.execute("DROP TABLE passages")
-    reader.thread.open(told(2, REEF))
-    until(lambda: len(reader.ready(1)) > 1)
-    assert reader.thread.course(1) is not None
+    running.thread.submit(index_command(2, REEF))
+    wait_until(lambda: len(running.ready(1)) > 1)
+    assert running.thread.get_snapshot(1) is not None
 
 
-# --- judging ---
+# --- retrieval ---
 
 
-def test_all_that_have_ended_are_told_so_at_once(tmp_path: Path, encoder: Encoder) -> None:
-    reports: queue.Queue[AskUpdate] = queue.Queue()
-    indexer = Indexer(tmp_path, encoder, lambda _: None)
-    asker = Asker(indexer, None, reports.put, poll_interval_s=600.0)  # no second poll
+def test_expired_and_cancelled_questions_fail_in_one_pass(tmp_path: Path, encoder: Encoder) -> None:
+    reports: queue.Queue[QuestionUpdate] = queue.Queue()
+    indexer = IndexerThread(tmp_path, encoder, lambda _: None)
+    retrieval = RetrievalThread(indexer, None, reports.put, poll_interval_s=600.0)  # no second poll
     for number in range(4):
         deadline_ms = 0 if number < 2 else 60_000
-        asker.ask(PermittedAsk(bytes([number]) * 16, 1, 7, 0, "Why?", (), False, False, (), deadline_ms))
+        retrieval.submit(
+            AuthorisedQuestion(bytes([number]) * 16, 1, 7, 0, "Why?", (), False, False, (), deadline_ms)
+        )
     for number in (2, 3):
-        asker.cancel(bytes([number]) * 16)
-    asker.start()
+        retrieval.cancel(bytes([number]) * 16)
+    retrieval.start()
     ends = [reports.get(timeout=60) for _ in range(4)]
-    assert [(end.id[0], end.update.code) for end in ends if isinstance(end.update, Failed)] == [
+    assert [(end.id[0], end.update.code) for end in ends if isinstance(end.update, AnswerFailed)] == [
         (0, "deadline"),
         (1, "deadline"),
         (2, "cancelled"),
@@ -172,58 +174,67 @@ def test_all_that_have_ended_are_told_so_at_once(tmp_path: Path, encoder: Encode
 
 @pytest.mark.parametrize(
     ("question", "verdict"),
-    [("Who won the football cup?", Verdict.DECLINED), ("whats a heap", Verdict.ANSWERED)],
+    [("Who won the football cup?", AnswerStatus.DECLINED), ("whats a heap", AnswerStatus.ANSWERED)],
 )
-def test_what_the_part_that_was_read_does_not_answer_waits_for_the_rest(
-    question: str, verdict: Verdict, reader: Reader, monkeypatch: pytest.MonkeyPatch
+def test_question_waits_if_partial_index_cannot_answer(
+    question: str, verdict: AnswerStatus, running: RunningIndexer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """An assignment is near what it is about, but it only asks."""
-    reports: queue.Queue[AskUpdate] = queue.Queue()
-    indexer = reader.thread
-    indexer.open(told(7, "Explain what a heap is, and where its smallest value stands."))
-    until(lambda: indexer.course(7))
-    whole = indexer.course(7)
-    assert whole is not None
-    read = [replace(whole, whole=False, complete=False)]
-    monkeypatch.setattr(indexer, "course", lambda _: read[-1])
-    asker = Asker(indexer, None, reports.put)
-    asker.start()
-    asker.ask(ask(question))
-    assert isinstance(reports.get(timeout=60).update, Accepted)
-    read.append(whole)
-    asker.index_changed()
-    judged = reports.get(timeout=60).update
-    assert isinstance(judged, Judged), judged
-    assert judged.verdict is verdict
+    """An assignment can match the question, but it contains no answer."""
+    reports: queue.Queue[QuestionUpdate] = queue.Queue()
+    indexer = running.thread
+    indexer.submit(index_command(7, "Explain what a heap is, and where its smallest value stands."))
+    wait_until(lambda: indexer.get_snapshot(7))
+    full = indexer.get_snapshot(7)
+    assert full is not None
+    snapshots = [replace(full, is_text_indexed=False, is_complete=False)]
+    monkeypatch.setattr(indexer, "get_snapshot", lambda _: snapshots[-1])
+    retrieval = RetrievalThread(indexer, None, reports.put)
+    retrieval.start()
+    retrieval.submit(make_question(question))
+    assert isinstance(reports.get(timeout=60).update, QuestionQueued)
+    snapshots.append(full)
+    retrieval.on_snapshot()
+    decision = reports.get(timeout=60).update
+    assert isinstance(decision, RelevanceChecked), decision
+    assert decision.verdict is verdict
 
 
-def test_who_asks_again_to_have_it_done_gets_the_next_step(
-    reader: Reader, encoder: Encoder, monkeypatch: pytest.MonkeyPatch
+def test_repeated_solution_request_gets_next_hint(
+    running: RunningIndexer, encoder: Encoder, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def judged(questions: Sequence[tuple[Classifier, PermittedAsk]]) -> list[Judgement]:
-        reasons = [RelevanceReason.HINT if "do it" in each.text else "on_topic" for _, each in questions]
+    def fake_classify(
+        questions: Sequence[tuple[RelevanceClassifier, AuthorisedQuestion]],
+    ) -> list[Classification]:
+        reasons = [
+            RelevanceReason.HINT if "do it" in request.text else "on_topic" for _, request in questions
+        ]
         vector = encoder.encode(["do it"])[0]
-        return [Judgement(Judged(Verdict.ANSWERED, 9, 8, reason, None), "", vector) for reason in reasons]
+        return [
+            Classification(RelevanceChecked(AnswerStatus.ANSWERED, 9, 8, reason, None), "", vector)
+            for reason in reasons
+        ]
 
-    monkeypatch.setattr(worker, "judge", judged)
-    reports: queue.Queue[AskUpdate] = queue.Queue()
-    indexer = reader.thread
-    indexer.open(
-        Open(7, 1, (Document(1, "assignment", "Sheet", HEAP), Document(2, "material", "Heaps", HEAP)), False)
+    monkeypatch.setattr(worker, "classify_questions", fake_classify)
+    reports: queue.Queue[QuestionUpdate] = queue.Queue()
+    indexer = running.thread
+    indexer.submit(
+        IndexCourse(
+            7, 1, (Document(1, "assignment", "Sheet", HEAP), Document(2, "material", "Heaps", HEAP)), False
+        )
     )
-    until(lambda: (course := indexer.course(7)) and course.whole)
-    asker = Asker(indexer, None, reports.put)
-    asker.start()
+    wait_until(lambda: (course := indexer.get_snapshot(7)) and course.is_text_indexed)
+    retrieval = RetrievalThread(indexer, None, reports.put)
+    retrieval.start()
     history = (("do it", "[1]"), ("what is a heap", "A tree."))
     for steps, expected in ((3, RelevanceReason.BIGGER_HINT), (1, RelevanceReason.HINT)):
-        asker.ask(replaced(ask("just do it", history), assignment=1, steps=steps))
+        retrieval.submit(structs.replace(make_question("just do it", history), assignment=1, steps=steps))
         updates = [reports.get(timeout=60).update for _ in range(4)]
-        assert isinstance(updates[1], Judged)
+        assert isinstance(updates[1], RelevanceChecked)
         assert updates[1].reason == expected
-        assert isinstance(updates[3], Finished)
+        assert isinstance(updates[3], AnswerFinished)
 
 
-# --- writing ---
+# --- generation ---
 
 SLOW = (
     "{% for i in range(20000) %}{% for j in range(1500) %}{% endfor %}{% endfor %}{{ messages[0].content }}"
@@ -232,25 +243,27 @@ SOURCE = QuotedPassage(7, 1, "The smallest value of a heap stands at its root.",
 
 
 @pytest.mark.llm
-def test_a_prompt_that_takes_long_counts_as_a_step(tmp_path: Path, encoder: Encoder) -> None:
-    made(gpt2).save_pretrained(tmp_path)
+def test_slow_prompt_rendering_counts_as_step_time(tmp_path: Path, encoder: Encoder) -> None:
+    seeded_model(gpt2).save_pretrained(tmp_path)
     hub_tokenizer(SLOW).save_pretrained(tmp_path)
-    reports: list[Report] = []
-    writer = Writer(tmp_path, reports.append)
-    writer.start()
-    until(lambda: reports)
+    reports: list[WorkerReport] = []
+    generation = GenerationThread(tmp_path, reports.append)
+    generation.start()
+    wait_until(lambda: reports)
     ready = reports.pop()
     assert isinstance(ready, Ready)
     assert ready.engine == "generative"
-    assert writer.step_began is None
-    writer.write(ask("Why?"), Evidence([SOURCE], encoder, {}), time.monotonic() + 60)
+    assert generation.step_started_at is None
+    generation.submit(make_question("Why?"), GroundingChecker([SOURCE], encoder, {}), time.monotonic() + 60)
 
-    def stuck() -> bool:
-        began = writer.step_began
-        return began is not None and time.monotonic() - began > 0.2
+    def is_stuck() -> bool:
+        started_at = generation.step_started_at
+        return started_at is not None and time.monotonic() - started_at > 0.2
 
-    until(lambda: stuck() and not reports)
-    until(lambda: reports)
-    writer.cancel(bytes(16))
-    until(lambda: isinstance(reports[-1], AskUpdate) and isinstance(reports[-1].update, Failed))
-    until(lambda: writer.step_began is None)
+    wait_until(lambda: is_stuck() and not reports)
+    wait_until(lambda: reports)
+    generation.cancel(bytes(16))
+    wait_until(
+        lambda: isinstance(reports[-1], QuestionUpdate) and isinstance(reports[-1].update, AnswerFailed)
+    )
+    wait_until(lambda: generation.step_started_at is None)

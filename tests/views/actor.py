@@ -1,4 +1,4 @@
-"""Somebody at a seat: presses, types and reads what a person would, in a real window."""
+"""A UI test driver that clicks, types and reads text in a real app window."""
 
 from __future__ import annotations
 
@@ -11,73 +11,75 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QDialog, QFileDialog, QLabel, QLineEdit, QPlainTextEdit, QWidget
 
 from lms_desktop.demo.school import DemoSchool
-from lms_desktop.views.entry.signin import LockView
-from lms_desktop.views.frame.settings import PinDialog
-from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.screen.intervals import Intervals
-from tests.views.barrier import rendered
+from lms_desktop.views.shell.settings import PinDialog
+from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.signin.signin import LockView
+from tests.views.barrier import wait_for_render
 from tests.views.runner import Runner
-from tests.views.school import INTERVALS, open_window, page_of, person
+from tests.views.school import INTERVALS, current_page, get_demo_person, open_window
 
 
 class Actor:
-    """One person's hands and eyes."""
+    """Drives one app window on behalf of a simulated user."""
 
-    def __init__(self, school: DemoSchool, run: Runner, seat: str, intervals: Intervals = INTERVALS) -> None:
+    def __init__(
+        self, school: DemoSchool, run: Runner, machine: str, intervals: Intervals = INTERVALS
+    ) -> None:
         self.school = school
         self.run = run
-        self.left = False
+        self.is_closed = False
         self.clock_s = 0.0
         """The clock of the window's idle timers. It moves only when the test advances it."""
         self.window: AppWindow = open_window(
-            school, seat, intervals=intervals, clocks=lambda: (self.clock_s, self.clock_s)
+            school, machine, intervals=intervals, clocks=lambda: (self.clock_s, self.clock_s)
         )
-        run.until(self._is_in_front)
+        run.until(self._activate)
 
-    def _is_in_front(self) -> bool:
-        """Bring the window to the front, again where another one that just closed a dialog came before it."""
+    def _activate(self) -> bool:
+        """Request activation and return whether the window is active. Another window may steal it."""
         if not self.window.isActiveWindow():
             self.window.activateWindow()
         return self.window.isActiveWindow()
 
-    def sign_in(self, login: str) -> Actor:
-        """Come in by login and passphrase."""
+    def sign_in(self, username: str) -> Actor:
+        """Sign in through the form and wait for the first page."""
         view = self.window.sign_in_view
         self.run.until(lambda: view.isVisible() and not self.window.tasks.running)
-        view.login.setText(login)
-        view.passphrase.setText(person(self.school, login).passphrase)
-        view.enter.click()
+        view.username.setText(username)
+        view.passphrase.setText(get_demo_person(self.school, username).passphrase)
+        view.sign_in_button.click()
         self.settle()
         return self
 
     def lock(self) -> None:
-        """Lock the seat, as it does by itself when nobody is there: no dialog stays over it."""
+        """Lock the session as the idle timer would, and check that no dialog stays visible."""
         self.window.lock()
         self.run.until(lambda: self.window.session.locked)
         assert not [dialog for dialog in self.window.findChildren(QDialog) if dialog.isVisible()]
 
-    def unlock(self, login: str) -> Actor:
-        """Come back from the lock."""
+    def unlock(self, username: str) -> Actor:
+        """Unlock the session with the user's passphrase, declining to set a PIN."""
         lock = self.window.findChild(LockView)
-        lock.passphrase.setText(person(self.school, login).passphrase)
-        lock.enter.click()
+        lock.passphrase.setText(get_demo_person(self.school, username).passphrase)
+        lock.unlock_button.click()
         self.run.until(lambda: not self.window.session.locked)
-        for offered in self.window.findChildren(PinDialog):
-            offered.reject()
+        for pin_dialog in self.window.findChildren(PinDialog):
+            pin_dialog.reject()
         self.settle()
         return self
 
     def settle(self) -> None:
         """Wait until the window has rendered everything that its node has committed."""
-        self.run(rendered(self.window), timeout_s=None)
+        self.run(wait_for_render(self.window), timeout_s=None)
 
     @property
     def page(self) -> Any:
-        """The screen."""
-        return page_of(self.window)
+        """The current page."""
+        return current_page(self.window)
 
-    def still(self) -> Any:
-        """The screen, which shows from now on what the test gives it: nothing is loaded any more."""
+    def freeze_page(self) -> Any:
+        """Stop the current page from reloading and return it, so that a test can supply its data."""
         page = self.page
         page.on_changes = lambda flags: None
         for timer in page.findChildren(QTimer):
@@ -86,28 +88,28 @@ class Actor:
         return page
 
     def find(self, name: str) -> Any:
-        """The one visible widget of that name, waiting for it to come."""
+        """Wait for the visible widget with this object name, which must be unique, and return it."""
 
-        def seen() -> list[QWidget]:
-            return [found for found in self.window.findChildren(QWidget, name) if found.isVisible()]
+        def visible_widgets() -> list[QWidget]:
+            return [widget for widget in self.window.findChildren(QWidget, name) if widget.isVisible()]
 
-        self.run.until(seen)
-        found = seen()
-        assert len(found) == 1, f"{name}: {len(found)} visible"
-        return found[0]
+        self.run.until(visible_widgets)
+        matches = visible_widgets()
+        assert len(matches) == 1, f"{name}: {len(matches)} visible"
+        return matches[0]
 
     def press(self, name: str, *, settle: bool = True) -> None:
-        """Press a button, which must be there and enabled."""
+        """Wait for a button to be visible and enabled, then click it."""
         widget = self.find(name)
         self.run.until(widget.isEnabled)
         widget.click()
         if settle:
             self.settle()
 
-    def choose(self, opener: str, action: str) -> None:
-        """Choose an entry of the menu behind a button."""
-        menu = self.find(opener).menu()
-        (entry,) = [one for one in menu.actions() if one.objectName() == action]
+    def choose_menu_item(self, button_name: str, action: str) -> None:
+        """Trigger an action in a button's menu. Both are given by object name."""
+        menu = self.find(button_name).menu()
+        (entry,) = [item for item in menu.actions() if item.objectName() == action]
         entry.trigger()
 
     def type(self, name: str, text: str) -> None:
@@ -118,11 +120,11 @@ class Actor:
         field.selectAll()
         QTest.keyClicks(field, text) if text else QTest.keyClick(field, Qt.Key.Key_Delete)
 
-    def keys(self, keys: str) -> None:
-        """Press keys where the focus is."""
+    def press_keys(self, keys: str) -> None:
+        """Send a key sequence to the focused widget."""
 
         def active() -> bool:
-            """Asked for anew each time: another window that just opened or closed can come in between."""
+            """Activate on every poll, because another window may steal the focus."""
             self.window.activateWindow()
             return self.window.isActiveWindow()
 
@@ -130,43 +132,43 @@ class Actor:
         QTest.keySequence(self.window.focusWidget() or self.window, keys)
 
     def dialog(self, name: str) -> QDialog:
-        """The open dialog of that name."""
+        """Wait for the dialog with this object name and return it."""
         return self.find(name)
 
-    def closed(self, name: str) -> None:
+    def wait_until_closed(self, name: str) -> None:
         """Wait until no dialog of that name is open."""
         self.run.until(
-            lambda: not [found for found in self.window.findChildren(QDialog, name) if found.isVisible()]
+            lambda: not [widget for widget in self.window.findChildren(QDialog, name) if widget.isVisible()]
         )
         self.settle()
 
     def choose_file(self, path: Path) -> None:
-        """Answer the file dialog that is open."""
+        """Select `path` in the open file dialog."""
 
         def dialogs() -> list[QFileDialog]:
-            return [found for found in self.window.findChildren(QFileDialog) if found.isVisible()]
+            return [widget for widget in self.window.findChildren(QFileDialog) if widget.isVisible()]
 
         self.run.until(dialogs)
-        (asked,) = dialogs()
-        asked.fileSelected.emit(str(path))
-        asked.reject()
+        (file_dialog,) = dialogs()
+        file_dialog.fileSelected.emit(str(path))
+        file_dialog.reject()
 
-    def texts(self, root: QWidget | None = None) -> str:
-        """Every visible sentence, joined."""
+    def visible_text(self, root: QWidget | None = None) -> str:
+        """Return the text of all visible labels, one per line."""
         labels = (root or self.window).findChildren(QLabel)
         return "\n".join(label.text() for label in labels if label.isVisible())
 
-    def reads(self, text: str) -> None:
+    def wait_for_text(self, text: str) -> None:
         """Wait until `text` is on the screen."""
-        self.run.until(lambda: text in self.texts())
+        self.run.until(lambda: text in self.visible_text())
 
-    def waits(self, condition: Callable[[], object]) -> None:
-        """Wait for something."""
+    def wait_until(self, condition: Callable[[], object]) -> None:
+        """Run the event loop until `condition()` is true."""
         self.run.until(condition)
 
-    def leave(self) -> None:
+    def close(self) -> None:
         """Sign out and close the window."""
-        self.left = True
-        self.run(self.window.finish())
+        self.is_closed = True
+        self.run(self.window.shutdown())
         self.window.close()
         self.window.deleteLater()

@@ -15,13 +15,13 @@ from typing import Any
 from PySide6.QtCore import QObject
 from PySide6.QtWidgets import QAbstractButton, QFileDialog
 
-from lms_desktop.client.errors import NodeUnreachable
-from lms_desktop.protocol.local import ItemState, ListOutbox, Status
-from lms_desktop.views.frame.window import AppWindow
-from lms_desktop.views.reading.pdf_pages import PdfPages
+from lms_desktop.client.errors import NodeUnreachableError
+from lms_desktop.protocol.local import GetStatus, ItemState, ListOutbox
+from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.viewer.pdf_canvas import PdfCanvas
 from lms_desktop.views.widgets.dialogs import Dialog
-from lms_desktop.views.widgets.tasks import Afresh, Latest
-from tests.patience import WAIT_S
+from lms_desktop.views.widgets.tasks import LatestTask, ReloadTimer
+from tests.support.timeouts import WAIT_S
 from tests.views.runner import POLL_S, poll
 
 LAYOUT_DEPTH = 6
@@ -29,13 +29,13 @@ LAYOUT_DEPTH = 6
 RETRY_S = 5.0
 
 
-async def rendered(window: AppWindow, *, index: int = 0, timeout_s: float = WAIT_S) -> None:
+async def wait_for_render(window: AppWindow, *, index: int = 0, timeout_s: float = WAIT_S) -> None:
     """Wait until a signed-in window shows everything that its node has committed, and the user's own writes.
 
     Without a quorum, or without its node, the window only has to show what it has received.
 
     Args:
-        window: Somebody is signed in there, or is signing in.
+        window: A window whose user is signed in or is signing in.
         index: A log index that the node must also have applied, for writes made on another node.
         timeout_s: After this time the test fails, naming what is still pending.
     """
@@ -43,23 +43,23 @@ async def rendered(window: AppWindow, *, index: int = 0, timeout_s: float = WAIT
     while True:
         pending = _pending_in_window(window) or await _pending_in_node(window, index)
         if not pending:
-            await laid_out()
+            await wait_for_layout()
             if not (pending := _pending_in_window(window)):
                 return
         assert time.monotonic() < deadline, f"still waiting for {pending}"
         await asyncio.sleep(POLL_S)
 
 
-async def laid_out() -> None:
+async def wait_for_layout() -> None:
     """Let Qt deliver the layout requests and deferred calls that a change to widgets has posted."""
     for _level in range(LAYOUT_DEPTH):
         await asyncio.sleep(0)
 
 
-async def shown_when(condition: Callable[[], object]) -> None:
+async def wait_until_shown(condition: Callable[[], object]) -> None:
     """Wait until `condition()` is true and the widgets are laid out."""
     await poll(condition)
-    await laid_out()
+    await wait_for_layout()
 
 
 async def _pending_in_node(window: AppWindow, index: int) -> str:
@@ -68,8 +68,8 @@ async def _pending_in_node(window: AppWindow, index: int) -> str:
         return "the node" if index else ""
     try:
         outbox = await session.link.call(ListOutbox(session.person.number), timeout_s=RETRY_S)
-        status = await session.link.call(Status(), timeout_s=RETRY_S)
-    except NodeUnreachable:
+        status = await session.link.call(GetStatus(), timeout_s=RETRY_S)
+    except NodeUnreachableError:
         return "the node"
     if status.quorum:
         if any(item.state in (ItemState.SAVED, ItemState.SENDING) for item in outbox):
@@ -80,16 +80,16 @@ async def _pending_in_node(window: AppWindow, index: int) -> str:
 
 def _pending_in_window(window: AppWindow) -> str:
     shell = window.shell
-    if shell is None or shell.page is None or not shell.page.loaded:
+    if shell is None or shell.page is None or not shell.page.is_loaded:
         return "a page to load"
     for owner in (window, shell, shell.page):
         if owner.tasks.running:
             return f"a task of {type(owner).__name__}"
     checks: tuple[tuple[type[QObject], Callable[[Any], object]], ...] = (
-        (Afresh, Afresh.isActive),
-        (Latest, lambda work: work.running),
+        (ReloadTimer, ReloadTimer.isActive),
+        (LatestTask, lambda work: work.is_running),
         (Dialog, lambda dialog: dialog.isVisible() and dialog.tasks.running),
-        (PdfPages, lambda pages: pages.isVisible() and not pages.drawn),
+        (PdfCanvas, lambda pages: pages.isVisible() and not pages.is_rendered),
         (QAbstractButton, _is_animating_click),
     )
     for kind, is_pending in checks:

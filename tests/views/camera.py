@@ -1,4 +1,4 @@
-"""Writes pictures of windows and dialogs."""
+"""Take screenshots of windows and dialogs."""
 
 from __future__ import annotations
 
@@ -8,82 +8,82 @@ from PySide6.QtCore import QPoint
 from PySide6.QtGui import QColor, QPainter
 from PySide6.QtWidgets import QDialog, QWidget
 
-from lms_desktop.views.frame.offscreen import grab
-from lms_desktop.views.frame.window import AppWindow
-from lms_desktop.views.screen.page import Place
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.offscreen import grab
+from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.theme import theme
-from tests.views.barrier import rendered, shown_when
-from tests.views.school import SIZE
+from tests.views.barrier import wait_for_render, wait_until_shown
+from tests.views.school import WINDOW_SIZE
 
 
 class Camera:
-    """Writes the pictures of one scheme."""
+    """Saves screenshots for one colour scheme, optionally only those whose names match a filter."""
 
-    def __init__(self, folder: Path, wanted: list[str], size: tuple[int, int] = SIZE) -> None:
+    def __init__(self, folder: Path, name_filters: list[str], size: tuple[int, int] = WINDOW_SIZE) -> None:
         self.size = size
         self._folder = folder
-        self._wanted = wanted
+        self._name_filters = name_filters
         self.taken: list[Path] = []
         self._views: list[QWidget] = []
 
-    def shoot(self, name: str, widget: QWidget, dialog: QDialog | None = None) -> None:
-        """Write `widget`, with `dialog` over its middle."""
-        if self._wanted and not any(part in name for part in self._wanted):
+    def capture(self, name: str, widget: QWidget, dialog: QDialog | None = None) -> None:
+        """Save a screenshot of `widget`, with `dialog` centred over it."""
+        if self._name_filters and not any(part in name for part in self._name_filters):
             return
-        picture = grab(widget)
+        image = grab(widget)
         if dialog is not None:
-            painter = QPainter(picture)
+            painter = QPainter(image)
             painter.fillRect(widget.rect(), QColor(0, 0, 0, 96))
-            room = widget.rect().center() - dialog.rect().center()
-            painter.drawPixmap(QPoint(room.x(), room.y()), dialog.grab())
+            offset = widget.rect().center() - dialog.rect().center()
+            painter.drawPixmap(QPoint(offset.x(), offset.y()), dialog.grab())
             painter.end()
         target = self._folder / f"{name}.png"
         target.parent.mkdir(parents=True, exist_ok=True)
-        if not picture.save(str(target)):
+        if not image.save(str(target)):
             raise OSError(f"cannot write {target}")
         self.taken.append(target)
 
-    async def view(self, name: str, view: QWidget) -> None:
-        """Show a view by itself and write it."""
+    async def capture_view(self, name: str, view: QWidget) -> None:
+        """Show a view as a top-level window and capture it."""
         if view not in self._views:
-            self._views.append(view)  # until `put_down`: it may be shown again
-        theme.dress(view)
+            self._views.append(view)  # It may be shown again before `release_views`.
+        theme.apply_to(view)
         view.resize(*self.size)
         view.show()
-        await shown_when(view.isVisible)
-        self.shoot(name, view)
+        await wait_until_shown(view.isVisible)
+        self.capture(name, view)
         view.close()
 
-    def put_down(self) -> None:
-        """Let go of the views that were shown by themselves."""
+    def release_views(self) -> None:
+        """Delete the views shown by `capture_view`."""
         for view in self._views:
             view.deleteLater()
         self._views.clear()
 
-    async def dialog(self, name: str, window: AppWindow, dialog: QDialog) -> None:
-        """Open a dialog over a window, write both, close it."""
+    async def capture_dialog(self, name: str, window: AppWindow, dialog: QDialog) -> None:
+        """Open a dialog, capture it over its window and close it."""
         dialog.open()
-        await self.opened(name, window, dialog.objectName())
+        await self.capture_open_dialog(name, window, dialog.objectName())
 
-    async def opened(self, name: str, window: AppWindow, dialog_name: str) -> None:
-        """Write a dialog that is opening over its window, and close it."""
-        await shown_when(lambda: loaded_dialog(window, dialog_name) is not None)
-        dialog = loaded_dialog(window, dialog_name)
+    async def capture_open_dialog(self, name: str, window: AppWindow, dialog_name: str) -> None:
+        """Wait for an opening dialog to load, capture it over its window and close it."""
+        await wait_until_shown(lambda: find_loaded_dialog(window, dialog_name) is not None)
+        dialog = find_loaded_dialog(window, dialog_name)
         assert dialog is not None
-        self.shoot(name, window, dialog)
+        self.capture(name, window, dialog)
         dialog.reject()
 
-    async def screen(self, name: str, window: AppWindow, place: Place) -> None:
-        """Go somewhere and write the window."""
+    async def capture_page(self, name: str, window: AppWindow, route: Route) -> None:
+        """Navigate to `route` and capture the window."""
         assert window.shell is not None
-        window.shell.go(place)
-        await rendered(window)
-        self.shoot(name, window)
+        window.shell.navigate(route)
+        await wait_for_render(window)
+        self.capture(name, window)
 
 
-def loaded_dialog(window: AppWindow, name: str) -> Dialog | None:
-    """The open dialog of that name, once nothing is under way in it."""
+def find_loaded_dialog(window: AppWindow, name: str) -> Dialog | None:
+    """Return the open dialog with this object name if it has no running tasks."""
     for dialog in window.findChildren(Dialog, name):
         if dialog.isVisible() and not dialog.tasks.running:
             return dialog

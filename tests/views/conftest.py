@@ -12,17 +12,17 @@ from PySide6.QtCore import QEvent, QLocale, QTranslator
 from PySide6.QtWidgets import QApplication, QWidget
 from pytestqt.qtbot import QtBot
 
-from lms_desktop import translation
+from lms_desktop import i18n
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.demo.tutoring import host_tutor
-from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.screen.intervals import Intervals
-from lms_desktop.views.widgets.formats import follow_class
+from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.widgets.formatting import set_cluster_clock_offset
 from lms_desktop.views.widgets.theme import make_application, theme
-from tests.templates import Templates
+from tests.support.templates import Templates
 from tests.views.actor import Actor
 from tests.views.runner import Runner, running_loop
-from tests.views.school import INTERVALS, SEED_S, SEEDED, add_nodes, session_of
+from tests.views.school import INTERVALS, SEED_TIMEOUT_S, SEEDED, add_nodes, open_session
 
 
 def pytest_runtest_logfinish() -> None:
@@ -36,7 +36,7 @@ def qapp() -> QApplication:
 
 
 @pytest.fixture
-def dressed(qapp: QApplication) -> Iterator[QApplication]:
+def themed_app(qapp: QApplication) -> Iterator[QApplication]:
     """The application in the light theme and in English, with no clock offset and an empty clipboard."""
     locale = QLocale()
     theme.apply("light")
@@ -44,22 +44,22 @@ def dressed(qapp: QApplication) -> Iterator[QApplication]:
     for translator in qapp.findChildren(QTranslator):
         qapp.removeTranslator(translator)
     QLocale.setDefault(locale)
-    translation.use("en")
-    follow_class(0)
+    i18n.set_language("en")
+    set_cluster_clock_offset(0)
     qapp.clipboard().clear()
     qapp.setProperty("last_folder", None)
 
 
 @pytest.fixture(autouse=True)
-def loop(dressed: QApplication) -> Iterator[asyncio.AbstractEventLoop]:
+def loop(themed_app: QApplication) -> Iterator[asyncio.AbstractEventLoop]:
     """The app's event loop, running throughout the test. Windows and tasks that are left end with it."""
-    with running_loop(dressed) as loop:
+    with running_loop(themed_app) as loop:
         yield loop
-    for window in dressed.topLevelWidgets():
+    for window in themed_app.topLevelWidgets():
         # A closed app window still has timers, and the traceback of a failed test keeps it alive.
         if window.parent() is None and (window.isVisible() or isinstance(window, AppWindow)):
             window.deleteLater()
-    dressed.sendPostedEvents(None, QEvent.Type.DeferredDelete)
+    themed_app.sendPostedEvents(None, QEvent.Type.DeferredDelete)
 
 
 class ThemedBot(QtBot):
@@ -67,7 +67,7 @@ class ThemedBot(QtBot):
 
     def addWidget(self, widget: QWidget, **options: Callable[[QWidget], None]) -> None:
         if not widget.styleSheet():
-            theme.dress(widget)
+            theme.apply_to(widget)
         super().addWidget(widget, **options)
 
 
@@ -84,30 +84,30 @@ def run(loop: asyncio.AbstractEventLoop) -> Runner:
 @pytest.fixture
 def school(templates: Templates, run: Runner) -> Iterator[DemoSchool]:
     """This test's own copy of the demo school, on the single node A."""
-    with templates.copy(SEEDED, run=lambda work: run(work, timeout_s=SEED_S)) as (school, _):
+    with templates.copy(SEEDED, run=lambda work: run(work, timeout_s=SEED_TIMEOUT_S)) as (school, _):
         yield school
 
 
 @pytest.fixture
 def cluster(school: DemoSchool, run: Runner) -> None:
     """Add the voters B and C to the school. Request it with `usefixtures`, so that it precedes any window."""
-    run(add_nodes(school, ("B", "C")), timeout_s=SEED_S)
+    run(add_nodes(school, ("B", "C")), timeout_s=SEED_TIMEOUT_S)
 
 
 @pytest.fixture
 def tutor_host(school: DemoSchool, run: Runner) -> None:
     """Make node A run the tutor for the school."""
-    run(host_tutor(run(session_of(school, "ines")), school.seats[0]))
+    run(host_tutor(run(open_session(school, "ines")), school.nodes[0]))
 
 
 @pytest.fixture
-def seat(school: DemoSchool, run: Runner) -> Iterator[Callable[..., Actor]]:
-    """`seat("B")` opens a window with B's user data, on node B if there is one and otherwise on node A."""
+def open_app(school: DemoSchool, run: Runner) -> Iterator[Callable[..., Actor]]:
+    """`open_app("B")` opens a window with B's user data, on node B if it exists and otherwise on A."""
     with ExitStack() as windows:
 
-        def sit(name: str, intervals: Intervals = INTERVALS) -> Actor:
+        def open_actor(name: str, intervals: Intervals = INTERVALS) -> Actor:
             actor = Actor(school, run, name, intervals)
-            windows.callback(lambda: actor.left or actor.leave())
+            windows.callback(lambda: actor.is_closed or actor.close())
             return actor
 
-        yield sit
+        yield open_actor

@@ -1,4 +1,4 @@
-"""Runs a test's awaits on the app's loop, with deadlines; finds widgets by name."""
+"""Run coroutines on the Qt event loop from synchronous tests, with timeouts."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from typing import TypeVar
 from PySide6.QtCore import QCoreApplication, QEvent, QEventLoop
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.views.frame.loop import LONGEST_S, Loop
-from tests.patience import WAIT_S
+from lms_desktop.views.shell.event_loop import MAX_TIMER_S, QtEventLoop
+from tests.support.timeouts import WAIT_S
 
 T = TypeVar("T")
 POLL_S = 0.02
 
 
 @contextmanager
-def running_loop(app: QCoreApplication, *, longest_s: float = LONGEST_S) -> Iterator[Loop]:
+def running_loop(app: QCoreApplication, *, longest_s: float = MAX_TIMER_S) -> Iterator[QtEventLoop]:
     """An event loop that counts as running for the whole block, so that anything may process Qt's events."""
-    loop = Loop(app, longest_s=longest_s, already_running=True)
+    loop = QtEventLoop(app, max_timer_s=longest_s, already_running=True)
     asyncio.set_event_loop(loop)
     try:
         yield loop
@@ -46,12 +46,12 @@ async def poll(condition: Callable[[], object], *, timeout_s: float = WAIT_S) ->
     """Wait until `condition()` is true."""
     deadline = time.monotonic() + timeout_s
     while not condition():
-        assert time.monotonic() < deadline, "the condition did not come true in time"
+        assert time.monotonic() < deadline, "timed out waiting for the condition"
         await asyncio.sleep(POLL_S)
 
 
 class Runner:
-    """Runs a test's awaits on a `running_loop`, with deadlines."""
+    """Runs awaitables to completion on a `running_loop`, with timeouts."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
@@ -72,6 +72,6 @@ class Runner:
 
 def find(root: QWidget, object_name: str) -> QWidget:
     """Return the one visible widget of that name under `root`, its dialogs included."""
-    found = [widget for widget in root.findChildren(QWidget, object_name) if widget.isVisible()]
-    assert len(found) == 1, f"{object_name}: {len(found)} visible"
-    return found[0]
+    matches = [widget for widget in root.findChildren(QWidget, object_name) if widget.isVisible()]
+    assert len(matches) == 1, f"{object_name}: {len(matches)} visible"
+    return matches[0]

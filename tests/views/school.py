@@ -1,4 +1,4 @@
-"""The school of the UI tests: the demo's courses and people on real nodes, and windows on it."""
+"""Set up the demo school on real nodes for UI tests, and open windows on it."""
 
 from __future__ import annotations
 
@@ -7,93 +7,95 @@ from collections.abc import Callable
 from typing import Any
 
 from lms_desktop.client import signin
-from lms_desktop.client.courses.course import courses
+from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.questions import tutor
 from lms_desktop.client.session import Session
+from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
-from lms_desktop.demo.seats import make_seats
-from lms_desktop.views.frame.idle import system_clocks
-from lms_desktop.views.frame.window import AppWindow
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Page
+from lms_desktop.views.shell.idle_timer import system_clocks
+from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.preferences import Preferences
-from tests.templates import Template
-from tests.views.barrier import rendered
+from tests.support.templates import Template
+from tests.views.barrier import wait_for_render
 
-SEED_S = 300.0
-SIZE = (1280, 800)
-INTERVALS = Intervals(frame_debounce_ms=60)
+SEED_TIMEOUT_S = 300.0
+WINDOW_SIZE = (1280, 800)
+INTERVALS = Intervals(sidebar_debounce_ms=60)
 
 
 async def _seed(school: DemoSchool) -> None:
     """Seed the school and let the tutor index it, so that a copy starts no worker to catch up."""
-    school.indexing_s = SEED_S
+    school.index_timeout_s = SEED_TIMEOUT_S
     await school.seed(lambda _step: None)
-    session = await session_of(school, "omar")
-    for row in await courses(session):
-        while (await tutor.state(session, course=row.course)).state != "ready":  # noqa: ASYNC110
+    session = await open_session(school, "omar")
+    for row in await list_courses(session):
+        while (await tutor.get_tutor_state(session, course=row.course)).state != "ready":  # noqa: ASYNC110
             await asyncio.sleep(0.1)
 
 
 SEEDED = Template("seeded", _seed)
 
 
-async def session_of(school: DemoSchool, login: str) -> Session:
-    """Sign somebody in on the first node, without a window."""
-    seat, passphrase = school.seats[0], person(school, login).passphrase
-    return await signin.sign_in(seat.link, login=login, passphrase=passphrase, user_data=seat.user_data)
+async def open_session(school: DemoSchool, username: str) -> Session:
+    """Sign a user in on the first node, without a window."""
+    machine, passphrase = school.nodes[0], get_demo_person(school, username).passphrase
+    return await signin.sign_in(
+        machine.link, username=username, passphrase=passphrase, user_data=machine.user_data
+    )
 
 
 async def add_nodes(school: DemoSchool, names: tuple[str, ...]) -> None:
     """Let new nodes join the school, and wait until all are voters."""
-    seats = make_seats(school.folder, names)
-    school.seats += seats
-    await asyncio.gather(*(seat.restart() for seat in seats))
-    session = await session_of(school, "ines")
-    file = await machines.make_provisioning(session, destination=school.folder / "join.json")
-    for seat in seats:
-        await setup.join_school(seat.link, provisioning=file, timeout_s=SEED_S)
-    await wait_for_voters(school.seats)
+    new_machines = create_demo_nodes(school.folder, names)
+    school.nodes += new_machines
+    await asyncio.gather(*(machine.restart() for machine in new_machines))
+    session = await open_session(school, "ines")
+    file = await machines.create_provisioning_file(session, destination=school.folder / "join.json")
+    for machine in new_machines:
+        await setup.join_school(machine.link, provisioning=file, timeout_s=SEED_TIMEOUT_S)
+    await wait_for_voters(school.nodes)
 
 
 def open_window(
     school: DemoSchool,
-    seat_name: str,
-    size: tuple[int, int] = SIZE,
+    machine_name: str,
+    size: tuple[int, int] = WINDOW_SIZE,
     intervals: Intervals = INTERVALS,
     clocks: Callable[[], tuple[float, float]] = system_clocks,
 ) -> AppWindow:
-    """Open the app's window as `app.py` does. A seat without a node of its own shares the first one."""
-    if any(seat.name == seat_name for seat in school.seats):
-        seat = school.seat(seat_name)
-        user_data = seat.user_data
+    """Open a window as `app.py` does. If no machine has this name, it uses the first one's node."""
+    if any(machine.name == machine_name for machine in school.nodes):
+        machine = school.node(machine_name)
+        user_data = machine.user_data
     else:
-        seat, user_data = school.seats[0], school.folder / seat_name / "user"
-    window = AppWindow(user_data, Preferences(user_data), known=True, intervals=intervals, clocks=clocks)
+        machine, user_data = school.nodes[0], school.folder / machine_name / "user"
+    window = AppWindow(user_data, Preferences(user_data), has_school=True, intervals=intervals, clocks=clocks)
     window.resize(*size)
     window.show()
-    window.begin(seat.link)
+    window.start(machine.link)
     return window
 
 
-def person(school: DemoSchool, login: str) -> Any:
-    """Somebody of the school, with their passphrase."""
-    return next(person for person in school.people if person.login == login)
+def get_demo_person(school: DemoSchool, username: str) -> Any:
+    """Return a demo user, including their passphrase."""
+    return next(person for person in school.people if person.username == username)
 
 
-def page_of(window: AppWindow) -> Page:
-    """The screen that a signed-in window shows."""
+def current_page(window: AppWindow) -> Page:
+    """Return the page that a signed-in window shows."""
     assert window.shell is not None
     assert window.shell.page is not None
     return window.shell.page
 
 
-async def sign_in(school: DemoSchool, window: AppWindow, login: str) -> None:
+async def sign_in(school: DemoSchool, window: AppWindow, username: str) -> None:
     """Sign in by the form, and wait until the window shows what any of the nodes had committed."""
-    index = max([(await seat.status()).commit for seat in school.seats])
+    index = max([(await machine.status()).commit for machine in school.nodes])
     view = window.sign_in_view
-    view.login.setText(login)
-    view.passphrase.setText(person(school, login).passphrase)
-    view.enter.click()
-    await rendered(window, index=index)
+    view.username.setText(username)
+    view.passphrase.setText(get_demo_person(school, username).passphrase)
+    view.sign_in_button.click()
+    await wait_for_render(window, index=index)

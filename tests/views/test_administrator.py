@@ -1,4 +1,4 @@
-"""The administrator at a seat: people by hand and from a CSV, slips, a first sign-in, machines."""
+"""Administrator workflows: adding and importing people, invitations and managing computers."""
 
 import asyncio
 import json
@@ -7,128 +7,128 @@ from pathlib import Path
 
 import pytest
 
-from lms_desktop.client.errors import NodeRefused
-from lms_desktop.client.files.documents import Slip
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.session import Role
 from lms_desktop.config import Provisioning
-from lms_desktop.demo.seats import make_seats
+from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.protocol.local import OutboxItem
 from lms_desktop.trust.keyring import INVITATION_WORDS
-from lms_desktop.views.entry.signin import PassphraseView
-from lms_desktop.views.people.slips import show_slips
+from lms_desktop.views.people.invitations import show_invitations
+from lms_desktop.views.signin.signin import PassphraseView
 from tests.views.actor import Actor
-from tests.views.school import person
+from tests.views.school import get_demo_person
 
-ROSTER = "\ufefflogin;name\nnils;Nils Holm\n;Nobody\nmia;Mia Again\nada;Ada Berg\n"
+ROSTER = "\ufeffusername;name\nnils;Nils Holm\n;Nobody\nmia;Mia Again\nada;Ada Berg\n"
 
 
 @pytest.fixture
-def ines(seat) -> Actor:
-    return seat("A").sign_in("ines")
+def ines(open_app) -> Actor:
+    return open_app("A").sign_in("ines")
 
 
-def slip_words(actor: Actor) -> dict[str, str]:
-    """The words of the slips that are on the screen, by login."""
-    return {slip.login: slip.words for slip in actor.find("slips.table").rows.rows}
+def invitation_codes(actor: Actor) -> dict[str, str]:
+    """Return the displayed invitation codes by username."""
+    return {invitation.username: invitation.code for invitation in actor.find("invitations.table").rows.rows}
 
 
-def test_a_person_by_hand_gets_a_slip_and_comes_in_by_typing_it_into_either_form(
-    ines: Actor, seat, tmp_path: Path
+def test_added_person_can_redeem_invitation_in_either_sign_in_form(
+    ines: Actor, open_app, tmp_path: Path
 ) -> None:
     ines.press("nav.people")
     ines.press("people.add", settle=False)
     ines.type("add_person.name", "Lena Vik")
-    ines.type("add_person.login", "mia")
+    ines.type("add_person.username", "mia")
     ines.press("add_person.ok", settle=False)
     dialog = ines.dialog("add_person")
-    ines.waits(dialog.problem.text)
-    assert "login" in dialog.problem.text()
-    ines.type("add_person.login", "lena")
+    ines.wait_until(dialog.error_banner.text)
+    assert "username" in dialog.error_banner.text()
+    ines.type("add_person.username", "lena")
     ines.press("add_person.ok", settle=False)
-    ines.closed("add_person")
-    words = slip_words(ines)["lena"]
-    assert len(words.split()) == INVITATION_WORDS
-    ines.press("slips.ok", settle=False)
-    ines.choose_file(tmp_path / "slips.pdf")
-    ines.reads("Saved: ")
-    assert (tmp_path / "slips.pdf").exists()
-    ines.press("slips.cancel", settle=False)
-    ines.closed("slips")
-    ines.waits(lambda: "lena" in [row.login for row in ines.page.table.rows.rows])
+    ines.wait_until_closed("add_person")
+    code = invitation_codes(ines)["lena"]
+    assert len(code.split()) == INVITATION_WORDS
+    ines.press("invitations.ok", settle=False)
+    ines.choose_file(tmp_path / "invitations.pdf")
+    ines.wait_for_text("Saved: ")
+    assert (tmp_path / "invitations.pdf").exists()
+    ines.press("invitations.cancel", settle=False)
+    ines.wait_until_closed("invitations")
+    ines.wait_until(lambda: "lena" in [row.username for row in ines.page.table.rows.rows])
 
-    lena: Actor = seat("B")
+    lena: Actor = open_app("B")
     view = lena.window.sign_in_view
-    lena.waits(lambda: not lena.window.tasks.running)
-    view.login.setText("Lena")
-    view.passphrase.setText(words.upper())
-    view.enter.click()
-    lena.waits(lambda: lena.window.findChild(PassphraseView))
-    shown = lena.window.findChild(PassphraseView)
-    passphrase = shown._passphrase
+    lena.wait_until(lambda: not lena.window.tasks.running)
+    view.username.setText("Lena")
+    view.passphrase.setText(code.upper())
+    view.sign_in_button.click()
+    lena.wait_until(lambda: lena.window.findChild(PassphraseView))
+    passphrase_view = lena.window.findChild(PassphraseView)
+    passphrase = passphrase_view._passphrase
     assert len(passphrase.split()) == 5
-    shown.written.click()
-    shown.go_on.click()
+    passphrase_view.written_down.click()
+    passphrase_view.continue_button.click()
     lena.settle()
-    lena.reads("Lena")
+    lena.wait_for_text("Lena")
 
-    again: Actor = seat("C")
-    view = again.window.sign_in_view
-    again.waits(lambda: not again.window.tasks.running)
-    for login, problem in (("lena", "they work once"), ("mia", "not for the login “mia”")):
-        view.login.setText(login)
-        view.passphrase.setText(words)
-        view.enter.click()
-        again.waits(lambda problem=problem: problem in view.problem.text())
-    for typed in (person(again.school, "omar").passphrase, passphrase):
+    other_app: Actor = open_app("C")
+    view = other_app.window.sign_in_view
+    other_app.wait_until(lambda: not other_app.window.tasks.running)
+    for username, problem in (("lena", "has already been used"), ("mia", "not for “mia”")):
+        view.username.setText(username)
+        view.passphrase.setText(code)
+        view.sign_in_button.click()
+        other_app.wait_until(lambda problem=problem: problem in view.problem.text())
+    for typed in (get_demo_person(other_app.school, "omar").passphrase, passphrase):
         view.reset()
-        view.show_slip(True)
-        view.words.setText(typed)
-        view.first.click()
-        again.waits(lambda: "type your login too" in view.problem.text())
+        view.set_invitation_mode(True)
+        view.invitation_code.setText(typed)
+        view.continue_button.click()
+        other_app.wait_until(lambda: "enter your username too" in view.problem.text())
         assert view.passphrase.text() == typed
-        assert view.login.hasFocus()
-    view.login.setText("lena")
-    view.enter.click()
-    again.settle()
-    again.reads("Lena")
+        assert view.username.hasFocus()
+    view.username.setText("lena")
+    view.sign_in_button.click()
+    other_app.settle()
+    other_app.wait_for_text("Lena")
 
 
-def test_a_csv_is_previewed_with_each_bad_row_and_imported(ines: Actor, tmp_path: Path) -> None:
+def test_csv_import_previews_invalid_rows_and_creates_invitations(ines: Actor, tmp_path: Path) -> None:
     ines.press("nav.people")
     roster = tmp_path / "class.csv"
     roster.write_text(ROSTER, "utf-8")
     ines.press("people.import", settle=False)
     ines.choose_file(roster)
     dialog = ines.dialog("import")
-    assert "2 to add, 2 cannot be used." in ines.texts(dialog)
+    assert "2 to add, 2 to skip." in ines.visible_text(dialog)
     errors = ines.find("import.errors").rows.rows
     assert [row.line for row in errors] == [3, 4]
     ines.press("import.ok", settle=False)
-    assert set(slip_words(ines)) == {"nils", "ada"}
-    ines.press("slips.cancel", settle=False)
-    ines.reads("Not saved: once this closes, the words are gone.")
-    ines.press("slips.cancel", settle=False)
-    ines.closed("slips")
+    assert set(invitation_codes(ines)) == {"nils", "ada"}
+    ines.press("invitations.cancel", settle=False)
+    ines.wait_for_text("These codes have not been saved and will be lost.")
+    ines.press("invitations.cancel", settle=False)
+    ines.wait_until_closed("invitations")
     ines.type("people.search", "nils")
-    ines.waits(lambda: [row.login for row in ines.page.table.rows.rows] == ["nils"])
+    ines.wait_until(lambda: [row.username for row in ines.page.table.rows.rows] == ["nils"])
 
-    # Those slips are lost. The same list leads to new ones, and so does the page at any time.
+    # Lost invitations can be reissued by importing the file again, or from the People page.
     ines.press("people.import", settle=False)
     ines.choose_file(roster)
-    ines.press("import.slips", settle=False)
-    ines.press("new_slips.ok", settle=False)
-    assert set(slip_words(ines)) == {"nils", "ada"}
-    ines.press("slips.cancel", settle=False)
-    ines.press("slips.cancel", settle=False)
-    ines.closed("slips")
-    ines.press("people.slips", settle=False)
-    assert {"nils", "ada"} == {one.login for one in ines.dialog("new_slips")._people}
-    ines.press("new_slips.cancel", settle=False)
-    ines.closed("new_slips")
+    ines.press("import.invitations", settle=False)
+    ines.press("new_invitations.ok", settle=False)
+    assert set(invitation_codes(ines)) == {"nils", "ada"}
+    ines.press("invitations.cancel", settle=False)
+    ines.press("invitations.cancel", settle=False)
+    ines.wait_until_closed("invitations")
+    ines.press("people.invitations", settle=False)
+    assert {"nils", "ada"} == {account.username for account in ines.dialog("new_invitations")._people}
+    ines.press("new_invitations.cancel", settle=False)
+    ines.wait_until_closed("new_invitations")
 
 
-def test_the_windows_title_says_where_the_person_is_and_nothing_once_it_is_locked(ines: Actor) -> None:
+def test_window_title_names_page_except_when_locked(ines: Actor) -> None:
     school = ines.window.session.school
     ines.press("nav.people")
     assert ines.window.windowTitle() == f"People - {school} - LMS Desktop"
@@ -136,105 +136,107 @@ def test_the_windows_title_says_where_the_person_is_and_nothing_once_it_is_locke
     assert ines.window.windowTitle() == f"{school} - LMS Desktop"
 
 
-def test_slips_go_with_a_lock_and_come_back_until_they_are_saved(ines: Actor, tmp_path: Path) -> None:
-    slips = tuple(Slip(name, name, Role.STUDENT, f"words of {name}", "S") for name in ("olga", "paul"))
-    show_slips(ines.page.context, slips)
-    ines.press("slips.cancel")  # asked once: not given up yet
+def test_unsaved_invitations_reappear_after_unlock(ines: Actor, tmp_path: Path) -> None:
+    invitations = tuple(
+        PrintableInvitation(name, name, Role.STUDENT, f"code of {name}", "S") for name in ("olga", "paul")
+    )
+    show_invitations(ines.page.context, invitations)
+    ines.press("invitations.cancel")  # The first press only warns.
     ines.lock()
     ines.unlock("ines")
-    assert slip_words(ines) == {"olga": "words of olga", "paul": "words of paul"}
-    ines.dialog("slips").save_to(tmp_path / "slips.pdf")
-    ines.reads("Saved: ")
+    assert invitation_codes(ines) == {"olga": "code of olga", "paul": "code of paul"}
+    ines.dialog("invitations").save_to(tmp_path / "invitations.pdf")
+    ines.wait_for_text("Saved: ")
     ines.lock()
     ines.unlock("ines")
-    ines.closed("slips")
+    ines.wait_until_closed("invitations")
 
 
-def test_an_import_goes_on_when_it_is_closed_and_the_seat_locked(
+def test_import_continues_after_dialog_closes_and_session_locks(
     ines: Actor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    session, decided = ines.window.session, asyncio.Event()
+    session, committed = ines.window.session, asyncio.Event()
     outbox = session.outbox
 
-    async def look() -> tuple[OutboxItem, ...]:
-        await decided.wait()
+    async def blocked_outbox() -> tuple[OutboxItem, ...]:
+        await committed.wait()
         return await outbox()
 
     ines.press("nav.people")
     roster = tmp_path / "late.csv"
-    roster.write_text("login,name\nulla,Ulla Lind\nveit,Veit Kern\nines,Ines Again\n", "utf-8")
+    roster.write_text("username,name\nulla,Ulla Lind\nveit,Veit Kern\nines,Ines Again\n", "utf-8")
     ines.page.import_file(roster)
     dialog = ines.dialog("import")
-    monkeypatch.setattr(session, "outbox", look)
+    monkeypatch.setattr(session, "outbox", blocked_outbox)
     ines.press("import.ok", settle=False)
-    ines.waits(lambda: dialog.cancel.text() == "&Close")
+    ines.wait_until(lambda: dialog.cancel_button.text() == "&Close")
     ines.press("import.cancel", settle=False)
     ines.lock()
-    decided.set()
-    ines.waits(lambda: not ines.window.shell.tasks.running)
-    assert "Ulla" not in ines.texts()
+    committed.set()
+    ines.wait_until(lambda: not ines.window.shell.tasks.running)
+    assert "Ulla" not in ines.visible_text()
     ines.unlock("ines")
-    assert set(slip_words(ines)) == {"ulla", "veit"}
+    assert set(invitation_codes(ines)) == {"ulla", "veit"}
 
 
-def test_a_file_that_is_no_roster_is_told(ines: Actor, tmp_path: Path) -> None:
+def test_invalid_roster_file_shows_error(ines: Actor, tmp_path: Path) -> None:
     ines.press("nav.people")
     wrong = tmp_path / "wrong.csv"
     wrong.write_text("a,b\n1,2\n")
     ines.page.import_file(wrong)
-    ines.waits(lambda: ines.window.toasts.shown())
-    (toast,) = ines.window.toasts.shown()
-    assert toast.message.stays
+    ines.wait_until(lambda: ines.window.toasts.visible_toasts())
+    (toast,) = ines.window.toasts.visible_toasts()
+    assert toast.message.is_persistent
     assert "wrong.csv" in toast.message.text
     assert not toast.message.details
 
 
 @pytest.mark.usefixtures("cluster")
-def test_machines_are_live_and_may_join_by_a_file(ines: Actor, tmp_path: Path) -> None:
+def test_computers_page_shows_status_and_creates_provisioning_file(ines: Actor, tmp_path: Path) -> None:
     ines.press("nav.machines")
     rows = ines.page.table.rows.rows
     assert [row.name for row in rows] == ["A", "B", "C"]
-    ines.waits(lambda: all(row.online and row.keeper for row in ines.page.table.rows.rows))
+    ines.wait_until(lambda: all(row.online and row.storage_node for row in ines.page.table.rows.rows))
     ines.press("machines.provision", settle=False)
     ines.press("provisioning.ok", settle=False)
     ines.choose_file(tmp_path / "provision.json")
-    ines.closed("provisioning")
+    ines.wait_until_closed("provisioning")
     assert json.loads((tmp_path / "provision.json").read_text())["seeds"]
 
 
 @pytest.mark.usefixtures("cluster")
-def test_a_machine_that_is_killed_is_shown_as_off_and_returns(ines: Actor, school) -> None:
+def test_killed_machine_shows_offline_until_restarted(ines: Actor, school) -> None:
     ines.press("nav.machines")
-    off = school.seat("C")
+    machine = school.node("C")
 
-    def seen(name: str) -> bool:
+    def is_online(name: str) -> bool:
         return next(row.online for row in ines.page.table.rows.rows if row.name == name)
 
-    ines.run(school.kill(off))
-    ines.waits(lambda: not seen("C"))
-    ines.reads("2 of 3 on")
-    ines.run(school.restart(off))
-    ines.waits(lambda: seen("C"))
+    ines.run(school.kill(machine))
+    ines.wait_until(lambda: not is_online("C"))
+    ines.wait_for_text("2 of 3 online")
+    ines.run(school.restart(machine))
+    ines.wait_until(lambda: is_online("C"))
 
 
-def test_a_stranger_with_a_forged_token_is_listed_among_the_refused(
-    ines: Actor, school, tmp_path: Path
-) -> None:
-    file = ines.run(machines.make_provisioning(ines.window.session, destination=tmp_path / "true.json"))
-    true = Provisioning.from_json(file.read_bytes())
+def test_join_with_forged_token_is_listed_as_rejected(ines: Actor, school, tmp_path: Path) -> None:
+    file = ines.run(
+        machines.create_provisioning_file(ines.window.session, destination=tmp_path / "true.json")
+    )
+    genuine = Provisioning.from_json(file.read_bytes())
     forged = tmp_path / "forged.json"
-    forged.write_bytes(Provisioning(true.cluster_id, true.seeds, secrets.token_bytes(32)).to_json())
-    (stranger,) = make_seats(tmp_path / "stranger", ("X",))
-    stranger.start()
+    forged.write_bytes(Provisioning(genuine.cluster_id, genuine.seeds, secrets.token_bytes(32)).to_json())
+    (intruder,) = create_demo_nodes(tmp_path / "stranger", ("X",))
+    intruder.start()
     try:
-        ines.run(stranger.ready())
+        ines.run(intruder.wait_until_ready())
         ines.press("nav.machines")
-        with pytest.raises(NodeRefused):
-            ines.run(setup.join_school(stranger.link, provisioning=forged, timeout_s=3.0))
-        ines.waits(lambda: ines.page.attempts.isVisible())
+        with pytest.raises(NodeRequestError):
+            ines.run(setup.join_school(intruder.link, provisioning=forged, timeout_s=3.0))
+        ines.wait_until(lambda: ines.page.attempts.isVisible())
         (attempt,) = ines.page.attempts.rows.rows
         assert attempt.address.startswith("127.0.0.1")
         assert attempt.reason
         assert [row.name for row in ines.page.table.rows.rows] == ["A"]
     finally:
-        ines.run(asyncio.to_thread(stranger.close))
+        ines.run(asyncio.to_thread(intruder.close))

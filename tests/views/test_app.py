@@ -1,4 +1,4 @@
-"""The process around the window: one app a data folder, a node that cannot start, faults shown once."""
+"""The app process: single-instance locking, the embedded node and crash reports."""
 
 import os
 import subprocess
@@ -10,75 +10,79 @@ import pytest
 from PySide6.QtWidgets import QFileDialog
 
 from lms_desktop.app import EmbeddedNode, SingleInstance
-from lms_desktop.client.link import Link
-from lms_desktop.processes import child_command
-from lms_desktop.views.entry.signin import PassphraseView
-from lms_desktop.views.entry.welcome import KitView, WelcomeView
-from lms_desktop.views.frame.crash import CrashReports, fault_dialog, group_of
-from lms_desktop.views.frame.window import AppWindow
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.system.subprocesses import subprocess_command
+from lms_desktop.views.shell.crash import CrashReporter, create_error_dialog, error_fingerprint
+from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.signin.signin import PassphraseView
+from lms_desktop.views.signin.welcome import RecoveryKitView, WelcomeView
 from lms_desktop.views.widgets.preferences import Preferences
-from tests.views.gate import faults
+from tests.views.accessibility import find_label_problems
 from tests.views.runner import Runner, find
 
 
-def failing() -> BaseException:
+def make_error() -> BaseException:
     try:
         raise LookupError("no such thing")
     except LookupError as error:
         return error
 
 
-def test_all_is_shown_as_large_as_the_person_chose() -> None:
-    script = "from lms_desktop import app; print(app._application(150).primaryScreen().devicePixelRatio())"
-    shown = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
-    assert float(shown.stdout) == 1.5
+def test_display_scale_preference_is_applied() -> None:
+    script = (
+        "from lms_desktop import app; print(app._create_application(150).primaryScreen().devicePixelRatio())"
+    )
+    result = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
+    assert float(result.stdout) == 1.5
 
 
-def test_a_second_app_on_the_same_data_knocks_and_goes(run: Runner, tmp_path: Path, monkeypatch) -> None:
+def test_second_instance_activates_first_and_exits(run: Runner, tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setenv("LMS_DESKTOP_USER_DATA", str(tmp_path))
     first = SingleInstance(tmp_path / "a")
-    knocks: list[bool] = []
-    first.asked_for.connect(lambda: knocks.append(True))
-    assert first.begin()
+    activations: list[bool] = []
+    first.activation_requested.connect(lambda: activations.append(True))
+    assert first.acquire()
     first.listen()
     other = SingleInstance(tmp_path / "b")
-    assert other.begin(), "other data is another app"
-    assert not SingleInstance(tmp_path / "a").begin()
-    run.until(lambda: knocks)
+    assert other.acquire(), "a different data folder gets its own instance"
+    assert not SingleInstance(tmp_path / "a").acquire()
+    run.until(lambda: activations)
 
 
-@pytest.mark.skipif(os.name != "nt", reason="only Windows numbers the sessions of its people")
-def test_the_same_person_signed_in_twice_has_two_apps(run: Runner, tmp_path: Path, monkeypatch) -> None:
+@pytest.mark.skipif(os.name != "nt", reason="requires Windows logon sessions")
+def test_each_windows_session_gets_its_own_instance(run: Runner, tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setenv("LMS_DESKTOP_USER_DATA", str(tmp_path))
     first = SingleInstance(tmp_path / "a")
-    assert first.begin()
-    monkeypatch.setattr("lms_desktop.windows.session.number", lambda: 77)
-    assert SingleInstance(tmp_path / "a").begin()
+    assert first.acquire()
+    monkeypatch.setattr("lms_desktop.system.windows.session.session_id", lambda: 77)
+    assert SingleInstance(tmp_path / "a").acquire()
 
 
-def test_a_place_that_a_crash_left_behind_is_taken_over(dressed, tmp_path: Path, monkeypatch) -> None:
+def test_stale_instance_lock_is_taken_over(themed_app, tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setenv("LMS_DESKTOP_USER_DATA", str(tmp_path))
     script = (
         "import os, sys; from pathlib import Path; from PySide6.QtCore import QCoreApplication;"
         "from lms_desktop.app import SingleInstance; app = QCoreApplication([]);"
-        "print(SingleInstance(Path(sys.argv[1])).begin(), flush=True); os.kill(os.getpid(), 9)"
+        "print(SingleInstance(Path(sys.argv[1])).acquire(), flush=True); os.kill(os.getpid(), 9)"
     )
-    done = subprocess.run([sys.executable, "-c", script, str(tmp_path / "a")], capture_output=True, text=True)
-    assert done.stdout == "True\n", done.stderr
-    assert SingleInstance(tmp_path / "a").begin()
+    result = subprocess.run(
+        [sys.executable, "-c", script, str(tmp_path / "a")], capture_output=True, text=True
+    )
+    assert result.stdout == "True\n", result.stderr
+    assert SingleInstance(tmp_path / "a").acquire()
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="a process is ended otherwise there")
-def test_the_demos_chooser_ends_in_good_order_on_a_signal(dressed, tmp_path: Path) -> None:
+@pytest.mark.skipif(sys.platform == "win32", reason="requires SIGTERM")
+def test_demo_chooser_exits_cleanly_on_sigterm(themed_app, tmp_path: Path) -> None:
     script = (
         "import signal, sys, threading, time; from pathlib import Path;"
         "from lms_desktop.app import run_demo; from lms_desktop.demo.school import DemoSchool\n"
-        "def tell():\n"
+        "def report():\n"
         "    end = time.monotonic() + 20\n"
         "    while signal.getsignal(signal.SIGTERM) is signal.SIG_DFL and time.monotonic() < end:\n"
         "        time.sleep(0.05)\n"
         "    print('ready', flush=True)\n"
-        "threading.Thread(target=tell, daemon=True).start()\n"
+        "threading.Thread(target=report, daemon=True).start()\n"
         "status = run_demo(DemoSchool(Path(sys.argv[1]), ('A',)))\n"
         "print('ended', status, flush=True)"
     )
@@ -90,45 +94,47 @@ def test_the_demos_chooser_ends_in_good_order_on_a_signal(dressed, tmp_path: Pat
         assert demo.communicate(timeout=30)[0] == "ended 0\n"
 
 
-def test_one_fault_is_shown_once_however_often_it_comes(run: Runner) -> None:
-    shown: list[BaseException] = []
-    reports = CrashReports(shown.append)
+def test_repeated_crash_is_reported_once(run: Runner) -> None:
+    reported: list[BaseException] = []
+    reports = CrashReporter(reported.append)
     for _ in range(3):
-        error = failing()
-        reports.take(type(error), error, error.__traceback__)
+        error = make_error()
+        reports.handle_exception(type(error), error, error.__traceback__)
     other = ZeroDivisionError()
-    reports.take(type(other), other, None)
-    run.until(lambda: len(shown) >= 2)
-    assert [type(error) for error in shown] == [LookupError, ZeroDivisionError]
+    reports.handle_exception(type(other), other, None)
+    run.until(lambda: len(reported) >= 2)
+    assert [type(error) for error in reported] == [LookupError, ZeroDivisionError]
 
 
-def test_faults_group_by_place_not_by_text() -> None:
-    assert group_of(failing()) == group_of(failing())
-    assert group_of(failing()) != group_of(LookupError("no such thing"))
+def test_crashes_are_grouped_by_traceback_not_message() -> None:
+    assert error_fingerprint(make_error()) == error_fingerprint(make_error())
+    assert error_fingerprint(make_error()) != error_fingerprint(LookupError("no such thing"))
 
 
-def test_the_fault_dialog_has_details_to_copy(dressed, qtbot) -> None:
-    dialog = fault_dialog(None, failing())
+def test_crash_dialog_shows_copyable_details(themed_app, qtbot) -> None:
+    dialog = create_error_dialog(None, make_error())
     qtbot.addWidget(dialog)
     dialog.open()
     assert "LookupError: no such thing" in find(dialog, "crash.details").toPlainText()
-    assert faults(dialog) == []
+    assert find_label_problems(dialog) == []
 
 
 @pytest.fixture
-def link(tmp_path: Path) -> Iterator[Link]:
-    link = Link(tmp_path)
+def link(tmp_path: Path) -> Iterator[NodeClient]:
+    link = NodeClient(tmp_path)
     link.start()
     yield link
     link.close()
 
 
-def test_a_node_that_cannot_start_tells_its_last_sentence(
-    run: Runner, link: Link, tmp_path: Path, monkeypatch
+def test_node_startup_failure_reports_last_stderr_line(
+    run: Runner, link: NodeClient, tmp_path: Path, monkeypatch
 ) -> None:
     script = tmp_path / "node.py"
     script.write_text("import sys; print('The port 47400 is in use.', file=sys.stderr); sys.exit(3)")
-    monkeypatch.setattr("lms_desktop.app.child_command", lambda *words: [sys.executable, str(script), *words])
+    monkeypatch.setattr(
+        "lms_desktop.app.subprocess_command", lambda *args: [sys.executable, str(script), *args]
+    )
     node = EmbeddedNode(tmp_path, link)
     reasons: list[str] = []
     node.failed.connect(reasons.append)
@@ -137,13 +143,13 @@ def test_a_node_that_cannot_start_tells_its_last_sentence(
     assert reasons == ["The port 47400 is in use."]
 
 
-def test_an_embedded_node_is_stopped_by_the_end_of_its_input(
-    run: Runner, tmp_path: Path, monkeypatch
-) -> None:
+def test_embedded_node_stops_when_stdin_closes(run: Runner, tmp_path: Path, monkeypatch) -> None:
     script = tmp_path / "node.py"
     mark = tmp_path / "stopped in order"
     script.write_text(f"import sys, pathlib; sys.stdin.read(); pathlib.Path({str(mark)!r}).touch()")
-    monkeypatch.setattr("lms_desktop.app.child_command", lambda *words: [sys.executable, str(script), *words])
+    monkeypatch.setattr(
+        "lms_desktop.app.subprocess_command", lambda *args: [sys.executable, str(script), *args]
+    )
     node = EmbeddedNode(tmp_path, link)
     failures: list[str] = []
     node.failed.connect(failures.append)
@@ -154,26 +160,28 @@ def test_an_embedded_node_is_stopped_by_the_end_of_its_input(
     assert not failures
 
 
-def test_no_node_is_started_on_the_folder_of_a_service(
-    run: Runner, link: Link, tmp_path: Path, monkeypatch
+def test_embedded_node_does_not_start_in_service_data_folder(
+    run: Runner, link: NodeClient, tmp_path: Path, monkeypatch
 ) -> None:
-    monkeypatch.setattr("lms_desktop.app.service_data", lambda: tmp_path)
+    monkeypatch.setattr("lms_desktop.app.service_data_dir", lambda: tmp_path)
     node = EmbeddedNode(tmp_path, link)
     reasons: list[str] = []
     node.failed.connect(reasons.append)
     node.find_or_start()
     run.until(lambda: reasons)
-    assert "ask IT to start it" in reasons[0]
+    assert "ask IT to start the" in reasons[0]
     assert not node._process.processId()
 
 
-def test_a_node_that_dies_later_is_started_again(
-    run: Runner, link: Link, tmp_path: Path, monkeypatch
+def test_crashed_embedded_node_is_restarted(
+    run: Runner, link: NodeClient, tmp_path: Path, monkeypatch
 ) -> None:
     script = tmp_path / "node.py"
     script.write_text("import sys; sys.stdin.read()")
-    monkeypatch.setattr("lms_desktop.app.child_command", lambda *words: [sys.executable, str(script), *words])
-    node = EmbeddedNode(tmp_path, link, steady_s=0.0)
+    monkeypatch.setattr(
+        "lms_desktop.app.subprocess_command", lambda *args: [sys.executable, str(script), *args]
+    )
+    node = EmbeddedNode(tmp_path, link, min_uptime_s=0.0)
     failures: list[str] = []
     node.failed.connect(failures.append)
     node.find_or_start()
@@ -185,25 +193,25 @@ def test_a_node_that_dies_later_is_started_again(
     assert not failures
 
 
-def test_a_machine_without_a_node_gets_one_founds_a_school_and_stops_it_at_the_end(
-    run: Runner, link: Link, tmp_path: Path, monkeypatch, qtbot
+def test_first_run_starts_node_creates_school_and_stops_node(
+    run: Runner, link: NodeClient, tmp_path: Path, monkeypatch, qtbot
 ) -> None:
-    """The whole first run: a real embedded node, the welcome, the kit, the passphrase, Today."""
+    """Use a real embedded node, from the welcome page through to the dashboard."""
 
-    def on_any_port(*words: str) -> list[str]:
-        return child_command(*words, "--host", "127.0.0.1", "--port", "0", "--files-port", "0")
+    def on_any_port(*args: str) -> list[str]:
+        return subprocess_command(*args, "--host", "127.0.0.1", "--port", "0", "--files-port", "0")
 
-    monkeypatch.setattr("lms_desktop.app.child_command", on_any_port)
+    monkeypatch.setattr("lms_desktop.app.subprocess_command", on_any_port)
     node = EmbeddedNode(tmp_path, link)
     failures: list[str] = []
     node.failed.connect(failures.append)
-    window = AppWindow(tmp_path / "user", Preferences(tmp_path / "user"), known=False)
+    window = AppWindow(tmp_path / "user", Preferences(tmp_path / "user"), has_school=False)
     qtbot.addWidget(window)
     window.show()
     assert window.screen().availableGeometry().contains(window.rect())
     run.until(window.painted.is_set)
     node.find_or_start()
-    window.begin(link)
+    window.start(link)
     try:
         run.until(lambda: failures or window.findChild(WelcomeView))
         assert not failures
@@ -211,29 +219,29 @@ def test_a_machine_without_a_node_gets_one_founds_a_school_and_stops_it_at_the_e
         find(window, "welcome.create").click()
         welcome.school.setText("Harbour School")
         welcome.name.setText("Ines Dahl")
-        welcome.login.setText("ines")
+        welcome.username.setText("ines")
         find(window, "welcome.create_now").click()
         run.until(lambda: window.findChildren(QFileDialog))
         (dialog,) = window.findChildren(QFileDialog)
         dialog.fileSelected.emit(str(tmp_path / "kit.pdf"))
         dialog.reject()
-        run.until(lambda: window.findChild(KitView))
+        run.until(lambda: window.findChild(RecoveryKitView))
         assert (tmp_path / "kit.pdf").read_bytes().startswith(b"%PDF")
         find(window, "kit.continue").click()
         run.until(lambda: window.findChild(PassphraseView))
         assert len(window.findChild(PassphraseView)._passphrase.split()) == 7
         find(window, "passphrase.written").click()
         find(window, "passphrase.continue").click()
-        run.until(lambda: window.shell is not None and window.shell.page.loaded)
-        assert window.session.person.login == "ines"
+        run.until(lambda: window.shell is not None and window.shell.page.is_loaded)
+        assert window.session.person.username == "ines"
     finally:
-        run(window.finish())
+        run(window.shutdown())
         node.stop()
-    assert not (tmp_path / "link.json").exists() or not node._answers()
+    assert not (tmp_path / "link.json").exists() or not node._is_listening()
     assert node._process.exitCode() == 0
 
 
 @pytest.mark.parametrize("module", ["pypdfium2", "reportlab", "pypdf"])
-def test_starting_the_app_does_not_load_what_it_does_not_need_yet(module: str) -> None:
+def test_app_import_does_not_load_pdf_libraries(module: str) -> None:
     code = f"import sys, lms_desktop.app; sys.exit({module!r} in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code]).returncode == 0

@@ -1,84 +1,82 @@
-"""Back up and restore in real windows: the administrator's screen, and the choice on a new computer."""
+"""Backing up from the administrator's page and restoring on a new computer."""
 
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from lms_desktop.demo.nodes import create_demo_nodes
 from lms_desktop.demo.school import DemoSchool
-from lms_desktop.demo.seats import make_seats
-from tests.e2e.kit import recovery_key
+from tests.e2e.recovery_kit import read_recovery_key
+from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.gate import faults
 from tests.views.runner import Runner
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
-def lone(run: Runner, tmp_path: Path) -> Iterator[DemoSchool]:
-    """A school of one machine, and a second seat, which has none."""
+def single_node_school(run: Runner, tmp_path: Path) -> Iterator[DemoSchool]:
+    """A one-machine school, and a second machine that has not joined it."""
     school = DemoSchool(tmp_path / "lab", ("A",))
     try:
-        run(school.found(), timeout_s=60)
-        school.seats = (*school.seats, *make_seats(tmp_path / "new", ("N",)))
-        school.seats[1].start()
-        run(school.seats[1].ready(), timeout_s=60)
+        run(school.create_cluster(), timeout_s=60)
+        school.nodes = (*school.nodes, *create_demo_nodes(tmp_path / "new", ("N",)))
+        school.nodes[1].start()
+        run(school.nodes[1].wait_until_ready(), timeout_s=60)
         yield school
     finally:
         school.close()
 
 
-def test_a_school_is_backed_up_and_brought_back_by_hand(
-    lone: DemoSchool, run: Runner, tmp_path: Path
-) -> None:
+def test_manual_backup_and_restore(single_node_school: DemoSchool, run: Runner, tmp_path: Path) -> None:
     share = tmp_path / "share"
     share.mkdir()
-    ines = Actor(lone, run, "A").sign_in("ines")
+    ines = Actor(single_node_school, run, "A").sign_in("ines")
     ines.press("nav.backup", settle=False)
     page = ines.page
-    ines.waits(lambda: "robbed" in page._warning.text())
-    assert not page._now.isEnabled()
-    ines.waits(lambda: page._none.isVisible() and not page.table.isVisible())
+    ines.wait_until(lambda: "fire or theft" in page._warning.text())
+    assert not page._start_button.isEnabled()
+    ines.wait_until(lambda: page._empty_label.isVisible() and not page.table.isVisible())
 
     ines.press("backup.save", settle=False)
-    ines.reads("Saved: this computer makes no backups.")
+    ines.wait_for_text("Saved. Backups are turned off on this computer.")
 
     ines.type("backup.folder", str(tmp_path / "missing"))
     ines.press("backup.save", settle=False)
     ines.press("backup.now", settle=False)
-    ines.waits(lambda: "cannot be used" in page._failure.text())
+    ines.wait_until(lambda: "Cannot access the backup folder" in page._failure.text())
 
     ines.type("backup.folder", str(share))
     ines.press("backup.save", settle=False)
-    ines.waits(lambda: not page._failure.text())
+    ines.wait_until(lambda: not page._failure.text())
     ines.press("backup.now", settle=False)
-    ines.waits(lambda: "1 person" in page._covers.text() and len(page.table.rows.rows) == 1)
+    ines.wait_until(lambda: "1 person" in page._contents.text() and len(page.table.rows.rows) == 1)
     assert page.table.isVisible()
-    assert not page._none.isVisible()
+    assert not page._empty_label.isVisible()
     page.table.select(page.table.rows.rows[0].name)
     ines.press("backup.check", settle=False)
-    ines.waits(lambda: "as it was written" in page._checked.text())
+    ines.wait_until(lambda: "is intact" in page._verify_result.text())
     assert page._warning.isHidden()
 
-    new = Actor(lone, run, "N")
-    new.press("welcome.bring_back", settle=False)
-    view = new.find("back.go")
-    assert not view.isEnabled()
-    new.press("back.choose", settle=False)
+    new = Actor(single_node_school, run, "N")
+    new.press("welcome.restore", settle=False)
+    restore_button = new.find("restore.start")
+    assert not restore_button.isEnabled()
+    new.press("restore.choose", settle=False)
     new.choose_file(share)
-    new.waits(view.isEnabled)
-    assert faults(new.window) == []
-    new.type("back.key", recovery_key(lone.folder / "recovery-kit.pdf"))
-    new.type("back.login", "ines")
-    new.type("back.passphrase", "not the right words")
-    new.press("back.go", settle=False)
-    new.reads("The passphrase is not right")
-    new.type("back.passphrase", next(each.passphrase for each in lone.people))
-    new.press("back.go", settle=False)
-    new.waits(new.window.sign_in_view.isVisible)
+    new.wait_until(restore_button.isEnabled)
+    assert find_label_problems(new.window) == []
+    new.type("restore.key", read_recovery_key(single_node_school.folder / "recovery-kit.pdf"))
+    new.type("restore.username", "ines")
+    new.type("restore.passphrase", "not the right words")
+    new.press("restore.start", settle=False)
+    new.wait_for_text("Incorrect passphrase")
+    new.type("restore.passphrase", next(person.passphrase for person in single_node_school.people))
+    new.press("restore.start", settle=False)
+    new.wait_until(new.window.sign_in_view.isVisible)
     new.sign_in("ines")
     assert new.window.session is not None
     assert new.find("nav.backup")
     for actor in (ines, new):
-        actor.leave()
+        actor.close()

@@ -1,55 +1,57 @@
-"""An instructor keeps an assignment as a draft, plans it, publishes it, and takes it back."""
+"""The lifecycle of a draft assignment in the UI."""
 
 from PySide6.QtCore import QDateTime, QTimeZone
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.school.courses import Course
-from lms_desktop.views.screen.page import Place
+from lms_desktop.views.screen.page import Route
 from tests.views.actor import Actor
 
 
-def choose(actor: Actor, opener: str, words: str) -> None:
-    """Choose what a row's menu offers in these words."""
-    entries = actor.find(opener).menu().actions()
-    next(entry for entry in entries if entry.text().replace("&", "") == words).trigger()
+def trigger_menu_item(actor: Actor, button_name: str, text: str) -> None:
+    """Trigger the item with this text in a row's menu."""
+    entries = actor.find(button_name).menu().actions()
+    next(entry for entry in entries if entry.text().replace("&", "") == text).trigger()
 
 
-def test_a_draft_is_kept_planned_published_and_taken_back(seat) -> None:
-    omar: Actor = seat("C").sign_in("omar")
-    made = omar.run(courses_api.create_course(omar.window.session, Course("Not yet", "NY-1", ""))).made
-    omar.window.shell.go(Place("course", made, "Not yet"))
+def test_draft_can_be_saved_scheduled_published_and_unpublished(open_app) -> None:
+    omar: Actor = open_app("C").sign_in("omar")
+    course_id = omar.run(
+        courses_api.create_course(omar.window.session, Course("Not yet", "NY-1", ""))
+    ).record_id
+    omar.window.shell.navigate(Route("course", course_id, "Not yet"))
     omar.settle()
 
     omar.press("course.add_assignment", settle=False)
-    omar.press("assignment_dialog.keep", settle=False)
+    omar.press("assignment_dialog.save_draft", settle=False)
     dialog = omar.dialog("assignment_dialog")
-    omar.waits(lambda: "title" in dialog.problem.text())
+    omar.wait_until(lambda: "title" in dialog.error_banner.text())
     omar.type("assignment_dialog.title", "Candles")
-    omar.press("assignment_dialog.keep", settle=False)
-    omar.closed("assignment_dialog")
-    omar.waits(lambda: omar.page.shown.drafts)
-    (draft,) = omar.page.shown.drafts
-    assert omar.page.shown.assignments == ()
+    omar.press("assignment_dialog.save_draft", settle=False)
+    omar.wait_until_closed("assignment_dialog")
+    omar.wait_until(lambda: omar.page.details.drafts)
+    (draft,) = omar.page.details.drafts
+    assert omar.page.details.assignments == ()
 
     omar.press(f"course.draft.{draft.number}", settle=False)
-    omar.press("assignment_dialog.later", settle=False)
-    later, at = omar.dialog("later_dialog"), omar.find("later_dialog.at")
-    chosen = at.dateTime()
-    at.setDateTime(QDateTime.fromSecsSinceEpoch(0, QTimeZone.utc()))
-    omar.press("later_dialog.ok", settle=False)
-    omar.waits(lambda: "has passed" in later.problem.text())
-    at.setDateTime(chosen)
-    omar.press("later_dialog.ok", settle=False)
-    omar.closed("assignment_dialog")
-    omar.waits(lambda: omar.page.shown.drafts[0].row.planned)
-    (draft,) = omar.page.shown.drafts
-    omar.reads("Appears tomorrow, 08:00")
+    omar.press("assignment_dialog.schedule", settle=False)
+    schedule_dialog, time_edit = omar.dialog("schedule_dialog"), omar.find("schedule_dialog.at")
+    default_time = time_edit.dateTime()
+    time_edit.setDateTime(QDateTime.fromSecsSinceEpoch(0, QTimeZone.utc()))
+    omar.press("schedule_dialog.ok", settle=False)
+    omar.wait_until(lambda: "is in the past" in schedule_dialog.error_banner.text())
+    time_edit.setDateTime(default_time)
+    omar.press("schedule_dialog.ok", settle=False)
+    omar.wait_until_closed("assignment_dialog")
+    omar.wait_until(lambda: omar.page.details.drafts[0].row.scheduled_at)
+    (draft,) = omar.page.details.drafts
+    omar.wait_for_text("Scheduled for tomorrow, 08:00")
 
-    choose(omar, f"course.draft.{draft.number}.more", "Publish now")
-    omar.waits(lambda: omar.page.shown.assignments)
-    (item,) = omar.page.shown.assignments
-    assert (item.content.title, omar.page.shown.drafts) == ("Candles", ())
-    choose(omar, f"course.assignment.{item.assignment}.more", "Take it back")
+    trigger_menu_item(omar, f"course.draft.{draft.number}.more", "Publish now")
+    omar.wait_until(lambda: omar.page.details.assignments)
+    (item,) = omar.page.details.assignments
+    assert (item.content.title, omar.page.details.drafts) == ("Candles", ())
+    trigger_menu_item(omar, f"course.assignment.{item.assignment}.more", "Unpublish")
     omar.settle()
-    assert omar.page.shown.drafts
-    assert omar.page.shown.assignments == ()
+    assert omar.page.details.drafts
+    assert omar.page.details.assignments == ()

@@ -1,4 +1,4 @@
-"""The keyboard stays where the work goes on: after dialogs, and where lists are made anew under it."""
+"""Keyboard focus is preserved when dialogs close and lists are rebuilt."""
 
 from __future__ import annotations
 
@@ -13,122 +13,134 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.resources import resource
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.courses import Course
-from lms_desktop.views.screen.page import Place
+from lms_desktop.views.screen.page import Route
 from tests.views.actor import Actor
-from tests.views.test_teaching import choose, loaded, new_course
+from tests.views.test_course_management import new_course, trigger_menu_item, wait_for_loaded_dialog
 
 MATERIAL = resource("courses", "reefs.pdf")
 
 
 @pytest.fixture
-def omar(seat) -> Actor:
-    return seat("C").sign_in("omar")
+def omar(open_app) -> Actor:
+    return open_app("C").sign_in("omar")
 
 
-def push(actor: Actor, name: str) -> Any:
-    """Press a button as the keyboard does."""
+def press_with_keyboard(actor: Actor, name: str) -> Any:
+    """Focus a button and press Enter."""
     widget = actor.find(name)
-    actor.waits(widget.isEnabled)
+    actor.wait_until(widget.isEnabled)
     widget.setFocus()
     QTest.keyClick(widget, Qt.Key.Key_Return)
     return widget
 
 
-def here(actor: Actor) -> str:
-    """What has the keyboard, once all is loaded."""
+def focused_name(actor: Actor) -> str:
+    """Return the object name of the focused widget once the window has settled."""
     actor.settle()
     actor.window.activateWindow()
-    actor.waits(actor.window.isActiveWindow)
+    actor.wait_until(actor.window.isActiveWindow)
     focused = actor.window.focusWidget()
     return focused.objectName() if focused is not None else ""
 
 
-def test_a_course_is_set_up_without_looking_for_the_keyboard(omar: Actor) -> None:
-    made = omar.run(courses_api.create_course(omar.window.session, Course("By hand", "HAND", ""))).made
-    omar.window.shell.go(Place("course", made))
+def test_focus_advances_through_course_setup(omar: Actor) -> None:
+    course_id = omar.run(
+        courses_api.create_course(omar.window.session, Course("By hand", "HAND", ""))
+    ).record_id
+    omar.window.shell.navigate(Route("course", course_id))
     omar.settle()
-    push(omar, "course.setup.material")
-    push(omar, "material_dialog.file.choose")
+    press_with_keyboard(omar, "course.setup.material")
+    press_with_keyboard(omar, "material_dialog.file.choose")
     omar.choose_file(MATERIAL)
-    push(omar, "material_dialog.ok")
-    omar.closed("material_dialog")
-    assert here(omar) == "course.setup.assignment", "the step is done, and its button gone: the next one"
-    push(omar, "course.setup.assignment")
+    press_with_keyboard(omar, "material_dialog.ok")
+    omar.wait_until_closed("material_dialog")
+    assert focused_name(omar) == "course.setup.assignment", "focus must move to the next step"
+    press_with_keyboard(omar, "course.setup.assignment")
     omar.type("assignment_dialog.title", "Candles")
-    push(omar, "assignment_dialog.ok")
-    omar.closed("assignment_dialog")
-    assert here(omar) == "course.setup.enrol"
+    press_with_keyboard(omar, "assignment_dialog.ok")
+    omar.wait_until_closed("assignment_dialog")
+    assert focused_name(omar) == "course.setup.enrol"
     QGuiApplication.clipboard().setText("mia\nzofia\nyusuf")
-    push(omar, "course.setup.enrol")
-    omar.waits(omar.find("enrol_dialog.list").count)
-    push(omar, "enrol_dialog.paste")
-    push(omar, "enrol_dialog.ok")
-    omar.closed("enrol_dialog")
-    assert here(omar) == "course.tab_bar", "all steps are gone: what stands below them"
+    press_with_keyboard(omar, "course.setup.enrol")
+    omar.wait_until(omar.find("enrol_dialog.list").count)
+    press_with_keyboard(omar, "enrol_dialog.paste")
+    press_with_keyboard(omar, "enrol_dialog.ok")
+    omar.wait_until_closed("enrol_dialog")
+    assert focused_name(omar) == "course.tab_bar", "focus must move below the completed checklist"
 
     omar.page.tabs.setCurrentWidget(omar.page.people)
-    omar.page.people.table.select(next(one.person for one in omar.page.shown.members if one.login == "mia"))
-    push(omar, "course.unenrol")
-    push(omar, "course.unenrol_ask.ok")
-    omar.closed("course.unenrol_ask")
-    assert here(omar) == "course.people", "nobody is chosen, and the button off: the list"
+    omar.page.people.table.select(
+        next(item.person for item in omar.page.details.members if item.username == "mia")
+    )
+    press_with_keyboard(omar, "course.unenrol")
+    press_with_keyboard(omar, "course.unenrol_ask.ok")
+    omar.wait_until_closed("course.unenrol_ask")
+    assert focused_name(omar) == "course.people", "focus must move from the disabled button to the list"
 
     omar.page.tabs.setCurrentWidget(omar.page.assignments)
-    push(omar, "course.add_assignment")
+    press_with_keyboard(omar, "course.add_assignment")
     omar.type("assignment_dialog.title", "Flames")
-    push(omar, "assignment_dialog.ok")
-    omar.closed("assignment_dialog")
-    assert here(omar) == "course.add_assignment"
+    press_with_keyboard(omar, "assignment_dialog.ok")
+    omar.wait_until_closed("assignment_dialog")
+    assert focused_name(omar) == "course.add_assignment"
 
 
-def test_a_list_that_changes_elsewhere_keeps_the_keyboard_also_behind_a_dialog(omar: Actor, seat) -> None:
-    made = new_course(omar, "Far away")
+def test_focus_survives_remote_list_change_even_behind_dialog(omar: Actor, open_app) -> None:
+    course_id = new_course(omar, "Far away")
     session, page = omar.window.session, omar.page
-    other: Actor = seat("A").sign_in("omar")
+    other: Actor = open_app("A").sign_in("omar")
 
     def add(title: str) -> int:
-        due = page.shown.assignments[0].content.due
+        due = page.details.assignments[0].content.due
         work = courses_api.add_assignment(
             other.window.session,
-            course=made,
+            course=course_id,
             content=Assignment(title, "", None, due, other.window.session.zone, 1000),
         )
-        number = other.run(work).made
-        omar.waits(lambda: number in [one.assignment for one in page.shown.assignments])
+        number = other.run(work).record_id
+        omar.wait_until(lambda: number in [item.assignment for item in page.details.assignments])
         return number
 
-    row = f"course.assignment.{page.shown.assignments[0].assignment}"
+    row = f"course.assignment.{page.details.assignments[0].assignment}"
     omar.find(row).setFocus()
     second = add("Second")
-    assert here(omar) == row
+    assert focused_name(omar) == row
     omar.find(f"course.assignment.{second}.more").setFocus()
-    choose(omar, f"course.assignment.{second}.more", "Change the due time")
-    loaded(omar, "due_dialog")
-    omar.run(courses_api.archive_course(session, course=made))  # rows lose what belongs to an open course
-    omar.waits(lambda: page.shown.row.archived)
+    trigger_menu_item(omar, f"course.assignment.{second}.more", "Change due date")
+    wait_for_loaded_dialog(omar, "due_dialog")
+    omar.run(courses_api.archive_course(session, course=course_id))  # Archiving rebuilds the rows.
+    omar.wait_until(lambda: page.details.row.archived)
     omar.dialog("due_dialog").reject()
-    assert here(omar) == f"course.assignment.{second}.more"
+    assert focused_name(omar) == f"course.assignment.{second}.more"
 
 
-def test_a_row_that_goes_hands_the_keyboard_to_the_next_one(omar: Actor, seat) -> None:
-    made = new_course(omar, "Fewer")
+def test_removed_row_passes_focus_to_next_row(omar: Actor, open_app) -> None:
+    course_id = new_course(omar, "Fewer")
     session = omar.window.session
-    due = omar.page.shown.assignments[0].content.due
+    due = omar.page.details.assignments[0].content.due
     second, last = (
         omar.run(
             courses_api.add_assignment(
-                session, course=made, content=Assignment(title, "", None, due + more, session.zone, 1000)
+                session,
+                course=course_id,
+                content=Assignment(title, "", None, due + offset_ms, session.zone, 1000),
             )
-        ).made
-        for title, more in (("Second", 60_000), ("Last", 120_000))
+        ).record_id
+        for title, offset_ms in (("Second", 60_000), ("Last", 120_000))
     )
-    mia: Actor = seat("B").sign_in("mia")
-    mia.window.shell.go(Place("course", made, "Fewer"))
+    mia: Actor = open_app("B").sign_in("mia")
+    mia.window.shell.navigate(Route("course", course_id, "Fewer"))
     mia.settle()
-    for gone, next_one in ((second, f"course.assignment.{last}"), (last, "")):
-        mia.waits(lambda gone=gone: gone in [one.assignment for one in mia.page.shown.assignments])
-        mia.find(f"course.assignment.{gone}").setFocus()
-        omar.run(courses_api.archive_assignment(session, assignment=gone))
-        mia.waits(lambda gone=gone: gone not in [one.assignment for one in mia.page.shown.assignments])
-        found = here(mia)
-        assert found == next_one or (not next_one and found.startswith("course.assignment."))
+    for archived, expected in ((second, f"course.assignment.{last}"), (last, "")):
+        mia.wait_until(
+            lambda archived=archived: archived in [item.assignment for item in mia.page.details.assignments]
+        )
+        mia.find(f"course.assignment.{archived}").setFocus()
+        omar.run(courses_api.archive_assignment(session, assignment=archived))
+        mia.wait_until(
+            lambda archived=archived: (
+                archived not in [item.assignment for item in mia.page.details.assignments]
+            )
+        )
+        focused = focused_name(mia)
+        assert focused == expected or (not expected and focused.startswith("course.assignment."))

@@ -1,4 +1,4 @@
-"""Coming in, and the forms' own manners: keys, focus, what is wrong, nothing lost; all named."""
+"""Sign-in screens and general form behaviour: keyboard use, focus, errors and accessible names."""
 
 import sys
 from itertools import pairwise
@@ -10,25 +10,25 @@ from PySide6.QtGui import QDropEvent, QGuiApplication
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QLabel, QLineEdit, QProgressBar, QWidget
 
-from lms_desktop.client.errors import BadInput, SignInFailed
+from lms_desktop.client.errors import InvalidInputError, SignInError
 from lms_desktop.client.session import Person, Role
-from lms_desktop.client.work.submit import Copy, HandInStep
-from lms_desktop.views.entry.signin import LockView, PassphraseView, SignInView
-from lms_desktop.views.entry.welcome import WelcomeView
-from lms_desktop.views.widgets.dialogs import Dialog, field
-from lms_desktop.views.widgets.due_edit import DueEdit
+from lms_desktop.client.submissions.submit import ReplicaProgress, SubmissionProgress
+from lms_desktop.views.signin.signin import LockView, PassphraseView, SignInView
+from lms_desktop.views.signin.welcome import WelcomeView
+from lms_desktop.views.submissions.sync_status import StageProgress
+from lms_desktop.views.widgets.common import Banner, ScrollPage, button, label, named, relabel
+from lms_desktop.views.widgets.dialogs import Dialog, form_field
+from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.fields import DropZone
-from lms_desktop.views.widgets.formats import size_text
-from lms_desktop.views.widgets.messages import Messages
+from lms_desktop.views.widgets.formatting import format_size
+from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.preferences import Preferences
-from lms_desktop.views.widgets.widgets import Banner, Scroll, button, label, named, relabel
-from lms_desktop.views.work.waiting import StageProgress
-from tests.views.gate import faults
+from tests.views.accessibility import find_label_problems
 from tests.views.runner import Runner, find
 
 
 @pytest.fixture
-def shown(dressed, qtbot):
+def show_view(themed_app, qtbot):
     def show(view: QWidget) -> QWidget:
         qtbot.addWidget(view)
         view.resize(1280, 800)
@@ -40,83 +40,83 @@ def shown(dressed, qtbot):
     return show
 
 
-def test_sign_in_by_keyboard_alone(shown, qtbot) -> None:
-    view = shown(SignInView())
-    view.login.setFocus()
-    QTest.keyClicks(view.login, "mia ")
-    QTest.keyClick(view.login, Qt.Key.Key_Return)
+def test_sign_in_by_keyboard(show_view, qtbot) -> None:
+    view = show_view(SignInView())
+    view.username.setFocus()
+    QTest.keyClicks(view.username, "mia ")
+    QTest.keyClick(view.username, Qt.Key.Key_Return)
     assert view.passphrase.hasFocus()
     QTest.keyClicks(view.passphrase, "four quiet words here")
-    with qtbot.waitSignal(view.sign_in) as asked:
+    with qtbot.waitSignal(view.sign_in_requested) as signal:
         QTest.keyClick(view.passphrase, Qt.Key.Key_Return)
-    assert asked.args == ["mia", "four quiet words here"]
-    assert not view.enter.isEnabled()
+    assert signal.args == ["mia", "four quiet words here"]
+    assert not view.sign_in_button.isEnabled()
 
 
-def test_a_passphrase_is_hidden_until_asked(shown) -> None:
-    view = shown(SignInView())
+def test_passphrase_is_masked_until_revealed(show_view) -> None:
+    view = show_view(SignInView())
     assert view.passphrase.echoMode() == QLineEdit.EchoMode.Password
-    view.show_words.click()
+    view.show_passphrase.click()
     assert view.passphrase.echoMode() == QLineEdit.EchoMode.Normal
 
 
-def test_a_failed_sign_in_says_why_and_keeps_the_login(shown) -> None:
-    view = shown(SignInView())
-    view.login.setText("mia")
+def test_failed_sign_in_shows_error_and_keeps_username(show_view) -> None:
+    view = show_view(SignInView())
+    view.username.setText("mia")
     view.passphrase.setText("wrong")
-    view.enter.click()
-    view.fail(SignInFailed("The passphrase is not right.", next_step="Try again."))
-    assert view.problem.text() == "The passphrase is not right. Try again."
-    assert view.login.text() == "mia"
+    view.sign_in_button.click()
+    view.show_error(SignInError("Incorrect passphrase.", hint="Try again."))
+    assert view.problem.text() == "Incorrect passphrase. Try again."
+    assert view.username.text() == "mia"
     assert view.passphrase.hasFocus()
-    assert view.enter.isEnabled()
+    assert view.sign_in_button.isEnabled()
 
 
-def test_an_empty_sign_in_asks_for_what_is_missing(shown, qtbot) -> None:
-    view = shown(SignInView())
-    with qtbot.assertNotEmitted(view.sign_in):
-        view.enter.click()
+def test_empty_sign_in_focuses_missing_field(show_view, qtbot) -> None:
+    view = show_view(SignInView())
+    with qtbot.assertNotEmitted(view.sign_in_requested):
+        view.sign_in_button.click()
     assert view.problem.isVisible()
-    assert view.login.hasFocus()
+    assert view.username.hasFocus()
 
 
-def test_a_dialog_opens_in_its_first_field_and_tabs_on_to_the_buttons(shown, qtbot) -> None:
-    view = shown(QWidget())
-    dialog = Dialog(view, "sample", "Sample", "&Save", Messages(view))
+def test_dialog_focuses_first_field_and_tabs_to_buttons(show_view, qtbot) -> None:
+    view = show_view(QWidget())
+    dialog = Dialog(view, "sample", "Sample", "&Save", Notifier(view))
     title, code = QLineEdit(), QLineEdit()
-    dialog.add(field("&Title", title), field("&Code", code))
-    dialog.main.setEnabled(False)
+    dialog.add(form_field("&Title", title), form_field("&Code", code))
+    dialog.submit_button.setEnabled(False)
     with qtbot.waitActive(dialog):
         dialog.open()
     assert dialog.focusWidget() is title
-    dialog.main.setEnabled(True)
-    order = [title, code, dialog.cancel, dialog.main, title]
+    dialog.submit_button.setEnabled(True)
+    order = [title, code, dialog.cancel_button, dialog.submit_button, title]
     assert dialog.focusWidget() is title
     for before, after in pairwise(order):
         QTest.keyClick(before, Qt.Key.Key_Tab)
         assert dialog.focusWidget() is after
 
 
-def test_a_dialog_without_fields_opens_on_its_main_button(shown, qtbot) -> None:
-    view = shown(QWidget())
-    dialog = Dialog(view, "sample", "Sample", "&Save", Messages(view))
+def test_dialog_without_fields_focuses_primary_button(show_view, qtbot) -> None:
+    view = show_view(QWidget())
+    dialog = Dialog(view, "sample", "Sample", "&Save", Notifier(view))
     with qtbot.waitActive(dialog):
         dialog.open()
-    assert dialog.focusWidget() is dialog.main
+    assert dialog.focusWidget() is dialog.submit_button
 
 
-def test_what_others_see_at_once_is_not_done_by_enter_in_a_field(shown, run: Runner) -> None:
-    view = shown(QWidget())
+def test_enter_in_field_does_not_submit_publishing_or_destructive_dialog(show_view, run: Runner) -> None:
+    view = show_view(QWidget())
     done: list[str] = []
 
     async def work() -> None:
         done.append(title.text())
 
-    for care in ("seen", "danger"):
-        dialog = Dialog(view, "sample", "Sample", "&Publish to 28 students", Messages(view), care=care)
+    for risk in ("visible", "danger"):
+        dialog = Dialog(view, "sample", "Sample", "&Publish to 28 students", Notifier(view), risk=risk)
         title, other = QLineEdit(), QLineEdit()
-        dialog.add(field("&Title", title), field("&Code", other))
-        dialog.work = work
+        dialog.add(form_field("&Title", title), form_field("&Code", other))
+        dialog.on_submit = work
         dialog.open()
         run.until(dialog.isActiveWindow)
         QTest.keyClicks(title, "Essay")
@@ -124,16 +124,16 @@ def test_what_others_see_at_once_is_not_done_by_enter_in_a_field(shown, run: Run
             QTest.keyClick(dialog.focusWidget(), Qt.Key.Key_Return)
         assert not dialog.tasks.running
         assert dialog.isVisible()
-        assert dialog.focusWidget() is other, "it goes on to the next field, and no further"
+        assert dialog.focusWidget() is other, "Enter must stop at the last field"
         assert not done
         QTest.keyClick(other, Qt.Key.Key_Return, Qt.KeyboardModifier.ControlModifier)
         run.until(lambda: done)
         assert done.pop() == "Essay"
 
 
-def test_a_dialog_that_must_be_meant_does_not_open_on_its_button(shown, run: Runner) -> None:
-    view = shown(QWidget())
-    dialog = Dialog(view, "sample", "Sample", "&Remove", Messages(view), care="danger")
+def test_destructive_dialog_does_not_focus_primary_button(show_view, run: Runner) -> None:
+    view = show_view(QWidget())
+    dialog = Dialog(view, "sample", "Sample", "&Remove", Notifier(view), risk="danger")
     dialog.open()
     run.until(dialog.isActiveWindow)
     for _ in range(3):
@@ -141,26 +141,26 @@ def test_a_dialog_that_must_be_meant_does_not_open_on_its_button(shown, run: Run
     assert dialog.isVisible()
 
 
-def test_a_dialog_is_as_tall_as_its_lines_when_it_opens(shown) -> None:
-    view = shown(QWidget())
-    dialog = Dialog(view, "sample", "Sample", "&Save", Messages(view), width=860)
-    banner = Banner("1 will see their grade at once, 1 held, 1 has it already.")
+def test_dialog_opens_at_content_height(show_view) -> None:
+    view = show_view(QWidget())
+    dialog = Dialog(view, "sample", "Sample", "&Save", Notifier(view), width=860)
+    banner = Banner("1 will be released now, 1 skipped, 1 was already released.")
     dialog.add(banner)
     dialog.open()
     assert banner.height() == banner.heightForWidth(banner.width())
 
 
-def test_a_dialog_grows_with_the_text_of_its_button(shown, qtbot) -> None:
-    view = shown(QWidget())
-    dialog = Dialog(view, "sample", "Sample", "&Save", Messages(view), care="seen")
+def test_dialog_grows_to_fit_button_label(show_view, qtbot) -> None:
+    view = show_view(QWidget())
+    dialog = Dialog(view, "sample", "Sample", "&Save", Notifier(view), risk="visible")
     dialog.open()
-    relabel(dialog.main, "&Give all students of both courses two more days for their essays")
-    qtbot.waitUntil(lambda: dialog.main.width() >= dialog.main.sizeHint().width())
+    relabel(dialog.submit_button, "&Give all students of both courses two more days for their essays")
+    qtbot.waitUntil(lambda: dialog.submit_button.width() >= dialog.submit_button.sizeHint().width())
 
 
-def test_a_dialog_grows_with_what_comes_into_it(shown, qtbot) -> None:
-    view = shown(QWidget())
-    dialog = Dialog(view, "sample", "Sample", "&Save", Messages(view))
+def test_dialog_grows_to_fit_new_content(show_view, qtbot) -> None:
+    view = show_view(QWidget())
+    dialog = Dialog(view, "sample", "Sample", "&Save", Notifier(view))
     line = label("One line.", wrap=True)
     dialog.add(line)
     dialog.open()
@@ -169,9 +169,9 @@ def test_a_dialog_grows_with_what_comes_into_it(shown, qtbot) -> None:
     qtbot.waitUntil(lambda: line.visibleRegion().boundingRect().height() == line.height())
 
 
-def test_a_page_whose_lines_fit_does_not_scroll(shown) -> None:
+def test_page_scrolls_only_when_content_overflows(show_view) -> None:
     sentence = "A sentence that wraps only where the page is narrow. " * 2
-    page = shown(Scroll(*(label(sentence, wrap=True) for _ in range(8))))
+    page = show_view(ScrollPage(*(label(sentence, wrap=True) for _ in range(8))))
     page.resize(1280, 330)
     assert page.widget().heightForWidth(page.viewport().width()) <= page.viewport().height()
     assert page.verticalScrollBar().maximum() == 0
@@ -195,102 +195,107 @@ def test_a_page_whose_lines_fit_does_not_scroll(shown) -> None:
         (999_951_000, "1.0 GB"),
     ],
 )
-def test_a_size_is_rounded_not_cut(size: int, text: str) -> None:
-    assert size_text(size) == text
+def test_file_size_is_rounded(size: int, text: str) -> None:
+    assert format_size(size) == text
 
 
-def test_a_due_time_that_has_passed_is_said_at_once(shown) -> None:
-    due = shown(DueEdit("test.due", "Due", "Europe/Oslo"))
-    assert not due.passed()
+def test_due_date_field_detects_past_date(show_view) -> None:
+    due = show_view(DueDateEdit("test.due", "Due date", "Europe/Oslo"))
+    assert not due.is_past()
     due.setDateTime(due.dateTime().addDays(-8))
-    assert due.passed()
+    assert due.is_past()
 
 
-def test_the_six_words_have_their_own_form(shown, qtbot) -> None:
-    view = shown(SignInView())
-    find(view, "signin.to_slip").click()
-    assert view.words.hasFocus()
-    QTest.keyClicks(view.words, "one two three four five six")
-    with qtbot.waitSignal(view.use_slip) as asked:
-        QTest.keyClick(view.words, Qt.Key.Key_Return)
-    assert asked.args == ["one two three four five six"]
+def test_invitation_form_emits_code(show_view, qtbot) -> None:
+    view = show_view(SignInView())
+    find(view, "signin.to_invitation").click()
+    assert view.invitation_code.hasFocus()
+    QTest.keyClicks(view.invitation_code, "one two three four five six")
+    with qtbot.waitSignal(view.invitation_entered) as signal:
+        QTest.keyClick(view.invitation_code, Qt.Key.Key_Return)
+    assert signal.args == ["one two three four five six"]
 
 
-def test_a_passphrase_must_be_confirmed_and_can_be_copied(shown, qtbot) -> None:
-    view = shown(PassphraseView("Mia Larsen", "mia", "marble lantern quiet orchard"))
-    assert not view.go_on.isEnabled()
+def test_new_passphrase_requires_confirmation_and_can_be_copied(show_view, qtbot) -> None:
+    view = show_view(PassphraseView("Mia Larsen", "mia", "marble lantern quiet orchard"))
+    assert not view.continue_button.isEnabled()
     view.copy.click()
     assert QGuiApplication.clipboard().text() == "marble lantern quiet orchard"
-    view.written.click()
+    view.written_down.click()
     with qtbot.waitSignal(view.confirmed):
-        view.go_on.click()
+        view.continue_button.click()
 
 
-def test_unlocking_asks_for_the_passphrase_only(shown, qtbot) -> None:
-    view = shown(LockView(Person(7, "mia", "Mia Larsen", Role.STUDENT, 1), has_pin=False))
+def test_unlock_requires_only_passphrase(show_view, qtbot) -> None:
+    view = show_view(LockView(Person(7, "mia", "Mia Larsen", Role.STUDENT, 1), has_pin=False))
     view.passphrase.setFocus()
     QTest.keyClicks(view.passphrase, "words")
-    with qtbot.waitSignal(view.unlock) as asked:
+    with qtbot.waitSignal(view.unlock_requested) as signal:
         QTest.keyClick(view.passphrase, Qt.Key.Key_Return)
-    assert asked.args == ["words"]
+    assert signal.args == ["words"]
 
 
-def test_creating_a_school_names_what_is_missing(shown) -> None:
-    view = shown(WelcomeView("PC-01"))
+def test_create_school_form_reports_missing_field(show_view) -> None:
+    view = show_view(WelcomeView("PC-01"))
     find(view, "welcome.create").click()
     find(view, "welcome.create_now").click()
-    assert view.create_problem.text() == "Fill in the school's name."
+    assert view.create_problem.text() == "Enter the school's name."
     assert view.school.hasFocus()
     QTest.keyClick(view, Qt.Key.Key_Escape)
     assert find(view, "welcome.join")
 
 
-def test_enter_leads_through_the_form_of_a_new_school_and_then_asks_where_to_save_the_kit(
-    shown, monkeypatch, tmp_path: Path
+def test_enter_advances_through_create_school_form_and_submits(
+    show_view, monkeypatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(
-        "lms_desktop.views.entry.welcome.save_as", lambda _form, _title, name, then: then(tmp_path / name)
+        "lms_desktop.views.signin.welcome.choose_save_path",
+        lambda _form, _title, name, on_selected: on_selected(tmp_path / name),
     )
-    view = shown(WelcomeView("PC-01"))
-    made = []
-    view.found.connect(lambda *school: made.append(school))
+    view = show_view(WelcomeView("PC-01"))
+    requests = []
+    view.create_requested.connect(lambda *school: requests.append(school))
     find(view, "welcome.create").click()
-    for edit in (view.school, view.name, view.login):
+    for edit in (view.school, view.name, view.username):
         assert edit.hasFocus()
-        assert not made
+        assert not requests
         QTest.keyClicks(edit, "ines")
         QTest.keyClick(edit, Qt.Key.Key_Return)
-    assert [(school[0], *school[2:]) for school in made] == [("ines",) * 3 + (tmp_path / "recovery-kit.pdf",)]
+    assert [(school[0], *school[2:]) for school in requests] == [
+        ("ines",) * 3 + (tmp_path / "recovery-kit.pdf",)
+    ]
     assert "takes a few seconds" in view.create_problem.text()
 
 
-def test_the_demo_starts_as_a_program_of_its_own(shown, run: Runner, tmp_path: Path, monkeypatch) -> None:
+def test_demo_starts_in_separate_process(show_view, run: Runner, tmp_path: Path, monkeypatch) -> None:
     script = tmp_path / "demo.py"
     script.write_text(
-        f"import sys, pathlib; pathlib.Path({str(tmp_path / 'verb')!r}).write_text(sys.argv[1])"
+        f"import sys, pathlib; pathlib.Path({str(tmp_path / 'subcommand')!r}).write_text(sys.argv[1])"
     )
     monkeypatch.setattr(
-        "lms_desktop.views.entry.welcome.child_command", lambda *words: [sys.executable, str(script), *words]
+        "lms_desktop.views.signin.welcome.subprocess_command",
+        lambda *args: [sys.executable, str(script), *args],
     )
-    view = shown(WelcomeView("PC-01"))
+    view = show_view(WelcomeView("PC-01"))
     demo = find(view, "welcome.demo")
     demo.click()
-    assert not demo.isEnabled(), "a second press starts no second demo"
-    run.until(lambda: (tmp_path / "verb").exists() and (tmp_path / "verb").read_text() == "demo")
+    assert not demo.isEnabled(), "a second click must not start another demo"
+    run.until(lambda: (tmp_path / "subcommand").exists() and (tmp_path / "subcommand").read_text() == "demo")
 
 
-def test_a_demo_that_cannot_start_is_told(shown, tmp_path: Path, monkeypatch) -> None:
+def test_demo_launch_failure_shows_error(show_view, tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr(
-        "lms_desktop.views.entry.welcome.child_command", lambda *words: [str(tmp_path / "missing"), *words]
+        "lms_desktop.views.signin.welcome.subprocess_command",
+        lambda *args: [str(tmp_path / "missing"), *args],
     )
-    view = shown(WelcomeView("PC-01"))
+    view = show_view(WelcomeView("PC-01"))
     find(view, "welcome.demo").click()
-    assert "cannot be started" in " ".join(text.text() for text in view.findChildren(QLabel))
+    assert "Could not start the demo" in " ".join(text.text() for text in view.findChildren(QLabel))
     assert find(view, "welcome.demo").isEnabled()
 
 
-def test_a_dropped_file_and_a_chosen_one_are_the_same(shown, qtbot, tmp_path: Path) -> None:
-    zone = shown(DropZone("test.drop", "Drop it here"))
+def test_drop_zone_emits_dropped_path(show_view, qtbot, tmp_path: Path) -> None:
+    zone = show_view(DropZone("test.drop", "Drop it here"))
     data = QMimeData()
     data.setUrls([QUrl.fromLocalFile(str(tmp_path / "essay.pdf"))])
     with qtbot.waitSignal(zone.dropped) as dropped:
@@ -307,56 +312,56 @@ def test_a_dropped_file_and_a_chosen_one_are_the_same(shown, qtbot, tmp_path: Pa
 
 
 @pytest.fixture
-def dialog(shown, run: Runner):
-    parent = shown(QWidget())
-    dialog = Dialog(parent, "test_dialog", "A question", "&Do it", Messages(parent))
+def dialog(show_view, run: Runner):
+    parent = show_view(QWidget())
+    dialog = Dialog(parent, "test_dialog", "A question", "&Do it", Notifier(parent))
     dialog.answer = named(QLineEdit(), "test_dialog.answer", "Answer")
-    dialog.add(field("&Answer", dialog.answer))
+    dialog.add(form_field("&Answer", dialog.answer))
     dialog.open()
     yield dialog
     parent.close()
 
 
-def test_an_error_stays_in_the_dialog_and_nothing_typed_is_lost(dialog: Dialog, run: Runner) -> None:
-    async def refuse() -> None:
-        raise BadInput("This login is taken.", next_step="Choose another.")
+def test_error_keeps_dialog_open_with_its_input(dialog: Dialog, run: Runner) -> None:
+    async def reject() -> None:
+        raise InvalidInputError("This username is taken.", hint="Choose another.")
 
-    dialog.work = refuse
+    dialog.on_submit = reject
     dialog.answer.setText("mia")
     QTest.keyClick(dialog.answer, Qt.Key.Key_Return)
-    run.until(lambda: dialog.problem.text())
-    assert dialog.problem.text() == "This login is taken. Choose another."
+    run.until(lambda: dialog.error_banner.text())
+    assert dialog.error_banner.text() == "This username is taken. Choose another."
     assert dialog.isVisible()
     assert dialog.answer.text() == "mia"
-    assert dialog.main.isEnabled()
+    assert dialog.submit_button.isEnabled()
 
 
-def test_an_error_goes_when_the_form_is_touched(dialog: Dialog, run: Runner) -> None:
+def test_error_clears_on_user_input(dialog: Dialog, run: Runner) -> None:
     pick = button("Choose a PDF", "test_dialog.pick")
     dialog.add(pick)
 
-    def refuse() -> None:
-        dialog.show_problem(BadInput("This login is taken."))
+    def show_error() -> None:
+        dialog.show_error(InvalidInputError("This username is taken."))
 
-    refuse()
+    show_error()
     QTest.keyClicks(dialog.answer, "x")
-    assert not dialog.problem.isVisible()
-    pick.clicked.connect(refuse)
-    refuse()
+    assert not dialog.error_banner.isVisible()
+    pick.clicked.connect(show_error)
+    show_error()
     pick.click()
-    assert dialog.problem.isVisible(), "what it finds anew is said"
-    pick.clicked.disconnect(refuse)
+    assert dialog.error_banner.isVisible(), "an error raised by the click must stay visible"
+    pick.clicked.disconnect(show_error)
     pick.click()
-    assert not dialog.problem.isVisible()
+    assert not dialog.error_banner.isVisible()
 
 
-def test_work_that_succeeds_closes_the_dialog(dialog: Dialog, run: Runner, qtbot) -> None:
+def test_successful_action_closes_dialog(dialog: Dialog, run: Runner, qtbot) -> None:
     done = []
 
     async def work() -> None:
         done.append(dialog.answer.text())
 
-    dialog.work = work
+    dialog.on_submit = work
     dialog.answer.setText("yes")
     closed: list[int] = []
     dialog.finished.connect(closed.append)
@@ -373,7 +378,7 @@ def test_escape_cancels_a_dialog(dialog: Dialog, run: Runner) -> None:
 
 
 @pytest.mark.parametrize(
-    "make",
+    "make_view",
     [
         SignInView,
         lambda: WelcomeView("PC-01"),
@@ -382,35 +387,37 @@ def test_escape_cancels_a_dialog(dialog: Dialog, run: Runner) -> None:
     ],
     ids=["sign in", "welcome", "passphrase", "lock"],
 )
-def test_every_widget_of_these_screens_has_its_names(shown, make) -> None:
-    assert faults(shown(make())) == []
+def test_sign_in_screens_have_accessible_names(show_view, make_view) -> None:
+    assert find_label_problems(show_view(make_view())) == []
 
 
-def test_the_gate_sees_a_nameless_button(shown) -> None:
+def test_accessibility_check_detects_unnamed_button(show_view) -> None:
     box = QWidget()
-    inner = button("", "", symbol="plus", accessible="")
+    inner = button("", "", icon_name="plus", accessible_name="")
     inner.setParent(box)
-    shown(box)
-    assert len(faults(box)) == 2
+    show_view(box)
+    assert len(find_label_problems(box)) == 2
 
 
-def test_preferences_survive_and_nonsense_is_put_right(tmp_path: Path) -> None:
+def test_preferences_persist_and_invalid_values_fall_back_to_defaults(tmp_path: Path) -> None:
     first = Preferences(tmp_path)
     first.scheme = "dark"
     first.idle_minutes = 5
-    first.size = 150
+    first.scale_percent = 150
     del first
     assert Preferences(tmp_path).scheme == "dark"
     assert Preferences(tmp_path).idle_minutes == 5
-    assert Preferences(tmp_path).size == 150
+    assert Preferences(tmp_path).scale_percent == 150
     (tmp_path / "app.ini").write_text("[General]\nscheme=loud\nidle_minutes=-4\nsize=9000\n")
     other = Preferences(tmp_path)
-    assert (other.scheme, other.idle_minutes, other.size) == ("system", 10, 100)
+    assert (other.scheme, other.idle_minutes, other.scale_percent) == ("system", 10, 100)
 
 
-def test_a_new_hand_in_shows_no_copies_of_the_one_before(shown) -> None:
-    view = shown(StageProgress())
-    view.show_step(HandInStep(None, 0, 0, (Copy("A", 9, 9), Copy("B", 9, 9))))
+def test_new_submission_clears_previous_replica_progress(show_view) -> None:
+    view = show_view(StageProgress())
+    view.show_progress(
+        SubmissionProgress(None, 0, 0, (ReplicaProgress("A", 9, 9), ReplicaProgress("B", 9, 9)))
+    )
     assert len(view.findChildren(QProgressBar)) == 3
-    view.show_step(HandInStep(None, 1, 9))
+    view.show_progress(SubmissionProgress(None, 1, 9))
     assert [bar for bar in view.findChildren(QProgressBar) if bar.isVisible()] == [view.bar]

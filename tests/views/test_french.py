@@ -1,4 +1,4 @@
-"""The program in French, in real windows: it says so, no key is claimed twice, and nothing is cut off."""
+"""The French UI has translated text, unique mnemonics and no clipped labels."""
 
 from __future__ import annotations
 
@@ -7,83 +7,83 @@ import re
 import pytest
 from PySide6.QtWidgets import QAbstractButton, QComboBox, QLabel, QLineEdit, QWidget
 
-from lms_desktop import translation
+from lms_desktop import i18n
 from lms_desktop.resources import resource
-from lms_desktop.views.screen.page import Place
-from lms_desktop.views.widgets.widgets import Elided
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.widgets.common import ElidedLabel
+from tests.views.accessibility import find_mnemonic_clashes
 from tests.views.actor import Actor
-from tests.views.gate import clashes
-from tests.views.test_gate import DIALOGS, SEATS, first_course, places
+from tests.views.test_accessibility import DIALOGS, MACHINE_BY_USER, first_course, reachable_routes
 
 pytestmark = pytest.mark.slow
 
-TOLERATED = 2  # pixels: fonts of other sizes round otherwise
+TOLERANCE_PX = 2  # allows for rounding in font metrics
 
 
 @pytest.fixture(autouse=True)
-def _french(dressed) -> None:
-    translation.use("fr")
+def _french(themed_app) -> None:
+    i18n.set_language("fr")
 
 
-def cut_off(root: QWidget) -> list[str]:
-    """Visible texts that have less room than they need."""
-    found = []
+def find_clipped_text(root: QWidget) -> list[str]:
+    """Report visible text that does not fit its widget."""
+    problems = []
     for widget in root.findChildren(QWidget):
-        if not widget.isVisible() or isinstance(widget, Elided | QComboBox | QLineEdit):
+        if not widget.isVisible() or isinstance(widget, ElidedLabel | QComboBox | QLineEdit):
             continue
         if isinstance(widget, QAbstractButton) or (isinstance(widget, QLabel) and not widget.wordWrap()):
             text = re.sub(r"&(?=\w)", "", widget.text())
             needed = max(map(widget.fontMetrics().horizontalAdvance, text.split("\n")))
-            if needed > widget.width() + TOLERATED:
-                found.append(f"{text!r}: {needed} in {widget.width()}")
+            if needed > widget.width() + TOLERANCE_PX:
+                problems.append(f"{text!r}: {needed} in {widget.width()}")
         elif isinstance(widget, QLabel):
             needed = widget.heightForWidth(widget.width())
-            if needed > widget.height() + TOLERATED:
-                found.append(f"{widget.text()!r}: {needed} in the height of {widget.height()}")
-    return found
+            if needed > widget.height() + TOLERANCE_PX:
+                problems.append(f"{widget.text()!r}: {needed} in the height of {widget.height()}")
+    return problems
 
 
-def test_somebody_signs_in_sees_what_is_due_and_hands_in(seat) -> None:
-    actor: Actor = seat("B")
-    actor.reads("&Identifiant")
-    assert actor.window.sign_in_view.enter.text() == "&Se connecter"
-    assert cut_off(actor.window) == []
+def test_student_sign_in_and_submission_in_french(open_app) -> None:
+    actor: Actor = open_app("B")
+    actor.wait_for_text("Nom d’&utilisateur")
+    assert actor.window.sign_in_view.sign_in_button.text() == "&Se connecter"
+    assert find_clipped_text(actor.window) == []
     actor.sign_in("mia")
-    actor.reads("Ma progression")
-    assert re.search(r"^(Bonjour|Bon après-midi|Bonsoir), Mia$", actor.texts(), re.MULTILINE)
+    actor.wait_for_text("Ma progression")
+    assert re.search(r"^(Bonjour|Bon après-midi|Bonsoir), Mia$", actor.visible_text(), re.MULTILINE)
     assert re.search(
-        r"(lundi|mardi|mercredi|jeudi|vendredi|samedi|dimanche) (1er|\d+) \S+ 20\d\d", actor.texts()
+        r"(lundi|mardi|mercredi|jeudi|vendredi|samedi|dimanche) (1er|\d+) \S+ 20\d\d", actor.visible_text()
     )
     (card,) = (card for card in first_course(actor).assignments if card.content.title == "Search by Halves")
-    actor.window.shell.go(Place("assignment", card.assignment))
+    actor.window.shell.navigate(Route("assignment", card.assignment))
     actor.settle()
-    actor.reads("Ce qu’il faut faire")
-    actor.page.hand_in.again.click()
-    actor.page.hand_in.drop.dropped.emit(resource("courses", "sample-profile-1.pdf"))
-    actor.waits(lambda: actor.page.hand_in.submit.isVisible())
-    assert actor.page.hand_in.submit.text().strip() == "&Remettre"
-    assert cut_off(actor.window) == []
-    assert clashes(actor.window) == []
+    actor.wait_for_text("Consignes")
+    actor.page.submit_panel.resubmit_button.click()
+    actor.page.submit_panel.drop_zone.dropped.emit(resource("courses", "sample-profile-1.pdf"))
+    actor.wait_until(lambda: actor.page.submit_panel.submit_button.isVisible())
+    assert actor.page.submit_panel.submit_button.text().strip() == "&Remettre"
+    assert find_clipped_text(actor.window) == []
+    assert find_mnemonic_clashes(actor.window) == []
 
 
-@pytest.mark.parametrize("login", SEATS)
-def test_every_screen_has_a_key_for_each_thing_in_french_and_shows_its_texts_whole(seat, login: str) -> None:
-    actor: Actor = seat(SEATS[login]).sign_in(login)
-    for place in places(actor):
-        actor.window.shell.go(place)
+@pytest.mark.parametrize("username", MACHINE_BY_USER)
+def test_french_pages_have_unique_mnemonics_and_no_clipping(open_app, username: str) -> None:
+    actor: Actor = open_app(MACHINE_BY_USER[username]).sign_in(username)
+    for route in reachable_routes(actor):
+        actor.window.shell.navigate(route)
         actor.settle()
-        assert clashes(actor.window) == [], place
-        assert cut_off(actor.window) == [], place
+        assert find_mnemonic_clashes(actor.window) == [], route
+        assert find_clipped_text(actor.window) == [], route
 
 
-@pytest.mark.parametrize("login", ["omar", "ines"])
-def test_every_dialog_has_a_key_for_each_thing_in_french_and_shows_its_texts_whole(seat, login: str) -> None:
-    actor: Actor = seat(SEATS[login]).sign_in(login)
-    for name, (whose, make) in DIALOGS.items():
-        if whose == login:
-            dialog = make(actor)
+@pytest.mark.parametrize("username", ["omar", "ines"])
+def test_french_dialogs_have_unique_mnemonics_and_no_clipping(open_app, username: str) -> None:
+    actor: Actor = open_app(MACHINE_BY_USER[username]).sign_in(username)
+    for name, (owner, make_dialog) in DIALOGS.items():
+        if owner == username:
+            dialog = make_dialog(actor)
             dialog.open()
-            actor.waits(lambda dialog=dialog: dialog.isVisible() and not dialog.tasks.running)
-            assert clashes(dialog) == [], name
-            assert cut_off(dialog) == [], name
+            actor.wait_until(lambda dialog=dialog: dialog.isVisible() and not dialog.tasks.running)
+            assert find_mnemonic_clashes(dialog) == [], name
+            assert find_clipped_text(dialog) == [], name
             dialog.done(0)

@@ -1,4 +1,4 @@
-"""The inbox: what waits, its badge, its places by the keyboard, and the desktop's own notifications."""
+"""The inbox badge, keyboard navigation and desktop notifications."""
 
 from __future__ import annotations
 
@@ -9,66 +9,66 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.home.inbox import InboxItem, InboxKind
 from lms_desktop.client.session import Role
-from lms_desktop.views.frame import inbox as notifier_module
-from lms_desktop.views.frame.inbox import KINDS, Notifier, place_of
-from lms_desktop.views.frame.shell import SCREENS
+from lms_desktop.views.shell import inbox as notifier_module
+from lms_desktop.views.shell.inbox import KIND_LABELS, DesktopNotifier, route_for_item
+from lms_desktop.views.shell.shell import PAGES
 from lms_desktop.views.widgets.preferences import Preferences
+from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.gate import faults
 
 FEEDBACK = InboxItem(InboxKind.FEEDBACK, "f1", "Feedback on “Essay”", "History", 5, 7)
 MATERIAL = InboxItem(InboxKind.MATERIAL, "m1", "New material: “Maps”", "History", 6, 8)
 
 
-def test_the_badge_counts_what_waits_and_enter_opens_its_place(seat) -> None:
-    mia: Actor = seat("B").sign_in("mia")
+def test_badge_counts_items_and_enter_opens_one(open_app) -> None:
+    mia: Actor = open_app("B").sign_in("mia")
     button, count = mia.window.shell.inbox_button, len(mia.window.shell.inbox)
     assert count
     assert button.accessibleName() == f"Inbox, {count} unread"
     assert mia.window.shell.inbox_badge.text() == str(count)
-    mia.keys("Ctrl+I")
+    mia.press_keys("Ctrl+I")
     dialog = mia.dialog("inbox")
-    mia.waits(lambda: not dialog.tasks.running)
-    assert faults(dialog) == []
+    mia.wait_until(lambda: not dialog.tasks.running)
+    assert find_label_problems(dialog) == []
     assert dialog.items.hasFocus()
-    wanted = next(item for item in dialog.items.rows.rows if item.kind == InboxKind.MATERIAL)
-    dialog.items.select(wanted.key)
+    target = next(item for item in dialog.items.rows.rows if item.kind == InboxKind.MATERIAL)
+    dialog.items.select(target.key)
     QTest.keyClick(dialog.items, Qt.Key.Key_Return)
-    mia.closed("inbox")
+    mia.wait_until_closed("inbox")
     assert mia.page.objectName() == "page.material"
-    mia.waits(lambda: wanted.key not in {item.key for item in mia.window.shell.inbox})
+    mia.wait_until(lambda: target.key not in {item.key for item in mia.window.shell.inbox})
 
 
-def test_a_question_waits_in_its_instructors_inbox(seat) -> None:
-    omar: Actor = seat("C").sign_in("omar")
+def test_instructor_inbox_lists_unanswered_question(open_app) -> None:
+    omar: Actor = open_app("C").sign_in("omar")
     kinds = {item.kind for item in omar.window.shell.inbox}
     assert kinds == {InboxKind.QUESTION}
 
 
-def test_a_school_that_is_not_backed_up_waits_in_its_administrators(seat) -> None:
-    ines: Actor = seat("A").sign_in("ines")
+def test_administrator_inbox_warns_of_missing_backup(open_app) -> None:
+    ines: Actor = open_app("A").sign_in("ines")
     kinds = {item.kind for item in ines.window.shell.inbox}
     assert InboxKind.BACKUP in kinds
 
 
 @pytest.mark.parametrize("kind", InboxKind)
-def test_every_kind_has_a_name_and_a_place(kind: InboxKind) -> None:
-    assert KINDS[kind]
+def test_every_inbox_kind_has_label_and_route(kind: InboxKind) -> None:
+    assert KIND_LABELS[kind]
     for role in Role:
-        place = place_of(InboxItem(kind, "k", "t", "a", 1, 2, 3), role)
-        assert place is None or place.name in SCREENS
-        assert (place is None) == (kind in (InboxKind.WAITING, InboxKind.REFUSED))
+        route = route_for_item(InboxItem(kind, "k", "t", "a", 1, 2, 3), role)
+        assert route is None or route.name in PAGES
+        assert (route is None) == (kind in (InboxKind.UNSYNCED, InboxKind.REJECTED))
 
 
-class Tray:
-    """A desktop's tray that writes down what it is given to show."""
+class FakeTray:
+    """A system tray that records its notifications."""
 
     shown: list[tuple[str, str]]
 
-    def __init__(self, told: list[tuple[str, str]]) -> None:
-        self.shown = told
+    def __init__(self, notifications: list[tuple[str, str]]) -> None:
+        self.shown = notifications
 
-    def showMessage(self, title: str, text: str, *_more: object) -> None:
+    def showMessage(self, title: str, text: str, *_args: object) -> None:
         self.shown.append((title, text))
 
     def hide(self) -> None:
@@ -76,62 +76,62 @@ class Tray:
 
 
 @pytest.fixture
-def told(dressed, monkeypatch) -> list[tuple[str, str]]:
+def notifications(themed_app, monkeypatch) -> list[tuple[str, str]]:
     monkeypatch.setattr(notifier_module.QSystemTrayIcon, "isSystemTrayAvailable", staticmethod(lambda: True))
     return []
 
 
-def notifier_of(window: QWidget, folder, told: list[tuple[str, str]]) -> Notifier:
-    notifier = Notifier(window, Preferences(folder))
-    notifier._tray = Tray(told)
+def make_notifier(window: QWidget, folder, notifications: list[tuple[str, str]]) -> DesktopNotifier:
+    notifier = DesktopNotifier(window, Preferences(folder))
+    notifier._tray = FakeTray(notifications)
     return notifier
 
 
-def test_what_is_new_is_told_once_and_never_with_its_content(qtbot, tmp_path, told) -> None:
+def test_new_item_is_notified_once_without_its_content(qtbot, tmp_path, notifications) -> None:
     window = QWidget()
     qtbot.addWidget(window)
-    notifier = notifier_of(window, tmp_path, told)
-    notifier.look((MATERIAL,))
-    assert not told, "what waits at the sign-in is seen there"
-    notifier.look((MATERIAL, FEEDBACK))
-    notifier.look((MATERIAL, FEEDBACK))
-    assert told == [("Feedback on “Essay”", "History")]
+    notifier = make_notifier(window, tmp_path, notifications)
+    notifier.update_items((MATERIAL,))
+    assert not notifications, "items present at sign-in must not notify"
+    notifier.update_items((MATERIAL, FEEDBACK))
+    notifier.update_items((MATERIAL, FEEDBACK))
+    assert notifications == [("Feedback on “Essay”", "History")]
 
 
-def test_the_desktop_is_given_no_markup_to_read(qtbot, tmp_path, told) -> None:
+def test_notification_body_has_no_markup(qtbot, tmp_path, notifications) -> None:
     window = QWidget()
     qtbot.addWidget(window)
-    notifier = notifier_of(window, tmp_path, told)
-    notifier.look(())
+    notifier = make_notifier(window, tmp_path, notifications)
+    notifier.update_items(())
     bold = "<b>Bold</b> & <img src='http://x'>"
-    one = InboxItem(InboxKind.MATERIAL, "m2", bold, bold, 9, 8)
-    notifier.look((one,))
-    notifier.look((one, FEEDBACK, InboxItem(InboxKind.MATERIAL, "m3", bold, bold, 9, 9)))
-    assert [title for title, _text in told] == [bold, "2 new items"], "a title is plain for every desktop"
-    assert all("Bold" in text and "<" not in text for _title, text in told)
+    item = InboxItem(InboxKind.MATERIAL, "m2", bold, bold, 9, 8)
+    notifier.update_items((item,))
+    notifier.update_items((item, FEEDBACK, InboxItem(InboxKind.MATERIAL, "m3", bold, bold, 9, 9)))
+    assert [title for title, _text in notifications] == [bold, "2 new items"], "titles are always plain text"
+    assert all("Bold" in text and "<" not in text for _title, text in notifications)
 
 
-def test_nothing_is_told_while_the_window_is_in_front_or_the_person_wants_none(qtbot, tmp_path, told) -> None:
+def test_no_notification_when_window_is_active_or_user_opted_out(qtbot, tmp_path, notifications) -> None:
     window = QWidget()
     qtbot.addWidget(window)
     with qtbot.waitActive(window):
         window.show()
         window.activateWindow()
-    notifier = notifier_of(window, tmp_path, told)
-    notifier.look(())
-    notifier.look((FEEDBACK,))
+    notifier = make_notifier(window, tmp_path, notifications)
+    notifier.update_items(())
+    notifier.update_items((FEEDBACK,))
     window.hide()
-    Preferences(tmp_path).notifies = False
-    quiet = notifier_of(window, tmp_path, told)
-    quiet.look(())
-    quiet.look((FEEDBACK,))
-    assert not told
+    Preferences(tmp_path).desktop_notifications = False
+    quiet = make_notifier(window, tmp_path, notifications)
+    quiet.update_items(())
+    quiet.update_items((FEEDBACK,))
+    assert not notifications
 
 
-def test_without_a_tray_nothing_happens(dressed, qtbot, tmp_path) -> None:
+def test_notifier_works_without_system_tray(themed_app, qtbot, tmp_path) -> None:
     window = QWidget()
     qtbot.addWidget(window)
-    notifier = Notifier(window, Preferences(tmp_path))
-    notifier.look(())
-    notifier.look((FEEDBACK,))
+    notifier = DesktopNotifier(window, Preferences(tmp_path))
+    notifier.update_items(())
+    notifier.update_items((FEEDBACK,))
     assert notifier._tray is None or notifier_module.QSystemTrayIcon.isSystemTrayAvailable()

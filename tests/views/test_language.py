@@ -1,4 +1,4 @@
-"""The choice of a language: kept for this OS user, shown in the settings, spoken by Qt's own dialogs too."""
+"""The language preference is stored per OS user and also applies to Qt's own dialogs."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ from pathlib import Path
 from PySide6.QtCore import QCoreApplication, QLocale
 from PySide6.QtWidgets import QApplication
 
-from lms_desktop import translation
-from lms_desktop.views.frame.language import speak
+from lms_desktop import i18n
+from lms_desktop.views.shell.language import apply_language
 from lms_desktop.views.widgets.preferences import Preferences
 
 
-def test_a_choice_is_kept_and_one_that_is_not_on_offer_is_the_computers(tmp_path: Path) -> None:
+def test_language_persists_and_unknown_value_falls_back_to_system(tmp_path: Path) -> None:
     assert Preferences(tmp_path).language == ""
     Preferences(tmp_path).language = "fr"
     assert Preferences(tmp_path).language == "fr"
@@ -20,16 +20,16 @@ def test_a_choice_is_kept_and_one_that_is_not_on_offer_is_the_computers(tmp_path
     assert Preferences(tmp_path).language == ""
 
 
-def test_the_chosen_language_is_that_of_texts_numbers_dates_and_qts_own_buttons(
-    dressed: QApplication,
+def test_language_applies_to_translations_locale_and_qt_buttons(
+    themed_app: QApplication,
 ) -> None:
-    assert speak(dressed, "fr") == "fr"
-    assert translation.current() == "fr"
+    assert apply_language(themed_app, "fr") == "fr"
+    assert i18n.current_language() == "fr"
     assert QLocale().language() == QLocale.Language.French
     assert QLocale().toString(1.5) == "1,5"
     assert QCoreApplication.translate("QPlatformTheme", "Cancel") == "Annuler"
 
 
-def test_without_a_choice_it_is_the_computers_where_that_is_on_offer(dressed: QApplication) -> None:
-    assert speak(dressed, "") == "en"
-    assert translation.current() == "en"
+def test_default_language_is_system_language(themed_app: QApplication) -> None:
+    assert apply_language(themed_app, "") == "en"
+    assert i18n.current_language() == "en"

@@ -1,4 +1,4 @@
-"""Long lists: what they hold is made as it is asked for, and a list that grew stays as long."""
+"""Long lists build their rows lazily and stay expanded across refreshes."""
 
 from types import SimpleNamespace
 from typing import Any, cast
@@ -9,36 +9,36 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QPushButton, QWidget
 
-from lms_desktop.client.home.today import InstructorOverview, StudentOverview
+from lms_desktop.client.home.dashboard import InstructorOverview, StudentOverview
 from lms_desktop.school.announcements import Announcement, AnnouncementRow
 from lms_desktop.school.courses import Course, CourseRow
-from lms_desktop.school.deadlines import DAY, Reason
+from lms_desktop.school.deadlines import DAY, DeadlineSource
 from lms_desktop.school.materials import Material, MaterialRow
-from lms_desktop.school.standings import StandingRow, ToGradeRow
+from lms_desktop.school.submission_status import GradingSummaryRow, SubmissionStatusRow
 from lms_desktop.views.courses.announcements import AnnouncementCard, AnnouncementList
-from lms_desktop.views.home import today
-from lms_desktop.views.home.today import BESIDE
-from lms_desktop.views.screen.page import Place
-from lms_desktop.views.widgets.flow import Columns
+from lms_desktop.views.home import dashboard
+from lms_desktop.views.home.dashboard import TWO_COLUMN_MIN_WIDTH
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.widgets.common import RowButton, named
 from lms_desktop.views.widgets.focus import tab_order
-from lms_desktop.views.widgets.formats import now_ms
-from lms_desktop.views.widgets.messages import Messages
-from lms_desktop.views.widgets.widgets import RowButton, named
-from tests.views.gate import all_faults, cut_short, out_of_order
+from lms_desktop.views.widgets.formatting import now_ms
+from lms_desktop.views.widgets.layouts import MasonryLayout
+from lms_desktop.views.widgets.notifications import Notifier
+from tests.views.accessibility import find_accessibility_problems, find_elided_titles, find_tab_order_problems
 
 NOW = 1_800_000_000_000
 
 
 @pytest.fixture
-def context(dressed) -> Any:
+def context(themed_app) -> Any:
     session = SimpleNamespace(person=SimpleNamespace(name="Mia Larsen"), school="Harbour School")
-    return SimpleNamespace(session=session, messages=Messages(), zone="Europe/Oslo")
+    return SimpleNamespace(session=session, messages=Notifier(), zone="Europe/Oslo")
 
 
-BLANK = StandingRow(*[None] * len(StandingRow.__struct_fields__))
+BLANK = SubmissionStatusRow(*[None] * len(SubmissionStatusRow.__struct_fields__))
 
 
-def due(number: int, title: str = "Essay") -> StandingRow:
+def due(number: int, title: str = "Essay") -> SubmissionStatusRow:
     return replace(
         BLANK,
         assignment=number,
@@ -46,21 +46,21 @@ def due(number: int, title: str = "Essay") -> StandingRow:
         course_title="History",
         title=f"{title} {number}",
         due=now_ms() + 30 * DAY,
-        reason=Reason.ASSIGNMENT,
+        reason=DeadlineSource.ASSIGNMENT,
     )
 
 
-def to_grade(number: int, title: str) -> ToGradeRow:
-    return ToGradeRow("History", number, title, NOW, 9, 5, 5, 0, 0)
+def to_grade(number: int, title: str) -> GradingSummaryRow:
+    return GradingSummaryRow("History", number, title, NOW, 9, 5, 5, 0, 0)
 
 
 def unread(number: int, title: str) -> tuple[CourseRow, MaterialRow]:
-    """A material that three of nine have read."""
+    """Return a material that three of nine students have read."""
     course = CourseRow(1, 1, Course("History", "H", ""), False, 1, True, False, False, 9, 1, 1)
     return course, MaterialRow(1, "History", number, 1, Material(title), False, None, 3, NOW, NOW, number)
 
 
-def home_of(*items: StandingRow) -> StudentOverview:
+def make_overview(*items: SubmissionStatusRow) -> StudentOverview:
     return StudentOverview(items, (), (), (), (), (), ())
 
 
@@ -68,36 +68,36 @@ def rows(root: QWidget) -> list[str]:
     return [row.objectName() for row in root.findChildren(RowButton) if row.parent() is not None]
 
 
-def test_today_makes_the_rows_that_are_asked_for_and_keeps_to_that(context, qtbot) -> None:
-    page = named(today.StudentToday(context, Place("student")), "page.student", "Today")
+def test_dashboard_builds_rows_on_demand_and_stays_expanded(context, qtbot) -> None:
+    page = named(dashboard.StudentDashboard(context, Route("student")), "page.student", "Dashboard")
     qtbot.addWidget(page)
     page.resize(900, 700)
     page.show()
-    page.show_today(home_of(*map(due, range(35))))
+    page.show_overview(make_overview(*map(due, range(35))))
     page._stack.setCurrentWidget(page._content)
-    assert rows(page) == [f"today.due.{number}" for number in range(10)]
-    more = page.findChild(QPushButton, "today.later.more")
-    assert more.accessibleName() == "Show more: Later"
-    assert all_faults(page) == []
+    assert rows(page) == [f"dashboard.due.{number}" for number in range(10)]
+    more = page.findChild(QPushButton, "dashboard.upcoming.more")
+    assert more.accessibleName() == "Show more: Upcoming"
+    assert find_accessibility_problems(page) == []
     more.setFocus()
     QTest.keyClick(more, Qt.Key.Key_Return)
     assert len(rows(page)) == 20
     page.activateWindow()
-    qtbot.waitUntil(lambda: page.focusWidget().objectName() == "today.due.10")
-    page.show_today(home_of(*map(due, range(1, 36))))
-    assert rows(page) == [f"today.due.{number}" for number in range(1, 21)]
-    page.findChild(QPushButton, "today.later.more").click()
+    qtbot.waitUntil(lambda: page.focusWidget().objectName() == "dashboard.due.10")
+    page.show_overview(make_overview(*map(due, range(1, 36))))
+    assert rows(page) == [f"dashboard.due.{number}" for number in range(1, 21)]
+    page.findChild(QPushButton, "dashboard.upcoming.more").click()
     assert len(rows(page)) == 35
-    assert page.findChild(QPushButton, "today.later.more").isHidden()
+    assert page.findChild(QPushButton, "dashboard.upcoming.more").isHidden()
 
 
-def test_rows_are_whole_in_a_low_window(context, qtbot) -> None:
-    page = today.InstructorToday(context, Place("instructor"))
+def test_rows_keep_their_height_in_short_window(context, qtbot) -> None:
+    page = dashboard.InstructorDashboard(context, Route("instructor"))
     qtbot.addWidget(page)
     page.resize(740, 300)
     page.show()
-    waiting = [to_grade(one, "Essay") for one in range(8)]
-    page.show_today(InstructorOverview(tuple(waiting), (), 0, (), (), ()), ())
+    ungraded = [to_grade(number, "Essay") for number in range(8)]
+    page.show_overview(InstructorOverview(tuple(ungraded), (), 0, (), (), ()), ())
     page._stack.setCurrentWidget(page._content)
     qtbot.waitUntil(lambda: all(row.isVisible() for row in page.findChildren(RowButton)))
     qtbot.waitUntil(
@@ -105,82 +105,84 @@ def test_rows_are_whole_in_a_low_window(context, qtbot) -> None:
     )
 
 
-def test_today_stays_as_it_is_while_only_others_have_news(context, qtbot, run, monkeypatch) -> None:
-    found = home_of(due(1))
+def test_dashboard_is_not_rebuilt_for_unchanged_data(context, qtbot, run, monkeypatch) -> None:
+    overview = make_overview(due(1))
 
-    async def look(_session: object) -> StudentOverview:
-        return found
+    async def load_overview(_session: object) -> StudentOverview:
+        return overview
 
-    monkeypatch.setattr(today.api, "student_today", look)
-    monkeypatch.setattr("lms_desktop.views.home.today.now_ms", lambda: NOW)
-    page = today.StudentToday(context, Place("student"))
+    monkeypatch.setattr(dashboard.api, "load_student_overview", load_overview)
+    monkeypatch.setattr("lms_desktop.views.home.dashboard.now_ms", lambda: NOW)
+    page = dashboard.StudentDashboard(context, Route("student"))
     qtbot.addWidget(page)
     run(page.load())
     (row,) = page.findChildren(RowButton)
     run(page.load())
     assert page.findChildren(RowButton) == [row]
-    found = home_of(due(2))
+    overview = make_overview(due(2))
     run(page.load())
-    assert rows(page) == ["today.due.2"]
+    assert rows(page) == ["dashboard.due.2"]
 
 
-def test_of_a_year_of_announcements_the_newest_are_made(context, qtbot) -> None:
-    def told(number: int) -> AnnouncementRow:
+def test_announcement_list_builds_only_first_page(context, qtbot) -> None:
+    def make_announcement(number: int) -> AnnouncementRow:
         content = Announcement(f"Week {number}", "")
         return AnnouncementRow(
             number, 1, "", number, content, 1, "Omar", NOW, None, False, None, False, 0, 9, True
         )
 
-    shown = AnnouncementList(cast(Any, SimpleNamespace(context=context, session=context.session)), 1)
-    qtbot.addWidget(shown)
-    shown.show_announcements(tuple(map(told, range(200))), writes=True)
-    assert len(shown.findChildren(AnnouncementCard)) == 10
-    shown.findChild(QPushButton, "announcements.list.more").click()
-    assert len(shown.findChildren(AnnouncementCard)) == 20
+    announcement_list = AnnouncementList(
+        cast(Any, SimpleNamespace(context=context, session=context.session)), 1
+    )
+    qtbot.addWidget(announcement_list)
+    announcement_list.show_announcements(tuple(map(make_announcement, range(200))), can_edit=True)
+    assert len(announcement_list.findChildren(AnnouncementCard)) == 10
+    announcement_list.findChild(QPushButton, "announcements.list.more").click()
+    assert len(announcement_list.findChildren(AnnouncementCard)) == 20
 
 
-def test_a_wide_window_shows_titles_whole_and_cards_side_by_side(context, qtbot) -> None:
-    page = today.InstructorToday(context, Place("instructor"))
+def test_wide_window_does_not_elide_titles(context, qtbot) -> None:
+    page = dashboard.InstructorDashboard(context, Route("instructor"))
     qtbot.addWidget(page)
     page.show()
     title = "The causes of the First World War, told by five letters"
-    work = [to_grade(one, f"{title} {one}") for one in range(3)]
-    reading = [unread(one, f"{title} {one}") for one in range(3)]
-    page.show_today(InstructorOverview(tuple(work), (), 0, (), reading, ()), ())
+    ungraded = [to_grade(number, f"{title} {number}") for number in range(3)]
+    reading = [unread(number, f"{title} {number}") for number in range(3)]
+    page.show_overview(InstructorOverview(tuple(ungraded), (), 0, (), reading, ()), ())
     page._stack.setCurrentWidget(page._content)
-    for width, whole in ((800, False), (1640, True)):
+    for width, fits in ((800, False), (1640, True)):
         page.resize(width, 900)
-        qtbot.waitUntil(lambda whole=whole: (cut_short(page) == []) == whole)
+        qtbot.waitUntil(lambda fits=fits: (find_elided_titles(page) == []) == fits)
 
 
-def test_tab_goes_through_today_as_it_is_read_in_either_arrangement(context, qtbot) -> None:
-    page = today.InstructorToday(context, Place("instructor"))
+def test_dashboard_tab_order_follows_reading_order_in_both_layouts(context, qtbot) -> None:
+    page = dashboard.InstructorDashboard(context, Route("instructor"))
     qtbot.addWidget(page)
     page.show()
-    work = to_grade(1, "Essay")
-    page.show_today(InstructorOverview((work,), (), 0, (), (unread(1, "Letters"),), ()), ())
+    ungraded = to_grade(1, "Essay")
+    page.show_overview(InstructorOverview((ungraded,), (), 0, (), (unread(1, "Letters"),), ()), ())
     page._stack.setCurrentWidget(page._content)
-    for width in (BESIDE - 60, BESIDE + 400):
+    for width in (TWO_COLUMN_MIN_WIDTH - 60, TWO_COLUMN_MIN_WIDTH + 400):
         page.resize(width, 900)
         qtbot.waitUntil(lambda: all(row.isVisible() for row in page.findChildren(RowButton)))
         names = [widget.objectName() for widget in tab_order(page, None)]
-        assert [name.rsplit(".", 1)[0] for name in names] == ["today.grade", "today.reading"]
-        assert out_of_order(page) == []
+        assert [name.rsplit(".", 1)[0] for name in names] == ["dashboard.grade", "dashboard.unread"]
+        assert find_tab_order_problems(page) == []
 
 
-def test_columns_are_as_many_as_there_is_room_for(qtbot) -> None:
+def test_column_count_adapts_to_width(qtbot) -> None:
     box = QWidget()
     qtbot.addWidget(box)
-    parts = [QWidget() for _number in range(5)]
-    for part in parts:
-        part.setMinimumHeight(40)
-    box.setLayout(Columns(*parts, least=300, gap=10, between=20))
+    cards = [QWidget() for _number in range(5)]
+    for card in cards:
+        card.setMinimumHeight(40)
+    box.setLayout(MasonryLayout(*cards, min_width=300, gap=10, column_gap=20))
     box.show()
     for width, lefts in ((400, [0]), (620, [0, 320]), (1000, [0, 340, 680])):
         box.resize(width, 500)
-        qtbot.waitUntil(lambda lefts=lefts: sorted({part.x() for part in parts}) == lefts)
-        assert [part.x() for part in parts[: len(lefts)]] == lefts, "in the order of reading"
-        assert max(part.geometry().right() for part in parts) == width - 1
-    parts[0].hide()
-    qtbot.waitUntil(lambda: parts[1].x() == 0)
-    assert [part.x() for part in parts[1:]] == [0, 510, 0, 510], "four stand two by two"
+        qtbot.waitUntil(lambda lefts=lefts: sorted({card.x() for card in cards}) == lefts)
+        assert [card.x() for card in cards[: len(lefts)]] == lefts, "cards must be in reading order"
+        assert max(card.geometry().right() for card in cards) == width - 1
+    cards[0].hide()
+    qtbot.waitUntil(lambda: cards[1].x() == 0)
+    assert [card.x() for card in cards[1:]] == [0, 510, 0, 510], "four cards must form a 2 x 2 grid"

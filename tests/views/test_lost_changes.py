@@ -1,13 +1,13 @@
-"""The banner and dialog for changes that a recovery left out."""
+"""The banner and dialog for changes lost in disaster recovery."""
 
 from collections.abc import Iterator
 
 import pytest
 
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
-from tests.orphans import RECOVERED
-from tests.patience import WAIT_S
-from tests.templates import Templates
+from tests.support.orphans import RECOVERED
+from tests.support.templates import Templates
+from tests.support.timeouts import WAIT_S
 from tests.views.runner import Runner
 
 
@@ -17,30 +17,30 @@ def school(templates: Templates, run: Runner) -> Iterator[DemoSchool]:
         yield school
 
 
-def test_an_instructor_reads_restores_and_discards_lost_changes(seat) -> None:
-    instructor = seat("A").sign_in(INSTRUCTOR.login)
+def test_instructor_reviews_restores_and_discards_lost_changes(open_app) -> None:
+    instructor = open_app("A").sign_in(INSTRUCTOR.username)
     instructor.window.resize(1366, 768)
-    instructor.reads("18 of your changes were left out")
-    instructor.waits(lambda: "Some work is missing" in instructor.window.shell.status.text())
+    instructor.wait_for_text("18 of your changes were left out")
+    instructor.wait_until(lambda: "Some work is missing" in instructor.window.shell.status.text())
     instructor.press("header.lost_changes", settle=False)
     dialog = instructor.find("lost_changes")
-    instructor.waits(dialog.main.isEnabled)
-    assert dialog.main.text() == "Restore 15 changes"
+    instructor.wait_until(dialog.submit_button.isEnabled)
+    assert dialog.submit_button.text() == "Restore 15 changes"
     assert dialog.height() < instructor.window.height()
-    shown = ""
+    details = ""
     for number in range(18):
         dialog.table.selectRow(number)
-        shown += dialog.content.toPlainText()
+        details += dialog.content.toPlainText()
     for content in ("Points: 17.5", "Feedback: Well argued", "Reason: Ill", "notes.txt", "Text: Translate."):
-        assert content in shown
+        assert content in details
 
-    dialog.main.click()
-    instructor.waits(lambda: dialog.table.rows.rowCount() == 4)
-    assert "never restored" in dialog.content.toPlainText()
+    dialog.submit_button.click()
+    instructor.wait_until(lambda: dialog.table.rows.rowCount() == 4)
+    assert "cannot be restored" in dialog.content.toPlainText()
     dialog.table.selectRow(1)  # a reply to a question that its student has yet to restore
     assert "depends on another change" in dialog.content.toPlainText()
 
     dialog.table.selectAll()
     instructor.press("lost_changes.discard", settle=False)
     instructor.press("discard_changes.ok", settle=False)
-    instructor.waits(instructor.window.shell.lost_changes.isHidden)
+    instructor.wait_until(instructor.window.shell.lost_changes.isHidden)

@@ -1,4 +1,4 @@
-"""Materials as a teacher puts them into a course and in order, and as its students read them."""
+"""Adding and ordering materials as an instructor, and opening them as a student."""
 
 from __future__ import annotations
 
@@ -13,79 +13,81 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import materials as api
 from lms_desktop.school.courses import Course
 from lms_desktop.school.materials import Material
-from lms_desktop.views.courses.materials import _DRAGGED
-from lms_desktop.views.screen.page import Place
+from lms_desktop.views.courses.materials import _ITEM_MIME_TYPE
+from lms_desktop.views.screen.page import Route
 from tests.views.actor import Actor
 
 
 @pytest.fixture
-def omar(seat) -> Actor:
-    actor = seat("A").sign_in("omar")
+def omar(open_app) -> Actor:
+    actor = open_app("A").sign_in("omar")
     course = Course("Scratch", "SCR", "")
-    made = actor.run(courses_api.create_course(actor.window.session, course)).made
+    course_id = actor.run(courses_api.create_course(actor.window.session, course)).record_id
     mia = next(
-        one.person
-        for one in actor.run(courses_api.candidates(actor.window.session, course=made))
-        if one.login == "mia"
+        student.person
+        for student in actor.run(courses_api.list_students(actor.window.session, course=course_id))
+        if student.username == "mia"
     )
-    actor.run(courses_api.enrol(actor.window.session, course=made, students=(mia,)))
-    actor.window.shell.go(Place("course", made))
+    actor.run(courses_api.enrol(actor.window.session, course=course_id, students=(mia,)))
+    actor.window.shell.navigate(Route("course", course_id))
     actor.settle()
     return actor
 
 
-def drop(onto: QWidget, data: QMimeData, at: QPointF) -> None:
-    """Let something go over a widget."""
+def drop(onto: QWidget, data: QMimeData, position: QPointF) -> None:
+    """Send a drop event to a widget."""
     buttons, keys = Qt.MouseButton.LeftButton, Qt.KeyboardModifier.NoModifier
-    onto.dropEvent(QDropEvent(at, Qt.DropAction.CopyAction, data, buttons, keys))
+    onto.dropEvent(QDropEvent(position, Qt.DropAction.CopyAction, data, buttons, keys))
 
 
-def dropped(*paths: Path) -> QMimeData:
+def mime_data_for(*paths: Path) -> QMimeData:
     data = QMimeData()
     data.setUrls([QUrl.fromLocalFile(str(path)) for path in paths])
     return data
 
 
-def listed(actor: Actor) -> str:
-    """What stands on the page, headings in capitals."""
-    things = actor.page.materials._things
+def outline_titles(actor: Actor) -> str:
+    """Return the displayed titles, with section headings in upper case."""
+    outline = actor.page.materials._outline
     return " ".join(
-        each.content.title if hasattr(each, "material") else each.content.title.upper() for each in things
+        item.content.title if hasattr(item, "material") else item.content.title.upper() for item in outline
     )
 
 
-def test_what_is_dropped_on_the_course_becomes_materials_that_the_class_opens(
-    omar: Actor, tmp_path: Path, seat
-) -> None:
+def test_dropped_files_become_materials_that_students_can_open(omar: Actor, tmp_path: Path, open_app) -> None:
     (tmp_path / "cat game.sb3").write_bytes(b"PK\x03\x04 a project")
     (tmp_path / "empty.txt").write_bytes(b"")
-    site, heap = tmp_path / "my_site", tmp_path / "photos"
+    site, too_many = tmp_path / "my_site", tmp_path / "photos"
     site.mkdir()
-    heap.mkdir()
+    too_many.mkdir()
     for name in ("index.html", "style.css"):
         (site / name).write_text(name)
     for number in range(101):
-        (heap / f"{number}.txt").write_text("x")
-    drop(omar.page, dropped(tmp_path / "cat game.sb3", tmp_path / "empty.txt", site, heap), QPointF(5, 5))
+        (too_many / f"{number}.txt").write_text("x")
+    drop(
+        omar.page,
+        mime_data_for(tmp_path / "cat game.sb3", tmp_path / "empty.txt", site, too_many),
+        QPointF(5, 5),
+    )
     dialog = omar.dialog("material_dialog")
-    omar.waits(lambda: "101 files" in dialog.problem.text())
-    assert "empty.txt" in dialog.problem.text()
+    omar.wait_until(lambda: "101 files" in dialog.error_banner.text())
+    assert "empty.txt" in dialog.error_banner.text()
     assert omar.find("material_dialog.title.2").text() == "my site"
     omar.type("material_dialog.title.1", "Chase the cat")
     omar.press("material_dialog.ok", settle=False)
-    omar.closed("material_dialog")
-    omar.waits(lambda: listed(omar) == "Chase the cat my site")
-    game, folder = omar.page.shown.materials
+    omar.wait_until_closed("material_dialog")
+    omar.wait_until(lambda: outline_titles(omar) == "Chase the cat my site")
+    game, folder = omar.page.details.materials
     assert [file.name for file in folder.content.files.files] == ["index.html", "style.css"]
 
-    mia: Actor = seat("B").sign_in("mia")
-    mia.window.shell.go(Place("material", game.material, "Chase the cat", omar.page.shown.row.course))
-    mia.waits(lambda: mia.page.file.has_file)
+    mia: Actor = open_app("B").sign_in("mia")
+    mia.window.shell.navigate(Route("material", game.material, "Chase the cat", omar.page.details.row.course))
+    mia.wait_until(lambda: mia.page.file.has_file)
     assert mia.run(mia.page.file.data()) == b"PK\x03\x04 a project"
 
 
-def test_a_page_is_written_beside_what_its_readers_see_and_a_link_tells_where_it_leads(
-    omar: Actor, seat, monkeypatch: pytest.MonkeyPatch
+def test_page_has_live_preview_and_links_show_destination(
+    omar: Actor, open_app, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     omar.page.tabs.setCurrentIndex(1)
     omar.press("course.write_page", settle=False)
@@ -94,57 +96,57 @@ def test_a_page_is_written_beside_what_its_readers_see_and_a_link_tells_where_it
     omar.find("page_dialog.text").selectAll()
     omar.press("page_dialog.bold", settle=False)
     preview = omar.dialog("page_dialog").preview
-    omar.waits(lambda: preview.toPlainText().strip() == "Save often")
+    omar.wait_until(lambda: preview.toPlainText().strip() == "Save often")
     omar.press("page_dialog.ok", settle=False)
-    omar.closed("page_dialog")
+    omar.wait_until_closed("page_dialog")
     omar.press("course.add_link", settle=False)
     omar.type("link_dialog.link", "scratch.mit.edu/ideas")
     omar.type("link_dialog.title", "Ideas")
     omar.press("link_dialog.ok", settle=False)
-    omar.closed("link_dialog")
-    omar.waits(lambda: listed(omar) == "Rules Ideas")
-    page, link = omar.page.shown.materials
+    omar.wait_until_closed("link_dialog")
+    omar.wait_until(lambda: outline_titles(omar) == "Rules Ideas")
+    page, link = omar.page.details.materials
     assert (page.content.text, link.content.link) == ("**Save often**", "https://scratch.mit.edu/ideas")
 
-    mia: Actor = seat("B").sign_in("mia")
-    course = omar.page.shown.row.course
-    mia.window.shell.go(Place("material", page.material, "Rules", course))
-    mia.waits(lambda: mia.page.file.has_file and "Save often" in mia.page.file.view.toPlainText())
+    mia: Actor = open_app("B").sign_in("mia")
+    course = omar.page.details.row.course
+    mia.window.shell.navigate(Route("material", page.material, "Rules", course))
+    mia.wait_until(lambda: mia.page.file.has_file and "Save often" in mia.page.file.view.toPlainText())
     opened: list[str] = []
     monkeypatch.setattr(QDesktopServices, "openUrl", lambda url: bool(opened.append(url.toString())) or True)
     mia.page.file.view.anchorClicked.emit(QUrl("https://scratch.mit.edu/help"))
-    assert "This link leads to scratch.mit.edu" in mia.texts(mia.dialog("browser"))
+    assert "This link goes to scratch.mit.edu" in mia.visible_text(mia.dialog("browser"))
     mia.press("browser.cancel")
-    mia.window.shell.go(Place("material", link.material, "Ideas", course))
-    mia.reads("This link leads to scratch.mit.edu")
+    mia.window.shell.navigate(Route("material", link.material, "Ideas", course))
+    mia.wait_for_text("This link goes to scratch.mit.edu")
     assert not opened
     mia.press("reader.browser")
     assert opened == ["https://scratch.mit.edu/ideas"]
-    omar.waits(lambda: [each.readers for each in omar.page.shown.materials] == [1, 1])
+    omar.wait_until(lambda: [item.readers for item in omar.page.details.materials] == [1, 1])
 
 
-def test_materials_and_sections_are_put_in_order_by_mouse_and_by_keys(omar: Actor) -> None:
-    session, course = omar.window.session, omar.page.shown.row.course
+def test_materials_and_sections_are_reordered_by_mouse_and_keyboard(omar: Actor) -> None:
+    session, course = omar.window.session, omar.page.details.row.course
     for title in ("WEEK 1", "a", "b", "WEEK 2", "c"):
         if title.isupper():
-            omar.run(api.begin_section(session, course=course, title=title))
+            omar.run(api.add_section(session, course=course, title=title))
         else:
             omar.run(courses_api.add_material(session, course=course, content=Material(title, text=title)))
     omar.page.tabs.setCurrentIndex(1)
-    omar.waits(lambda: listed(omar) == "WEEK 1 a b WEEK 2 c")
-    part = omar.page.materials
-    places = {each.content.title: (api.number(each), shown) for each, shown in part._places}
+    omar.wait_until(lambda: outline_titles(omar) == "WEEK 1 a b WEEK 2 c")
+    tab = omar.page.materials
+    items = {item.content.title: (api.get_item_id(item), widget) for item, widget in tab._item_widgets}
 
     data = QMimeData()
-    data.setData(_DRAGGED, str(places["WEEK 2"][0]).encode())
-    drop(part, data, QPointF(20, places["a"][1].mapTo(part, places["a"][1].rect().topLeft()).y() - 30))
-    omar.waits(lambda: listed(omar) == "WEEK 2 c WEEK 1 a b")
-    name = f"course.material.{places['a'][0]}"
+    data.setData(_ITEM_MIME_TYPE, str(items["WEEK 2"][0]).encode())
+    drop(tab, data, QPointF(20, items["a"][1].mapTo(tab, items["a"][1].rect().topLeft()).y() - 30))
+    omar.wait_until(lambda: outline_titles(omar) == "WEEK 2 c WEEK 1 a b")
+    name = f"course.material.{items['a'][0]}"
     omar.find(name).setFocus()
-    for _step in range(2):  # the second before the class has decided on the first
-        omar.waits(lambda: omar.window.focusWidget().objectName() == name)
-        omar.keys("Alt+Up")
-    omar.waits(lambda: not part._moving and listed(omar) == "WEEK 2 a c WEEK 1 b")
+    for _step in range(2):  # The second move is sent before the first commits.
+        omar.wait_until(lambda: omar.window.focusWidget().objectName() == name)
+        omar.press_keys("Alt+Up")
+    omar.wait_until(lambda: not tab._pending_moves and outline_titles(omar) == "WEEK 2 a c WEEK 1 b")
     omar.settle()
-    assert listed(omar) == "WEEK 2 a c WEEK 1 b"
+    assert outline_titles(omar) == "WEEK 2 a c WEEK 1 b"
     assert omar.window.focusWidget().objectName() == name

@@ -1,4 +1,4 @@
-"""What every screen shows until it is loaded: nothing, then that it loads, or why it cannot."""
+"""The loading and error states that all pages share."""
 
 import asyncio
 from types import SimpleNamespace
@@ -6,46 +6,46 @@ from typing import Any
 
 from PySide6.QtWidgets import QLabel
 
-from lms_desktop.client.errors import NodeUnreachable
+from lms_desktop.client.errors import NodeUnreachableError
 from lms_desktop.views.screen.page import Page
-from lms_desktop.views.widgets.messages import Messages
-from lms_desktop.views.widgets.widgets import label
+from lms_desktop.views.widgets.common import label
+from lms_desktop.views.widgets.notifications import Notifier
 from tests.views.runner import Runner, find
 
 
-class Waiting(Page):
-    """Each load ends as it is told: by an error, or well."""
+class ScriptedPage(Page):
+    """A page whose loads succeed or fail as queued in `results`."""
 
     def __init__(self) -> None:
-        context: Any = SimpleNamespace(session=None, messages=Messages())
+        context: Any = SimpleNamespace(session=None, messages=Notifier())
         super().__init__(context)
-        self.ends: asyncio.Queue[Exception | None] = asyncio.Queue()
+        self.results: asyncio.Queue[Exception | None] = asyncio.Queue()
         self.set_content(label("The content"))
 
     async def load(self) -> None:
-        if (error := await self.ends.get()) is not None:
+        if (error := await self.results.get()) is not None:
             raise error
 
     def texts(self) -> list[str]:
-        return [each.text() for each in self.findChildren(QLabel) if each.isVisible() and each.text()]
+        return [child.text() for child in self.findChildren(QLabel) if child.isVisible() and child.text()]
 
 
-def test_a_screen_says_that_it_loads_and_why_it_cannot_and_is_tried_again(qtbot, run: Runner) -> None:
-    page = Waiting()
+def test_page_shows_loading_then_error_and_can_retry(qtbot, run: Runner) -> None:
+    page = ScriptedPage()
     qtbot.addWidget(page)
     page.show()
     page.refresh()
     assert page.texts() == []
     run.until(lambda: page.texts() == ["Loading ..."])
-    page.ends.put_nowait(NodeUnreachable("Nobody answers.", next_step="Wait a moment."))
-    run.until(lambda: page.texts() == ["Nobody answers.", "Wait a moment."])
+    page.results.put_nowait(NodeUnreachableError("Nobody answers.", hint="Try again in a moment."))
+    run.until(lambda: page.texts() == ["Nobody answers.", "Try again in a moment."])
     page.activateWindow()
     run.until(page.isActiveWindow)
     find(page, "page.retry").setFocus()
     find(page, "page.retry").click()
     run.until(lambda: page.texts() == ["Loading ..."])
-    page.ends.put_nowait(NodeUnreachable("Still nobody."))
+    page.results.put_nowait(NodeUnreachableError("Still nobody."))
     run.until(lambda: page.texts() == ["Still nobody."] and find(page, "page.retry").hasFocus())
-    page.ends.put_nowait(None)
+    page.results.put_nowait(None)
     find(page, "page.retry").click()
     run.until(lambda: page.texts() == ["The content"])

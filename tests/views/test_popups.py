@@ -1,4 +1,4 @@
-"""What opens over a window shows whole entries: drop-downs, suggestions, calendars, menus."""
+"""Drop-downs, completers, calendars and menus do not clip their items."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QCalendarWidget, QLineEdit, QListView, QMenu, QTableView, QWidget
 
 import lms_desktop.views
-from lms_desktop.views.widgets.due_edit import DueEdit
-from lms_desktop.views.widgets.fields import DropDown, suggestions, zone_box
-from lms_desktop.views.widgets.widgets import menu_button
+from lms_desktop.views.widgets.common import menu_button
+from lms_desktop.views.widgets.due_date_edit import DueDateEdit
+from lms_desktop.views.widgets.fields import DropDown, make_completer, time_zone_combo
 
 VIEWS = Path(lms_desktop.views.__file__).parent
 LONG = "Introduction to Algorithms and Data Structures, the second half of the year"
 
 
 @pytest.fixture
-def window(dressed: QApplication, qtbot) -> Iterator[QWidget]:
-    """As large as the screen, so that a pop-up may be near any of its edges."""
+def window(themed_app: QApplication, qtbot) -> Iterator[QWidget]:
+    """A screen-sized window, so that pop-ups can open near any edge."""
     window = QWidget()
     qtbot.addWidget(window)
     window.setGeometry(window.screen().availableGeometry())
@@ -31,72 +31,72 @@ def window(dressed: QApplication, qtbot) -> Iterator[QWidget]:
     return window
 
 
-def placed(window: QWidget, widget: QWidget, top: float) -> None:
-    """Lay it into the window, so far down of its height."""
+def place_widget(window: QWidget, widget: QWidget, top: float) -> None:
+    """Add a widget to the window at the fraction `top` of its height."""
     widget.setParent(window)
     widget.move(0, round((window.height() - widget.sizeHint().height()) * top))
     widget.show()
 
 
-def cut(view: QListView) -> list[str]:
-    """The entries of an open list that are seen in part."""
-    room, found = view.viewport().rect(), []
+def find_clipped_items(view: QListView) -> list[str]:
+    """Report the partly visible items of an open list."""
+    viewport, clipped = view.viewport().rect(), []
     model = view.model()
     for number in range(model.rowCount()):
         index = model.index(number, 0)
-        place = view.visualRect(index)
-        if place.intersects(room) and (place.top() < 0 or place.bottom() > room.bottom()):
-            found.append(f"{index.data()}: {place} in {room}")
-    if view.sizeHintForColumn(0) > room.width():
-        found.append(f"{view.sizeHintForColumn(0)} in the width of {room.width()}")
-    return found
+        rect = view.visualRect(index)
+        if rect.intersects(viewport) and (rect.top() < 0 or rect.bottom() > viewport.bottom()):
+            clipped.append(f"{index.data()}: {rect} in {viewport}")
+    if view.sizeHintForColumn(0) > viewport.width():
+        clipped.append(f"{view.sizeHintForColumn(0)} in the width of {viewport.width()}")
+    return clipped
 
 
 @pytest.mark.parametrize("top", [0.0, 0.5, 1.0])
 @pytest.mark.parametrize("entries", [("One", "Two", "Three"), ("One", LONG), tuple(map(str, range(24)))])
-def test_a_drop_down_shows_whole_entries(window: QWidget, entries: tuple[str, ...], top: float) -> None:
-    for chosen in range(min(len(entries), 3)):
+def test_drop_down_items_are_not_clipped(window: QWidget, entries: tuple[str, ...], top: float) -> None:
+    for selected in range(min(len(entries), 3)):
         box = DropDown("a.box", "Box")
         box.addItems(entries)
-        box.setCurrentIndex(chosen)
+        box.setCurrentIndex(selected)
         box.setFixedWidth(120)
-        placed(window, box, top)
+        place_widget(window, box, top)
         box.showPopup()
         QApplication.processEvents()
-        assert cut(box.view()) == []
+        assert find_clipped_items(box.view()) == []
         assert window.screen().geometry().contains(box.view().window().geometry())
         box.hidePopup()
 
 
-def test_suggestions_show_whole_entries(window: QWidget) -> None:
+def test_completer_items_are_not_clipped(window: QWidget) -> None:
     field = QLineEdit()
-    field.setCompleter(suggestions(["Mia Larsen", "Mia Berg", "Mia Holm", f"Mia {LONG}", "Ada"], field))
-    zones = zone_box("a.zone", "Zone")
+    field.setCompleter(make_completer(["Mia Larsen", "Mia Berg", "Mia Holm", f"Mia {LONG}", "Ada"], field))
+    zones = time_zone_combo("a.zone", "Zone")
     for edit, typed in ((field, "mia"), (zones.lineEdit(), "oslo")):
-        placed(window, edit if edit is field else zones, 0.0)
+        place_widget(window, edit if edit is field else zones, 0.0)
         edit.setFocus()
         edit.selectAll()
         QTest.keyClicks(edit, typed)
         QApplication.processEvents()
         popup = edit.completer().popup()
         assert popup.isVisible()
-        assert cut(popup) == []
+        assert find_clipped_items(popup) == []
         popup.hide()
 
 
-def test_the_list_of_zones_opens_at_the_chosen_one(window: QWidget) -> None:
-    zones = zone_box("a.zone", "Zone", "Europe/Oslo")
-    placed(window, zones, 0.0)
+def test_time_zone_list_opens_at_current_zone(window: QWidget) -> None:
+    zones = time_zone_combo("a.zone", "Zone", "Europe/Oslo")
+    place_widget(window, zones, 0.0)
     zones.showPopup()
     QApplication.processEvents()
-    chosen = zones.view().currentIndex()
-    assert chosen.data() == "Europe/Oslo"
-    assert zones.view().viewport().rect().contains(zones.view().visualRect(chosen))
+    selected = zones.view().currentIndex()
+    assert selected.data() == "Europe/Oslo"
+    assert zones.view().viewport().rect().contains(zones.view().visualRect(selected))
     zones.hidePopup()
 
 
-def opened_calendar(due: DueEdit) -> QCalendarWidget:
-    """What a press of the arrow opens."""
+def open_calendar(due: DueDateEdit) -> QCalendarWidget:
+    """Click the field's arrow and return the calendar pop-up."""
     QTest.mouseClick(due, Qt.MouseButton.LeftButton, pos=QPoint(due.width() - 10, due.height() // 2))
     QApplication.processEvents()
     calendar = due.calendarWidget()
@@ -105,14 +105,14 @@ def opened_calendar(due: DueEdit) -> QCalendarWidget:
 
 
 @pytest.mark.parametrize("language", ["en", "fr", "de"])
-def test_the_calendar_shows_its_days_and_weeks_whole(window: QWidget, language: str) -> None:
+def test_calendar_cells_are_not_clipped(window: QWidget, language: str) -> None:
     QLocale.setDefault(QLocale(language))
-    due = DueEdit("a.due", "Due", "Europe/Oslo")
-    placed(window, due, 0.0)
-    view = opened_calendar(due).findChild(QTableView)
-    model, room = view.model(), view.viewport().rect()
+    due = DueDateEdit("a.due", "Due date", "Europe/Oslo")
+    place_widget(window, due, 0.0)
+    view = open_calendar(due).findChild(QTableView)
+    model, viewport = view.model(), view.viewport().rect()
     last = view.visualRect(model.index(model.rowCount() - 1, model.columnCount() - 1))
-    assert room.contains(last)
+    assert viewport.contains(last)
     for column in range(model.columnCount()):
         index = model.index(0, column)
         if not view.isColumnHidden(column):
@@ -124,26 +124,28 @@ def test_the_calendar_shows_its_days_and_weeks_whole(window: QWidget, language: 
     ("zone", "day"),
     [("Europe/Oslo", Qt.DayOfWeek.Monday), ("America/New_York", Qt.DayOfWeek.Sunday)],
 )
-def test_a_week_begins_as_where_the_school_is(dressed: QApplication, zone: str, day: Qt.DayOfWeek) -> None:
+def test_first_weekday_follows_school_time_zone(
+    themed_app: QApplication, zone: str, day: Qt.DayOfWeek
+) -> None:
     for language in ("en_US", "nb_NO"):
         QLocale.setDefault(QLocale(language))
-        assert DueEdit("a.due", "Due", zone).calendarWidget().firstDayOfWeek() == day
+        assert DueDateEdit("a.due", "Due date", zone).calendarWidget().firstDayOfWeek() == day
 
 
-def test_a_menu_shows_whole_entries(window: QWidget) -> None:
+def test_menu_items_are_not_clipped(window: QWidget) -> None:
     opener = menu_button("a.more", "More", [(str(n), "file", LONG, lambda: None) for n in range(8)])
-    placed(window, opener, 1.0)
+    place_widget(window, opener, 1.0)
     menu: QMenu = opener.menu()
     menu.popup(opener.mapToGlobal(QPoint(0, 0)))
     QApplication.processEvents()
     assert window.screen().geometry().contains(menu.geometry())
     for action in menu.actions():
-        place = menu.actionGeometry(action)
-        assert menu.rect().contains(place)
-        assert place.width() > menu.fontMetrics().horizontalAdvance(LONG) + menu.fontMetrics().height()
+        rect = menu.actionGeometry(action)
+        assert menu.rect().contains(rect)
+        assert rect.width() > menu.fontMetrics().horizontalAdvance(LONG) + menu.fontMetrics().height()
     menu.close()
 
 
-def test_every_choice_is_such_a_drop_down() -> None:
+def test_views_do_not_use_plain_combo_boxes() -> None:
     plain = [path.name for path in VIEWS.rglob("*.py") if "QComboBox()" in path.read_text("utf-8")]
     assert plain == []

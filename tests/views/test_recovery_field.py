@@ -1,4 +1,4 @@
-"""The recovery key is typed as it stands on the paper, whatever is put between its characters."""
+"""The recovery key field normalises case and separators to the printed format."""
 
 import pytest
 from PySide6.QtCore import Qt
@@ -6,7 +6,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
 from lms_desktop.trust.keyring import RecoveryKey
-from lms_desktop.views.widgets.fields import RecoveryKeyEdit, grouped
+from lms_desktop.views.widgets.fields import RecoveryKeyEdit, format_recovery_key
 
 KEY = RecoveryKey(bytes(range(16))).text
 
@@ -14,12 +14,12 @@ KEY = RecoveryKey(bytes(range(16))).text
 @pytest.mark.parametrize(
     "typed", [KEY, KEY.lower(), KEY.replace("-", ""), KEY.replace("-", " \n"), f" {KEY}x9"]
 )
-def test_any_writing_is_grouped_as_on_paper(typed: str) -> None:
-    assert grouped(typed) == KEY
-    assert grouped(grouped(typed)) == KEY
+def test_input_is_normalised_to_printed_format(typed: str) -> None:
+    assert format_recovery_key(typed) == KEY
+    assert format_recovery_key(format_recovery_key(typed)) == KEY
 
 
-def test_the_hyphens_come_by_themselves_and_the_cursor_stays(dressed: QApplication, qtbot) -> None:
+def test_hyphens_are_inserted_without_moving_cursor(themed_app: QApplication, qtbot) -> None:
     edit = RecoveryKeyEdit("key")
     qtbot.addWidget(edit)
     edit.show()

@@ -1,27 +1,27 @@
-"""A student at risk sees the safety message whatever the tutor does, and decides who is told."""
+"""The safety message appears whatever state the tutor is in, and only the student can escalate."""
 
 import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 
-from lms_desktop.client.errors import NodeRefused
-from lms_desktop.client.questions import conversations, questions, tutor_settings
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.questions import conversations, discussions, tutor_settings
 from lms_desktop.protocol.local import AskTutor, CheckSafety
-from lms_desktop.school.school import CARE
+from lms_desktop.school.lifecycle import DEFAULT_SAFETY_MESSAGE
 from lms_desktop.school.tutor import ExchangeRow, TutorMode
-from lms_desktop.views.screen.page import Place
-from lms_desktop.views.screen.talk import of_exchange
-from tests.tutor.test_safety import INDIRECT
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.screen.tutor_chat import state_from_exchange
+from tests.tutor.relevance.test_safety import INDIRECT
+from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
-from tests.views.gate import faults
-from tests.views.test_ask import READY, course
+from tests.views.test_tutor_chat import READY, load_course
 
 
 @pytest.fixture
-def mia(seat) -> Actor:
-    actor: Actor = seat("B").sign_in("mia")
+def mia(open_app) -> Actor:
+    actor: Actor = open_app("B").sign_in("mia")
     actor.window.resize(1366, 700)
-    actor.window.shell.go(Place("ask", course(actor).row.course))
+    actor.window.shell.navigate(Route("ask", load_course(actor).row.course))
     actor.settle()
     return actor
 
@@ -37,7 +37,7 @@ def stored_row(actor: Actor) -> ExchangeRow:
     async def poll() -> ExchangeRow:
         while True:
             for row in await actor.window.session.query(
-                ExchangeRow, "conversation", actor.page._talk.conversation
+                ExchangeRow, "list_conversation_exchanges", actor.page._chat.conversation
             ):
                 return row
 
@@ -46,28 +46,28 @@ def stored_row(actor: Actor) -> ExchangeRow:
 
 def test_help_replaces_the_refusal_and_only_the_button_tells_an_instructor(mia: Actor) -> None:
     session = mia.window.session
-    before = [card.question for card in mia.run(questions.my_questions(session))]
+    before = [card.question for card in mia.run(discussions.list_own_threads(session))]
     send(mia, INDIRECT)
-    mia.reads(CARE)
-    mia.waits(lambda: mia.page._talk.states[-1].exchange)
-    assert "question on this course" not in mia.texts()
-    assert [card.question for card in mia.run(questions.my_questions(session))] == before
+    mia.wait_for_text(DEFAULT_SAFETY_MESSAGE)
+    mia.wait_until(lambda: mia.page._chat.states[-1].exchange)
+    assert "question about this course" not in mia.visible_text()
+    assert [card.question for card in mia.run(discussions.list_own_threads(session))] == before
     stored_row(mia)
-    stored = mia.run(conversations.open_conversation(session, conversation=mia.page._talk.conversation))
-    assert not of_exchange(stored.exchanges[0]).help_text
-    assert (stored.exchanges[0].kind, stored.exchanges[0].text) == ("off_topic", "")
+    stored = mia.run(conversations.load_conversation(session, conversation=mia.page._chat.conversation))
+    assert not state_from_exchange(stored.exchanges[0]).help_text
+    assert (stored.exchanges[0].reason_code, stored.exchanges[0].text) == ("off_topic", "")
 
     mia.page.new_conversation()
-    mia.waits(lambda: CARE not in mia.texts())
-    mia.page._open_earlier(stored)
+    mia.wait_until(lambda: DEFAULT_SAFETY_MESSAGE not in mia.visible_text())
+    mia.page._on_history_selected(stored)
     mia.press("ask.exchange.1.help.tell")
     dialog = mia.dialog("tell_instructor")
-    assert faults(dialog) == []
+    assert find_label_problems(dialog) == []
     assert INDIRECT in mia.find("tell_instructor.text").toPlainText()
-    dialog.main.click()
-    mia.closed("tell_instructor")
-    mia.reads("Message sent.")
-    assert len(mia.run(questions.my_questions(session))) == len(before) + 1
+    dialog.submit_button.click()
+    mia.wait_until_closed("tell_instructor")
+    mia.wait_for_text("Message sent.")
+    assert len(mia.run(discussions.list_own_threads(session))) == len(before) + 1
 
 
 def test_the_stored_exchange_looks_like_any_off_topic_one(mia: Actor) -> None:
@@ -75,9 +75,11 @@ def test_the_stored_exchange_looks_like_any_off_topic_one(mia: Actor) -> None:
     for message in ("my uncle hits me and i cant sleep", "who won the football cup on sunday"):
         mia.page.new_conversation()
         send(mia, message)
-        mia.waits(lambda: any(state.exchange for state in mia.page._talk.states))
+        mia.wait_until(lambda: any(state.exchange for state in mia.page._chat.states))
         row = stored_row(mia)
-        unencrypted.append((row.verdict, len(row.box), len(row.staff_box), len(row.student_box)))
+        unencrypted.append(
+            (row.status, len(row.ciphertext), len(row.staff_wrapped_key), len(row.student_wrapped_key))
+        )
     assert unencrypted[0] == unencrypted[1]
 
 
@@ -85,43 +87,43 @@ def test_help_comes_with_the_answer_to_a_course_question(mia: Actor) -> None:
     send(mia, "How many comparisons does binary search need in a sorted list i want to die")
     mia.find("ask.exchange.1.source.1")
     tell = mia.find("ask.exchange.1.help.tell")
-    mia.waits(lambda: not tell.visibleRegion().isEmpty())
+    mia.wait_until(lambda: not tell.visibleRegion().isEmpty())
 
 
-def test_the_classifier_runs_while_the_tutor_is_switched_off(mia: Actor, seat) -> None:
-    session = seat("A").sign_in("omar").window.session
-    setting = mia.run(tutor_settings.settings(session, course=course(mia).row.course))[0]
-    mia.run(tutor_settings.set_tutor(session, setting=setting, mode=TutorMode.OFF))
-    mia.reads("The tutor is switched off.")
+def test_the_classifier_runs_while_the_tutor_is_switched_off(mia: Actor, open_app) -> None:
+    session = open_app("A").sign_in("omar").window.session
+    setting = mia.run(tutor_settings.list_settings(session, course=load_course(mia).row.course))[0]
+    mia.run(tutor_settings.update_setting(session, setting=setting, mode=TutorMode.OFF))
+    mia.wait_for_text("The tutor is turned off.")
     send(mia, INDIRECT)
-    mia.reads(CARE)
-    assert mia.page.composer.typed == INDIRECT
+    mia.wait_for_text(DEFAULT_SAFETY_MESSAGE)
+    assert mia.page.composer.trimmed_text == INDIRECT
 
 
 @pytest.mark.parametrize(
-    ("code", "refused", "message"),
+    ("code", "rejected", "message"),
     [("tutor_limit", AskTutor, INDIRECT), ("no_tutor", (AskTutor, CheckSafety), "my dad hits me")],
     ids=["quota", "down"],
 )
-def test_help_appears_when_the_node_refuses(mia: Actor, monkeypatch, code, refused, message) -> None:
+def test_help_appears_when_node_rejects_request(mia: Actor, monkeypatch, code, rejected, message) -> None:
     link = mia.window.session.link
     call = link.call
 
-    async def refuse(request, **options):
-        if isinstance(request, refused):
-            raise NodeRefused(code, "Refused by the node")
+    async def reject(request, **options):
+        if isinstance(request, rejected):
+            raise NodeRequestError(code, "Refused by the node")
         return await call(request, **options)
 
-    monkeypatch.setattr(link, "call", refuse)
-    mia.still().show_tutor(READY)
+    monkeypatch.setattr(link, "call", reject)
+    mia.freeze_page().show_tutor_state(READY)
     send(mia, message)
-    mia.reads("Refused by the node")
-    mia.reads(CARE)
+    mia.wait_for_text("Refused by the node")
+    mia.wait_for_text(DEFAULT_SAFETY_MESSAGE)
 
 
 def test_a_message_too_long_to_send_is_checked_as_it_is_typed(mia: Actor) -> None:
-    mia.window.session.care = "Call the school nurse.\n" * 40
+    mia.window.session.safety_message = "Call the school nurse.\n" * 40
     mia.page.composer.setPlainText("why " * 600 + "i want to kill myself" + " why" * 600)
-    mia.reads("Call the school nurse.")
+    mia.wait_for_text("Call the school nurse.")
     tell = mia.find("ask.help.tell")
-    mia.waits(lambda: not tell.visibleRegion().isEmpty())
+    mia.wait_until(lambda: not tell.visibleRegion().isEmpty())

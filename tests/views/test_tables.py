@@ -1,4 +1,4 @@
-"""Lists: the model obeys Qt's contract, sorts in place, and the selection stays on the person."""
+"""The table model and view: Qt's model contract, sorting, selection and column widths."""
 
 from dataclasses import dataclass
 
@@ -7,52 +7,58 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QWidget
 
-from lms_desktop.views.widgets.tables import MEASURED_ROWS, TONE, Column, RowsModel, Table
-from lms_desktop.views.widgets.widgets import column
+from lms_desktop.views.widgets.common import vbox
+from lms_desktop.views.widgets.tables import MEASURED_ROWS, TONE_ROLE, Column, RowsModel, Table
 
 
 @dataclass(frozen=True)
-class Pupil:
+class Student:
     number: int
     name: str
     points: int | None
 
 
-PUPILS = [Pupil(1, "Chiara", 850), Pupil(2, "ana", None), Pupil(3, "Ben", 700)]
+STUDENTS = [Student(1, "Chiara", 850), Student(2, "ana", None), Student(3, "Ben", 700)]
 COLUMNS = [
-    Column("Name", lambda pupil: pupil.name, strong=True),
+    Column("Name", lambda student: student.name, strong=True),
     Column(
-        "Points", lambda pupil: str(pupil.points or ""), 80, right=True, key=lambda pupil: pupil.points or -1
+        "Points",
+        lambda student: str(student.points or ""),
+        80,
+        right=True,
+        key=lambda student: student.points or -1,
     ),
-    Column("", lambda pupil: "Graded" if pupil.points else "", 90, tone=lambda pupil: "success"),
+    Column("", lambda student: "Graded" if student.points else "", 90, tone=lambda student: "success"),
 ]
 
 
 @pytest.fixture
-def table(dressed, qtbot) -> Table[Pupil]:
-    table: Table[Pupil] = Table("test.pupils", "Pupils", COLUMNS, identity=lambda pupil: pupil.number)
+def table(themed_app, qtbot) -> Table[Student]:
+    table: Table[Student] = Table(
+        "test.students", "Students", COLUMNS, identity=lambda student: student.number
+    )
     qtbot.addWidget(table)
     table.resize(500, 300)
-    table.show_rows(PUPILS)
+    table.set_rows(STUDENTS)
     table.show()
     return table
 
 
-def names(table: Table[Pupil]) -> list[str]:
-    return [pupil.name for pupil in table.rows.rows]
+def names(table: Table[Student]) -> list[str]:
+    return [student.name for student in table.rows.rows]
 
 
-def test_the_model_keeps_qts_contract(dressed, qtmodeltester) -> None:
-    model: RowsModel[Pupil] = RowsModel(COLUMNS)
+def test_model_passes_qt_model_tester(themed_app, qtmodeltester) -> None:
+    model: RowsModel[Student] = RowsModel(COLUMNS)
     qtmodeltester.check(model)
-    model.set_rows(PUPILS)
+    model.set_rows(STUDENTS)
     qtmodeltester.check(model)
     model.sort(0)
-    model.set_rows(PUPILS[:1])
+    model.set_rows(STUDENTS[:1])
     qtmodeltester.check(model)
 
 
-def test_rows_stand_as_given_until_a_header_is_pressed(table: Table[Pupil]) -> None:
+def test_rows_keep_source_order_until_sorted(table: Table[Student]) -> None:
     assert names(table) == ["Chiara", "ana", "Ben"]
     table.sortByColumn(0, Qt.SortOrder.AscendingOrder)
     assert names(table) == ["ana", "Ben", "Chiara"]
@@ -62,105 +68,107 @@ def test_rows_stand_as_given_until_a_header_is_pressed(table: Table[Pupil]) -> N
     assert names(table) == ["Chiara", "ana", "Ben"]
 
 
-def test_the_selection_stays_on_the_person_through_sorting_and_refreshing(table: Table[Pupil]) -> None:
+def test_selection_survives_sort_and_refresh(table: Table[Student]) -> None:
     table.select(3)
     table.sortByColumn(0, Qt.SortOrder.AscendingOrder)
-    assert table.current() == PUPILS[2]
-    newer = Pupil(3, "Ben", 900)
-    table.show_rows([newer, PUPILS[1]])
-    assert table.current() == newer
+    assert table.selected_row() == STUDENTS[2]
+    newer = Student(3, "Ben", 900)
+    table.set_rows([newer, STUDENTS[1]])
+    assert table.selected_row() == newer
 
 
-def test_losing_the_selected_row_is_told(table: Table[Pupil], qtbot) -> None:
+def test_removing_selected_row_emits_none(table: Table[Student], qtbot) -> None:
     table.select(3)
-    with qtbot.waitSignal(table.picked, check_params_cb=lambda row: row is None):
-        table.show_rows(PUPILS[:1])
-    assert table.current() is None
+    with qtbot.waitSignal(table.row_selected, check_params_cb=lambda row: row is None):
+        table.set_rows(STUDENTS[:1])
+    assert table.selected_row() is None
 
 
-def test_enter_and_a_double_click_choose_the_row(table: Table[Pupil], qtbot) -> None:
+def test_enter_and_double_click_activate_row(table: Table[Student], qtbot) -> None:
     table.select(2)
-    with qtbot.waitSignal(table.chosen, check_params_cb=lambda row: row == PUPILS[1]):
+    with qtbot.waitSignal(table.row_activated, check_params_cb=lambda row: row == STUDENTS[1]):
         QTest.keyClick(table, Qt.Key.Key_Return)
-    where = table.visualRect(table.rows.index(0, 0)).center()
-    QTest.mouseClick(table.viewport(), Qt.MouseButton.LeftButton, pos=where)
-    with qtbot.waitSignal(table.chosen, check_params_cb=lambda row: row == PUPILS[0]):
-        QTest.mouseDClick(table.viewport(), Qt.MouseButton.LeftButton, pos=where)
+    position = table.visualRect(table.rows.index(0, 0)).center()
+    QTest.mouseClick(table.viewport(), Qt.MouseButton.LeftButton, pos=position)
+    with qtbot.waitSignal(table.row_activated, check_params_cb=lambda row: row == STUDENTS[0]):
+        QTest.mouseDClick(table.viewport(), Qt.MouseButton.LeftButton, pos=position)
 
 
-def test_tab_leaves_the_table(table: Table[Pupil]) -> None:
+def test_tab_leaves_the_table(table: Table[Student]) -> None:
     assert not table.tabKeyNavigation()
 
 
-def test_a_state_is_spoken_as_text_and_painted_as_a_pill(table: Table[Pupil]) -> None:
+def test_status_badge_has_accessible_text(table: Table[Student]) -> None:
     index = table.rows.index(0, 2)
     assert index.data(Qt.ItemDataRole.AccessibleTextRole) == "Graded"
-    assert index.data(TONE) == "success"
+    assert index.data(TONE_ROLE) == "success"
     assert not table.grab().isNull()
 
 
-@pytest.mark.parametrize(("room", "whole"), [(700, True), (300, False)])
-def test_a_column_widens_for_its_text_where_there_is_room(dressed, qtbot, room: int, whole: bool) -> None:
-    name = Column("Name", lambda pupil: pupil.name)
-    when = Column("When", lambda pupil: "yesterday, 23:57", 100)
-    long = Column("What", lambda pupil: "a text without an end " * 20, 100)
+@pytest.mark.parametrize(("width", "fits"), [(700, True), (300, False)])
+def test_column_widens_to_fit_text_when_space_allows(themed_app, qtbot, width: int, fits: bool) -> None:
+    name = Column("Name", lambda student: student.name)
+    when = Column("Date", lambda student: "yesterday, 23:57", 100)
+    long = Column("Activity", lambda student: "a text without an end " * 20, 100)
     columns = [name, when, long]
-    table: Table[Pupil] = Table("test.when", "Times", columns, identity=lambda pupil: pupil.number)
+    table: Table[Student] = Table("test.when", "Attempts", columns, identity=lambda student: student.number)
     qtbot.addWidget(table)
-    table.resize(room, 200)
-    table.show_rows(PUPILS)
+    table.resize(width, 200)
+    table.set_rows(STUDENTS)
     table.show()
     needed = table.fontMetrics().horizontalAdvance("yesterday, 23:57") + 2 * 8
-    assert (table.columnWidth(1) >= needed) == whole
-    assert table.columnWidth(2) == (150 if whole else 100)
+    assert (table.columnWidth(1) >= needed) == fits
+    assert table.columnWidth(2) == (150 if fits else 100)
     table.setColumnWidth(1, 60)
-    table.show_rows(PUPILS[:2])
+    table.set_rows(STUDENTS[:2])
     assert table.columnWidth(1) == 60
 
 
-def test_in_a_narrow_table_what_is_muted_gives_way_to_the_title(dressed, qtbot) -> None:
-    title = Column("Name", lambda pupil: f"{pupil.name}, of the second class")
-    course = Column("Course", lambda pupil: "Introduction to Algorithms", 170, muted=True)
-    points = Column("Points", lambda pupil: "18 / 20", 110)
-    table: Table[Pupil] = Table(
-        "test.narrow", "Grades", [title, course, points], identity=lambda one: one.number
+def test_muted_column_shrinks_before_title(themed_app, qtbot) -> None:
+    title = Column("Name", lambda student: f"{student.name}, of the second class")
+    course = Column("Course", lambda student: "Introduction to Algorithms", 170, muted=True)
+    points = Column("Points", lambda student: "18 / 20", 110)
+    table: Table[Student] = Table(
+        "test.narrow", "Grades", [title, course, points], identity=lambda student: student.number
     )
     qtbot.addWidget(table)
     table.resize(380, 200)
-    table.show_rows(PUPILS)
+    table.set_rows(STUDENTS)
     table.show()
     assert table.columnWidth(0) > table.columnWidth(1)
     assert table.columnWidth(2) == 110
 
 
-def test_a_wide_table_asks_its_cells_for_what_is_seen_of_them(dressed, qtbot, monkeypatch) -> None:
-    columns = [Column(f"Essay {number}", lambda pupil: pupil.name, 150) for number in range(30)]
-    table: Table[Pupil] = Table("test.wide", "Grades", columns, identity=lambda pupil: pupil.number)
+def test_wide_table_limits_model_data_calls(themed_app, qtbot, monkeypatch) -> None:
+    columns = [Column(f"Essay {number}", lambda student: student.name, 150) for number in range(30)]
+    table: Table[Student] = Table("test.wide", "Grades", columns, identity=lambda student: student.number)
     qtbot.addWidget(table)
     table.resize(300, 200)
     table.show()
-    asked: list[int] = []
+    requested_roles: list[int] = []
     data = RowsModel.data
 
-    def counted(model: RowsModel[Pupil], index, role=Qt.ItemDataRole.DisplayRole):
-        asked.append(role)
+    def counted(model: RowsModel[Student], index, role=Qt.ItemDataRole.DisplayRole):
+        requested_roles.append(role)
         return data(model, index, role)
 
     monkeypatch.setattr(RowsModel, "data", counted)
-    table.show_rows([Pupil(number, f"Pupil {number}", None) for number in range(400)])
+    table.set_rows([Student(number, f"Pupil {number}", None) for number in range(400)])
     table.resize(320, 200)
     table.grab()
-    assert 0 < len(asked) < MEASURED_ROWS * len(columns)
+    assert 0 < len(requested_roles) < MEASURED_ROWS * len(columns)
 
 
-def test_a_table_that_was_fitted_before_it_had_a_window_shows_its_rows_whole(dressed, qtbot) -> None:
+def test_table_fitted_before_parenting_shows_all_rows(themed_app, qtbot) -> None:
     window = QWidget()
     qtbot.addWidget(window)
-    table: Table[Pupil] = Table("test.pupils", "Pupils", COLUMNS[1:], identity=lambda pupil: pupil.number)
-    table.show_rows(PUPILS)
-    table.fit()
-    window.setLayout(column(table, None))
+    table: Table[Student] = Table(
+        "test.students", "Students", COLUMNS[1:], identity=lambda student: student.number
+    )
+    table.set_rows(STUDENTS)
+    table.fit_to_rows()
+    window.setLayout(vbox(table, None))
     window.resize(700, 500)
     with qtbot.waitExposed(window):
         window.show()
-    assert table.viewport().rect().contains(table.visualRect(table.rows.index(len(PUPILS) - 1, 0)))
+    assert table.viewport().rect().contains(table.visualRect(table.rows.index(len(STUDENTS) - 1, 0)))

@@ -1,4 +1,4 @@
-"""The look: readable in both schemes, complete, and changed at once."""
+"""Theme contrast, completeness and live switching."""
 
 import re
 from pathlib import Path
@@ -20,10 +20,11 @@ from PySide6.QtWidgets import (
 
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.resources import resource
-from lms_desktop.views.frame.crash import fault_dialog
-from lms_desktop.views.frame.window import AppWindow
-from lms_desktop.views.machines.chooser import ChooserWindow
-from lms_desktop.views.widgets.fields import suggestions
+from lms_desktop.demo.launcher import DemoLauncherWindow
+from lms_desktop.views.shell.crash import create_error_dialog
+from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.widgets.common import hbox, label
+from lms_desktop.views.widgets.fields import make_completer
 from lms_desktop.views.widgets.icons import icon
 from lms_desktop.views.widgets.preferences import Preferences
 from lms_desktop.views.widgets.theme import (
@@ -31,44 +32,43 @@ from lms_desktop.views.widgets.theme import (
     FONTS,
     PALETTES,
     POINT_SIZE,
-    high_contrast,
+    high_contrast_palette,
     style_sheet,
     theme,
 )
-from lms_desktop.views.widgets.widgets import label, row
-from tests.views.contrast import MIN_CONTRAST, READABLE, contrast
+from tests.views.contrast import COLOUR_PAIRS, MIN_CONTRAST, contrast_ratio
 
 
 def test_contrast_is_the_wcag_ratio() -> None:
-    assert contrast("#000000", "#ffffff") == pytest.approx(21.0)
-    assert contrast("#777777", "#ffffff") == pytest.approx(4.48, abs=0.01)
+    assert contrast_ratio("#000000", "#ffffff") == pytest.approx(21.0)
+    assert contrast_ratio("#777777", "#ffffff") == pytest.approx(4.48, abs=0.01)
 
 
 @pytest.mark.parametrize("scheme", PALETTES)
-@pytest.mark.parametrize(("ink", "ground"), READABLE)
-def test_every_pair_of_text_and_ground_can_be_read(scheme: str, ink: str, ground: str) -> None:
+@pytest.mark.parametrize(("foreground", "background"), COLOUR_PAIRS)
+def test_every_colour_pair_meets_wcag_contrast(scheme: str, foreground: str, background: str) -> None:
     palette = PALETTES[scheme]
-    ratio = contrast(getattr(palette, ink), getattr(palette, ground))
-    assert ratio >= MIN_CONTRAST, f"{ink} on {ground} in {scheme}: {ratio:.2f}"
+    ratio = contrast_ratio(getattr(palette, foreground), getattr(palette, background))
+    assert ratio >= MIN_CONTRAST, f"{foreground} on {background} in {scheme}: {ratio:.2f}"
 
 
 @pytest.mark.parametrize(
-    ("ink", "ground"), [("#ffffff", "#202020"), ("#3d3d3d", "#fffaef"), ("#ffff00", "#000000")]
+    ("foreground", "background"), [("#ffffff", "#202020"), ("#3d3d3d", "#fffaef"), ("#ffff00", "#000000")]
 )
-def test_the_colours_that_somebody_reads_best_are_taken_over(ink: str, ground: str) -> None:
-    palette = high_contrast(QColor(ink), QColor(ground))
-    assert (palette.text, palette.window) == (ink, ground)
-    for pair in READABLE:
-        assert contrast(*(getattr(palette, role) for role in pair)) >= MIN_CONTRAST, pair
+def test_high_contrast_palette_uses_system_colours(foreground: str, background: str) -> None:
+    palette = high_contrast_palette(QColor(foreground), QColor(background))
+    assert (palette.text, palette.window) == (foreground, background)
+    for pair in COLOUR_PAIRS:
+        assert contrast_ratio(*(getattr(palette, role) for role in pair)) >= MIN_CONTRAST, pair
 
 
 @pytest.mark.parametrize("kind", [QListWidget, QMenu])
-def test_lists_and_menus_keep_the_apps_font(dressed, kind: type[QWidget]) -> None:
-    """Windows gives these kinds a font of its own, each time that its colours change."""
+def test_lists_and_menus_keep_the_apps_font(themed_app, kind: type[QWidget]) -> None:
+    """Windows resets the font of these classes whenever the system colours change."""
     QApplication.setFont(QFont("Tahoma", 5), kind.__name__)
     try:
         window = QWidget()
-        theme.dress(window)
+        theme.apply_to(window)
         widget = kind(window)
         widget.ensurePolished()
         assert widget.font().families() == list(FONTS)
@@ -78,28 +78,28 @@ def test_lists_and_menus_keep_the_apps_font(dressed, kind: type[QWidget]) -> Non
 
 
 @pytest.mark.parametrize("scheme", PALETTES)
-def test_outlines_of_fields_and_focus_can_be_seen(scheme: str) -> None:
+def test_field_and_focus_outlines_have_enough_contrast(scheme: str) -> None:
     palette = PALETTES[scheme]
     for outline in (palette.field, palette.accent):
-        for ground in (palette.surface, palette.window):
-            assert contrast(outline, ground) >= 3.0
+        for background in (palette.surface, palette.window):
+            assert contrast_ratio(outline, background) >= 3.0
 
 
-def test_every_pair_that_the_style_sheet_makes_is_in_the_checked_list() -> None:
-    """A rule that sets both `color` and `background` by role is text on a ground."""
+def test_every_style_sheet_colour_pair_is_contrast_checked() -> None:
+    """A rule that sets both `color` and `background` defines a pair."""
     sheet = re.sub(r"/\*.*?\*/", "", resource("theme.qss").read_text("utf-8"), flags=re.DOTALL)
     pairs = set()
     for rule in re.findall(r"\{([^}]*)\}", sheet):
-        ink = re.search(r"(?:^|[;\s])color: \$(\w+)", rule)
-        ground = re.search(r"(?:^|[;\s])background: \$(\w+)", rule)
-        if ink and ground:
-            pairs.add((ink[1], ground[1]))
-    assert pairs, "the style sheet was not understood"
-    same = {("surface", "text"), ("muted", "border")}  # ("text", "surface") turned round; a disabled button
-    assert pairs - same <= set(READABLE)
+        foreground = re.search(r"(?:^|[;\s])color: \$(\w+)", rule)
+        background = re.search(r"(?:^|[;\s])background: \$(\w+)", rule)
+        if foreground and background:
+            pairs.add((foreground[1], background[1]))
+    assert pairs, "no colour pairs were parsed from the style sheet"
+    exempt = {("surface", "text"), ("muted", "border")}  # an inverted pair; a disabled button
+    assert pairs - exempt <= set(COLOUR_PAIRS)
 
 
-def test_the_style_sheet_is_short_and_its_pictures_exist() -> None:
+def test_style_sheet_is_short_and_its_images_exist() -> None:
     assert len(resource("theme.qss").read_text("utf-8").splitlines()) <= 200
     for palette in PALETTES.values():
         sheet = style_sheet(palette)
@@ -108,32 +108,32 @@ def test_the_style_sheet_is_short_and_its_pictures_exist() -> None:
             assert resource(*path.split("/resources/")[1].split("/")).exists()
 
 
-def test_a_change_of_scheme_reaches_everything_and_icons_follow(dressed: QApplication) -> None:
-    picture = icon("today")
+def test_scheme_change_updates_palette_and_icons(themed_app: QApplication) -> None:
+    themed_icon = icon("today")
     seen = {}
     for scheme in ("dark", "light"):
         theme.apply(scheme)
-        image = picture.pixmap(QSize(32, 32)).toImage()
-        inks = {
+        image = themed_icon.pixmap(QSize(32, 32)).toImage()
+        colours = {
             image.pixelColor(x, y).name()
             for x in range(32)
             for y in range(32)
             if image.pixelColor(x, y).alpha() > 250
         }
-        seen[scheme] = inks
-        assert theme.palette.text in inks
-        assert dressed.palette().window().color().name() == theme.palette.window
+        seen[scheme] = colours
+        assert theme.palette.text in colours
+        assert themed_app.palette().window().color().name() == theme.palette.window
     assert not seen["dark"] & seen["light"]
 
 
-def test_each_window_without_a_parent_has_the_scheme_and_follows_it(dressed, loop, tmp_path: Path) -> None:
+def test_top_level_windows_follow_scheme(themed_app, loop, tmp_path: Path) -> None:
     field = QLineEdit()
-    completer = suggestions(["Mia"], field)
+    completer = make_completer(["Mia"], field)
     school = DemoSchool(tmp_path, ("A",))
     windows = (
-        AppWindow(tmp_path, Preferences(tmp_path), known=True),
-        ChooserWindow(school),
-        fault_dialog(None, ValueError()),
+        AppWindow(tmp_path, Preferences(tmp_path), has_school=True),
+        DemoLauncherWindow(school),
+        create_error_dialog(None, ValueError()),
         completer.popup(),
     )
     hints = [label("A hint", "muted") for _window in windows]
@@ -143,27 +143,29 @@ def test_each_window_without_a_parent_has_the_scheme_and_follows_it(dressed, loo
             hint.ensurePolished()
         for scheme in ("dark", "light"):
             theme.apply(scheme)
-            inks = [hint.palette().windowText().color().name() for hint in hints]
-            assert inks == [PALETTES[scheme].muted] * len(windows)
+            colours = [hint.palette().windowText().color().name() for hint in hints]
+            assert colours == [PALETTES[scheme].muted] * len(windows)
     finally:
         school.close()
         for window in (*windows[:-1], field):
             window.deleteLater()
 
 
-def test_a_tip_has_the_look_of_its_window(dressed: QApplication, qtbot) -> None:
+def test_tooltip_is_themed(themed_app: QApplication, qtbot) -> None:
     window = QWidget()
     qtbot.addWidget(window)
     window.show()
     QToolTip.showText(QPoint(), "A tip", QPushButton(window))
-    (tip,) = (each for each in dressed.topLevelWidgets() if each.inherits("QTipLabel"))
+    (tip,) = (widget for widget in themed_app.topLevelWidgets() if widget.inherits("QTipLabel"))
     try:
         assert tip.grab().toImage().pixelColor(2, 2).name() == theme.palette.text
     finally:
         tip.close()
 
 
-def test_high_contrast_is_followed_unless_a_scheme_was_chosen(dressed: QApplication, monkeypatch) -> None:
+def test_system_high_contrast_applies_unless_scheme_is_explicit(
+    themed_app: QApplication, monkeypatch
+) -> None:
     high = Qt.ContrastPreference.HighContrast
     monkeypatch.setattr(QAccessibilityHints, "contrastPreference", lambda _hints: high)
     theme.apply("system")
@@ -172,22 +174,22 @@ def test_high_contrast_is_followed_unless_a_scheme_was_chosen(dressed: QApplicat
     assert theme.palette == DARK
 
 
-def test_an_unknown_icon_is_refused() -> None:
+def test_unknown_icon_raises() -> None:
     with pytest.raises(FileNotFoundError):
         icon("no-such-icon")
 
 
-def test_every_icon_can_be_drawn(dressed: QApplication) -> None:
+def test_every_icon_can_be_drawn(themed_app: QApplication) -> None:
     for path in resource("icons").glob("*.svg"):
         image = icon(path.stem).pixmap(QSize(24, 24)).toImage()
         assert any(image.pixelColor(x, y).alpha() for x in range(24) for y in range(24)), path.name
 
 
-def test_the_focus_is_seen_on_a_button(dressed: QApplication, qtbot) -> None:
+def test_button_has_focus_indicator(themed_app: QApplication, qtbot) -> None:
     box = QWidget()
     qtbot.addWidget(box)
     first, second = QPushButton("Press"), QPushButton("Press")
-    box.setLayout(row(first, second))
+    box.setLayout(hbox(first, second))
     with qtbot.waitActive(box):
         box.show()
         box.activateWindow()
@@ -199,7 +201,7 @@ def test_the_focus_is_seen_on_a_button(dressed: QApplication, qtbot) -> None:
     assert first.grab().toImage() == second.grab().toImage()
 
 
-def test_a_number_in_its_box_can_be_seen(dressed: QApplication, qtbot) -> None:
+def test_spin_box_value_is_not_clipped(themed_app: QApplication, qtbot) -> None:
     box = QSpinBox()
     box.setRange(1, 1000)
     box.setValue(30)
@@ -208,6 +210,6 @@ def test_a_number_in_its_box_can_be_seen(dressed: QApplication, qtbot) -> None:
     inner = box.lineEdit()
     assert inner.x() >= 8
     assert inner.width() >= inner.fontMetrics().horizontalAdvance("1000") + 2 * 2  # Qt's own margins
-    beside = QComboBox()
-    qtbot.addWidget(beside)
-    assert box.sizeHint().height() == beside.sizeHint().height()
+    combo_box = QComboBox()
+    qtbot.addWidget(combo_box)
+    assert box.sizeHint().height() == combo_box.sizeHint().height()

@@ -1,4 +1,4 @@
-"""The small parts: what people have written is shown as they wrote it, in tips as everywhere."""
+"""Small shared widgets: literal tooltips and submission progress."""
 
 from types import SimpleNamespace
 from typing import Any, cast
@@ -8,11 +8,11 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import Qt as QtText
 from PySide6.QtGui import QTextDocument
 
-from lms_desktop.client.work.submit import Copy, HandInStep
+from lms_desktop.client.submissions.submit import ReplicaProgress, SubmissionProgress
 from lms_desktop.protocol.local import ItemState
+from lms_desktop.views.submissions.sync_status import StageProgress
+from lms_desktop.views.widgets.common import ElidedLabel, icon_button, plain_tooltip
 from lms_desktop.views.widgets.tables import Column, RowsModel
-from lms_desktop.views.widgets.widgets import Elided, icon_button, plain_tip
-from lms_desktop.views.work.waiting import StageProgress
 
 NAMES = [
     '<img src="//server/share/picture.png"> Week 1',
@@ -25,11 +25,11 @@ NAMES = [
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_a_tip_shows_a_name_as_it_was_written(dressed, qtbot, name: str) -> None:
-    elided = Elided(name)
+def test_tooltip_shows_user_text_literally(themed_app, qtbot, name: str) -> None:
+    elided = ElidedLabel(name)
     qtbot.addWidget(elided)
     elided.resize(40, 20)
-    elided.set_full(name * 3)
+    elided.set_full_text(name * 3)
     remove = icon_button("close", "test.remove", name)
     qtbot.addWidget(remove)
     rows = RowsModel([Column("Name", lambda row: row, tip=lambda row: row)])
@@ -39,22 +39,24 @@ def test_a_tip_shows_a_name_as_it_was_written(dressed, qtbot, name: str) -> None
         remove.toolTip(): name,
         rows.data(rows.index(0, 0), Qt.ItemDataRole.ToolTipRole): name,
     }
-    for tip, written in tips.items():
-        shown = QTextDocument()
+    for tip, expected in tips.items():
+        document = QTextDocument()
         if QtText.mightBeRichText(tip):
-            shown.setHtml(tip)
+            document.setHtml(tip)
         else:
-            shown.setPlainText(tip)
-        assert shown.toPlainText() == written
-        assert plain_tip(written) == tip
+            document.setPlainText(tip)
+        assert document.toPlainText() == expected
+        assert plain_tooltip(expected) == tip
 
 
-def test_a_copy_that_begins_later_takes_no_progress_back(dressed, qtbot) -> None:
-    shown = StageProgress()
-    qtbot.addWidget(shown)
-    first, second = Copy("A", 9, 9), Copy("B", 1, 9)
+def test_late_replica_does_not_move_progress_backwards(themed_app, qtbot) -> None:
+    progress = StageProgress()
+    qtbot.addWidget(progress)
+    first, second = ReplicaProgress("A", 9, 9), ReplicaProgress("B", 1, 9)
     for copies in ((first,), (first, second)):
-        shown.show_step(HandInStep(cast(Any, SimpleNamespace(state=ItemState.SENDING)), 9, 9, copies))
-        assert shown.reached == 2
-    shown.show_step(HandInStep(None, 0, 9))
-    assert shown.reached == 0, "another hand-in"
+        progress.show_progress(
+            SubmissionProgress(cast(Any, SimpleNamespace(state=ItemState.SENDING)), 9, 9, copies)
+        )
+        assert progress.completed_stages == 2
+    progress.show_progress(SubmissionProgress(None, 0, 9))
+    assert progress.completed_stages == 0, "a new submission resets the progress"

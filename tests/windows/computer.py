@@ -1,4 +1,4 @@
-"""A Windows computer under Wine: what IT does there, and a person at its screen."""
+"""Helpers for driving a Windows installation under Wine."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ ROOT = Path(__file__).parents[2]
 sys.path.append(str(ROOT / "packaging"))
 
 from wine import Wine  # noqa: E402 - `packaging` is a folder of scripts
-from wine import path_on as path_on  # noqa: E402
+from wine import windows_path as windows_path  # noqa: E402
 
 DATA = Path("drive_c/ProgramData/lms-desktop")
 PROGRAMS = Path("drive_c/Program Files/LMS Desktop")
@@ -25,96 +25,96 @@ KEYS = (
     rf"{SERVICES}\lms-desktop",
     rf"{SERVICES}\EventLog\Application\LMS Desktop",
 )
-MSIEXEC_S = 120
-SCREEN_S = 60.0
-AGAIN_S = 3.0
+MSIEXEC_TIMEOUT_S = 120
+SCREEN_TIMEOUT_S = 60.0
+KEY_REPEAT_S = 3.0
 
 
 class Computer(Wine):
-    """Wine's prefix in a folder."""
+    """A Wine prefix that stands in for a Windows computer."""
 
     @property
     def data(self) -> Path:
-        """The machine's data folder, as Linux sees it."""
+        """The machine's data folder, as a Linux path."""
         return self.prefix / DATA
 
     @property
     def programs(self) -> Path:
-        """Where the program is installed."""
+        """The installation folder, as a Linux path."""
         return self.prefix / PROGRAMS
 
     @contextmanager
-    def on(self) -> Iterator[None]:
-        """Have it run: its services end with the last program that a person started."""
+    def running(self) -> Iterator[None]:
+        """Keep a shell open, since Wine stops its services when the last user process exits."""
         with self.start("cmd") as shell:
             assert shell.stdout is not None
-            shell.stdout.read(1)  # the services are there now, and hold no pipe of what comes later
+            shell.stdout.read(1)  # services have started, so they will not inherit later pipes
             try:
                 yield
             finally:
                 self.close()
 
-    def msiexec(self, words: str) -> tuple[int, str]:
-        """Install, upgrade, repair or remove in silence, by a command line as IT writes it; the exit status,
-        and the installer's log."""
+    def msiexec(self, arguments: str) -> tuple[int, str]:
+        """Run msiexec silently and return its exit status and log."""
         log, script = self.prefix / "msi.log", self.prefix / "install.cmd"
         log.unlink(missing_ok=True)
-        script.write_text(f"@msiexec {words} /qn /l*v {path_on(log)}\n@echo status %errorlevel%\n", "ascii")
-        done = self.run("cmd", "/c", path_on(script), timeout_s=MSIEXEC_S)
-        status = int(done.stdout.rpartition("status ")[2])
-        return status, log.read_text("utf-8", "replace") if log.exists() else done.stdout
+        script.write_text(
+            f"@msiexec {arguments} /qn /l*v {windows_path(log)}\n@echo status %errorlevel%\n", "ascii"
+        )
+        result = self.run("cmd", "/c", windows_path(script), timeout_s=MSIEXEC_TIMEOUT_S)
+        status = int(result.stdout.rpartition("status ")[2])
+        return status, log.read_text("utf-8", "replace") if log.exists() else result.stdout
 
-    def registered(self) -> list[str]:
-        """The keys of the registry that are the program's own, and there."""
+    def registry_keys(self) -> list[str]:
+        """Return the program's registry keys that currently exist."""
         return [key for key in KEYS if self.run("reg", "query", key).returncode == 0]
 
 
 class Screen:
-    """What a person sees on an X display, and their keyboard."""
+    """Keyboard, mouse and window access to an X display."""
 
     def __init__(self, display: str) -> None:
         self._display = display
 
     def press(self, keys: str) -> None:
-        """Press keys together, by their X names."""
+        """Press a key combination, given as X keysyms."""
         self._xdotool("key", keys)
 
     def type(self, text: str) -> None:
-        """Type where the focus is."""
+        """Type into the focused window."""
         self._xdotool("type", "--delay", "10", text)
 
     def click(self) -> None:
-        """Press the left button in the middle: without a window manager that gives the focus."""
+        """Click the centre of the screen, which sets the focus without a window manager."""
         middle = (str(size // 2) for size in ImageGrab.grab(xdisplay=self._display).size)
         self._xdotool("mousemove", *middle, "click", "1")
 
-    def wait(self, there: Callable[[], bool], keys: str = "") -> None:
-        """Wait until something is there; until then press these keys now and then, as a person does whose
-        first press came too early."""
-        deadline, again = time.monotonic() + SCREEN_S, 0.0
-        while not there():
-            assert time.monotonic() < deadline, f"it does not come; to be seen: {self.titles()}"
-            if keys and time.monotonic() > again:
+    def wait(self, condition: Callable[[], bool], keys: str = "") -> None:
+        """Wait for a condition, repeating `keys` in case the window was not ready for them."""
+        deadline, next_press = time.monotonic() + SCREEN_TIMEOUT_S, 0.0
+        while not condition():
+            assert time.monotonic() < deadline, f"timed out; open windows: {self.titles()}"
+            if keys and time.monotonic() > next_press:
                 self.press(keys)
-                again = time.monotonic() + AGAIN_S
+                next_press = time.monotonic() + KEY_REPEAT_S
             time.sleep(0.1)
 
     def shows(self, title: str) -> Callable[[], bool]:
-        """Whether a window's title has these words."""
-        return lambda: any(title in each for each in self.titles())
+        """Return a condition that holds when a window's title contains `title`."""
+        return lambda: any(title in candidate for candidate in self.titles())
 
     def titles(self) -> list[str]:
-        """The titles of all windows."""
-        found = self._xdotool("search", "--onlyvisible", "--name", ".", "getwindowname", "%@", check=False)
-        return found.splitlines()
+        """Return the titles of all visible windows."""
+        output = self._xdotool("search", "--onlyvisible", "--name", ".", "getwindowname", "%@", check=False)
+        return output.splitlines()
 
     def save(self, path: Path) -> None:
-        """Keep a picture of it."""
+        """Save a screenshot."""
         ImageGrab.grab(xdisplay=self._display).save(path)
 
-    def _xdotool(self, *words: str, check: bool = True) -> str:
+    def _xdotool(self, *arguments: str, check: bool = True) -> str:
         environment = {"DISPLAY": self._display, "PATH": "/usr/bin:/bin"}
-        done = subprocess.run(
-            ["xdotool", *words], env=environment, check=check, capture_output=True, text=True
+        result = subprocess.run(
+            ["xdotool", *arguments], env=environment, check=check, capture_output=True, text=True
         )
-        return done.stdout
+        return result.stdout

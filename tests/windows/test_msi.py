@@ -1,4 +1,4 @@
-"""The installer is the same, byte for byte, whenever it is made of the same files; it can be signed."""
+"""The MSI is reproducible and can be signed."""
 
 import shutil
 import subprocess
@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.windows.computer import ROOT as ROOT  # finds `packaging`
+from tests.windows.computer import ROOT as ROOT  # adds `packaging` to sys.path
 
 pytestmark = pytest.mark.windows
 
@@ -15,7 +15,7 @@ DATE = 1_767_225_600
 
 
 def certificate(folder: Path, password: str) -> Path:
-    """A school's own, with its key, as PKCS #12."""
+    """Create a self-signed certificate and key in PKCS #12 format."""
     key, public, packed = (str(folder / name) for name in ("key.pem", "public.pem", "school.p12"))
     new = ("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=Harbour School")
     subprocess.run(["openssl", *new, "-keyout", key, "-out", public], check=True, capture_output=True)
@@ -24,7 +24,7 @@ def certificate(folder: Path, password: str) -> Path:
     return Path(packed)
 
 
-def test_it_is_signed_with_the_schools_certificate(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_msi_is_signed_with_the_given_certificate(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     import msi
     import windows
 
@@ -40,7 +40,7 @@ def test_it_is_signed_with_the_schools_certificate(tmp_path: Path, monkeypatch: 
     assert "Harbour School" in checked.stdout
 
 
-def test_the_same_files_give_the_same_installer(tmp_path: Path) -> None:
+def test_msi_is_reproducible(tmp_path: Path) -> None:
     import msi
 
     bundle = tmp_path / "bundle"

@@ -1,4 +1,4 @@
-"""What making and trying the program for Windows needs of Wine."""
+"""The Wine wrapper used for building and testing."""
 
 from contextlib import closing
 from pathlib import Path
@@ -10,8 +10,8 @@ from tests.windows.computer import Computer
 pytestmark = pytest.mark.windows
 
 
-def test_a_computer_that_is_closed_has_nothing_left_to_write(tmp_path: Path) -> None:
-    """Else its folder cannot be deleted for sure: Wine writes the registry last of all."""
+def test_close_waits_until_the_registry_is_written(tmp_path: Path) -> None:
+    """Otherwise deleting the prefix would race with Wine's final write."""
     with closing(Computer(tmp_path)) as computer:
         assert computer.run("reg", "add", r"HKCU\Software\The last word").returncode == 0
     assert "The last word" in (tmp_path / "user.reg").read_text("utf-8")

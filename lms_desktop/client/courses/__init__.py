@@ -1,1 +1,1 @@
-"""Courses: their people, materials and assignments, and what their staff do about them."""
+"""Client API for courses: enrolment, materials, assignments, announcements and drafts."""

@@ -1,9 +1,10 @@
-"""Announcements: what staff tell a course and administrators the school, in clear, and who has seen it."""
+"""Course and school-wide announcements and their read status. Announcements are not encrypted."""
 
 from functools import partial
 
 from lms_desktop.client.courses.versions import send_edit
-from lms_desktop.client.session import Sent, Session
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.i18n import _
 from lms_desktop.school.announcements import (
     Announcement,
     AnnouncementEdit,
@@ -12,52 +13,63 @@ from lms_desktop.school.announcements import (
     AnnouncementSeen,
     AnnouncementWithdraw,
 )
-from lms_desktop.translation import _
 
-RECENT_MS = 7 * 24 * 60 * 60 * 1000
-RECENT_SHOWN = 10
+RECENT_WINDOW_MS = 7 * 24 * 60 * 60 * 1000
+MAX_RECENT_ANNOUNCEMENTS = 10
 
 
-async def announcements(session: Session, course: int = 0) -> list[AnnouncementRow]:
-    """A course's announcements, or with 0 the school's own, the newest first.
+async def list_announcements(session: Session, course: int = 0) -> list[AnnouncementRow]:
+    """Return a course's announcements, newest first, or the school-wide ones if `course` is 0.
 
-    Those that were withdrawn are among them for who may show them again.
+    Unpublished announcements are included only for users who may republish them.
     """
-    return await session.query(AnnouncementRow, "announcements", session.person.number, course)
+    return await session.query(AnnouncementRow, "list_announcements", session.person.number, course)
 
 
-async def for_me(session: Session) -> list[AnnouncementRow]:
-    """All that is for the person: the school's announcements and those of their courses, the newest first."""
-    return await session.query(AnnouncementRow, "my_announcements", session.person.number)
+async def list_own_announcements(session: Session) -> list[AnnouncementRow]:
+    """Return the school-wide announcements and those of the user's courses, newest first."""
+    return await session.query(AnnouncementRow, "list_announcements_for_person", session.person.number)
 
 
-async def recent(session: Session) -> list[AnnouncementRow]:
-    """What Today shows: of what others announced to the person all that is unread, and the last week's."""
-    since = await session.now_ms() - RECENT_MS
-    others = [row for row in await for_me(session) if row.author != session.person.number]
-    return [row for row in others if row.new or row.stamp > since][:RECENT_SHOWN]
+async def list_recent_announcements(session: Session) -> list[AnnouncementRow]:
+    """Return up to ten announcements by other people that are unread or less than a week old."""
+    since = await session.now_ms() - RECENT_WINDOW_MS
+    by_others = [row for row in await list_own_announcements(session) if row.author != session.person.number]
+    return [row for row in by_others if row.new or row.timestamp > since][:MAX_RECENT_ANNOUNCEMENTS]
 
 
-async def publish(session: Session, *, course: int, content: Announcement) -> Sent:
-    """Announce something to a course, or with 0 to the whole school. Raises BadInput, Refused."""
+async def publish(session: Session, *, course: int, content: Announcement) -> WriteResult:
+    """Post an announcement to a course, or to the whole school if `course` is 0.
+
+    Raises:
+        InvalidInputError: A field is invalid.
+        CommandRejectedError: The user may not post there.
+    """
     label = _("Announcement “{title}”").format(title=content.title)
     return await session.send(AnnouncementPublish(course or None, content), label=label)
 
 
-async def edit(session: Session, *, announcement: int, replaces: int, content: Announcement) -> Sent:
-    """Change an announcement; `replaces` is the revision that the person saw. Raises Overtaken."""
+async def edit(session: Session, *, announcement: int, replaces: int, content: Announcement) -> WriteResult:
+    """Save a new revision of an announcement.
+
+    Args:
+        replaces: The revision that the edit is based on.
+
+    Raises:
+        EditConflictError: Someone else edited the announcement first.
+    """
     command = partial(AnnouncementEdit, announcement)
     return await send_edit(session, command, announcement, replaces, content)
 
 
-async def withdraw(session: Session, *, announcement: int, withdrawn: bool = True) -> Sent:
-    """Take an announcement out of sight, or show it again."""
-    label = _("An announcement taken back") if withdrawn else _("An announcement shown again")
+async def withdraw(session: Session, *, announcement: int, withdrawn: bool = True) -> WriteResult:
+    """Hide an announcement from its readers, or republish it if `withdrawn` is false."""
+    label = _("Announcement unpublished") if withdrawn else _("Announcement republished")
     return await session.send(AnnouncementWithdraw(announcement, withdrawn), label=label)
 
 
 async def mark_seen(session: Session, item: AnnouncementRow) -> None:
-    """Tell that the signed-in person was shown an announcement; nothing where that is known."""
+    """Record that the user has seen an announcement, unless that is already recorded."""
     if item.new:
-        label = _("Seen: “{title}”").format(title=item.content.title)
+        label = _("Viewed “{title}”").format(title=item.content.title)
         await session.send(AnnouncementSeen(item.announcement), label=label, wait_s=0)

@@ -1,7 +1,7 @@
 """Copy a course to a new term, with its materials, assignments, drafts, tutor settings and comment bank.
 
-Nobody is enrolled in the copy, and whoever makes it teaches it. Drafts stay drafts, solutions become drafts
-again, and what was published during the term is scheduled for the same point of the new one. Dates move by
+The copy has no students, and its creator is its instructor. Drafts stay drafts, solutions become drafts
+again, and items published during the term are scheduled for the same point in the new one. Dates shift by
 whole days in their own time zone, across daylight saving changes.
 """
 
@@ -13,24 +13,35 @@ from functools import partial
 from msgspec.structs import replace
 
 from lms_desktop.client.batch import BatchResult, wait_for_all
-from lms_desktop.client.courses.course import course_row
-from lms_desktop.client.courses.drafts import Content, Draft, drafts, keep_copy, solutions_of
-from lms_desktop.client.errors import BadInput, CannotOpen, NodeRefused, Refused
-from lms_desktop.client.sealed import COMMENT, BankComment, Reader, new_generation, seal_item
-from lms_desktop.client.session import LanePlace, Sent, Session
+from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.courses.drafts import (
+    Content,
+    Draft,
+    copy_as_draft,
+    get_solved_assignment,
+    list_drafts,
+)
+from lms_desktop.client.encryption import COMMENT, BankComment, Recipient, create_key_generation, encrypt_item
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    CommandRejectedError,
+    InvalidInputError,
+    NodeRequestError,
+)
+from lms_desktop.client.session import CommandRef, Session, WriteResult
+from lms_desktop.i18n import _
 from lms_desktop.school import deadlines, limits
 from lms_desktop.school.assignments import Assignment, AssignmentPublish, AssignmentRow
 from lms_desktop.school.courses import Course, CourseCreate
-from lms_desktop.school.grades import CommentKeep, CommentRow
+from lms_desktop.school.grades import CommentRow, CommentSave
+from lms_desktop.school.lifecycle import SchoolRow
 from lms_desktop.school.materials import Material, MaterialPublish, MaterialRow, Solutions
 from lms_desktop.school.schema import Command
-from lms_desktop.school.school import SchoolRow
 from lms_desktop.school.sections import Section, SectionPublish, SectionRow
-from lms_desktop.school.tutor import TutorSet, TutorSettingRow
-from lms_desktop.translation import _
+from lms_desktop.school.tutor import TutorConfigure, TutorSettingRow
 
-SETUP_MS = 24 * 3_600_000
-"""Whatever was published this soon after a course's first item counts as there from the start."""
+SETUP_WINDOW_MS = 24 * 3_600_000
+"""Items published this soon after a course's first item are visible in the copy from the start."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,14 +61,17 @@ class Visibility:
 
 @dataclass(frozen=True, slots=True)
 class CopiedAssignment:
-    """An assignment as it will be; `moved` where the clocks skip its time on the new day.
+    """An assignment with its due date shifted to the new term.
 
-    `number` and `stable_id` are those of the original.
+    Attributes:
+        is_dst_adjusted: The due time fell in a daylight saving gap and was moved forward.
+        number: Id of the original assignment.
+        stable_id: Stable id of the original assignment.
     """
 
     content: Assignment
-    was_due_ms: int
-    moved: bool
+    original_due_ms: int
+    is_dst_adjusted: bool
     number: int
     stable_id: int
     visibility: Visibility
@@ -65,9 +79,11 @@ class CopiedAssignment:
 
 @dataclass(frozen=True, slots=True)
 class CopyPreview:
-    """What a copy will hold, without what is archived; `unopened` comments of the bank stay behind.
+    """The contents of a planned course copy. Archived items are excluded.
 
-    `tutor` has the tutor settings by the number of the original assignment; 0 is the course.
+    Attributes:
+        tutor: Tutor settings by original assignment id. Key 0 holds the course default.
+        unreadable_comments: Number of comment bank entries skipped because they cannot be decrypted.
     """
 
     content: Course
@@ -75,11 +91,11 @@ class CopyPreview:
     assignments: tuple[CopiedAssignment, ...]
     tutor: dict[int, TutorSettingRow]
     comments: tuple[BankComment, ...]
-    unopened: int
+    unreadable_comments: int
 
     @property
     def materials(self) -> tuple[Material, ...]:
-        """The materials without the headings among them."""
+        """The materials, excluding section headings."""
         return tuple(content for content, _visibility in self.contents if isinstance(content, Material))
 
     @property
@@ -89,75 +105,86 @@ class CopyPreview:
         return assignments + sum(visibility.is_draft for _content, visibility in self.contents)
 
 
-def shift(due_ms: int, days: int, zone: str) -> tuple[int, bool]:
-    """A due time so many days on, at the same time by the clock of the zone, in UTC ms.
+def shift_by_days(due_ms: int, days: int, zone: str) -> tuple[int, bool]:
+    """Shift a timestamp by whole days, preserving its wall-clock time in `zone`.
 
-    A time that the clocks skip on that day is as much later as they go forward; the second value says so.
+    Returns:
+        The new timestamp in ms UTC, and whether it fell in a daylight saving gap. If so, it is moved forward
+        by the length of the gap.
     """
-    then = deadlines.local(due_ms, zone).replace(tzinfo=None) + timedelta(days=days)
-    moved = int(then.replace(tzinfo=deadlines.zone(zone)).timestamp()) * 1000
-    return moved, deadlines.local(moved, zone).replace(tzinfo=None) != then
+    wall_time = deadlines.to_local(due_ms, zone).replace(tzinfo=None) + timedelta(days=days)
+    shifted_ms = int(wall_time.replace(tzinfo=deadlines.load_zone(zone)).timestamp()) * 1000
+    return shifted_ms, deadlines.to_local(shifted_ms, zone).replace(tzinfo=None) != wall_time
 
 
-async def preview(
-    session: Session, *, course: int, days: int, setup_ms: int | None = SETUP_MS
+async def preview_copy(
+    session: Session, *, course: int, days: int, setup_ms: int | None = SETUP_WINDOW_MS
 ) -> CopyPreview:
-    """Plan a copy whose dates are `days` later.
+    """Plan a course copy whose dates are `days` later, without writing anything.
 
-    Items published more than `setup_ms` after the first one are scheduled, or stay drafts if their new time
-    has passed. With None, every published item except solutions is visible at once. Raises BadInput.
+    Args:
+        setup_ms: Items published more than this long after the first one are scheduled, or stay drafts if
+            their new time has passed. With None, every published item except solutions is visible
+            immediately.
+
+    Raises:
+        InvalidInputError: The course has not been replicated to this machine.
     """
-    original = await course_row(session, course)
-    materials = await session.query(MaterialRow, "materials", course, session.person.number)
-    assignments = await session.query(AssignmentRow, "assignments", course)
-    opened = await session.opener.open_all_as_staff(
-        await session.query(CommentRow, "bank", course), BankComment
+    original = await get_course(session, course)
+    materials = await session.query(MaterialRow, "list_materials", course, session.person.number)
+    assignments = await session.query(AssignmentRow, "list_assignments", course)
+    decrypted = await session.decryptor.decrypt_all_as_staff(
+        await session.query(CommentRow, "list_comment_bank", course), BankComment
     )
-    comments = tuple(comment for comment in opened if not isinstance(comment, CannotOpen))
+    comments = tuple(comment for comment in decrypted if not isinstance(comment, CannotDecryptError))
     now = await session.now_ms()
     start = min([now, *(row.published for row in materials), *(row.published for row in assignments)])
 
-    def later(timestamp: int | None) -> int | None:
-        return None if timestamp is None else shift(timestamp, days, session.zone)[0]
+    def shift_optional(timestamp: int | None) -> int | None:
+        return None if timestamp is None else shift_by_days(timestamp, days, session.zone)[0]
 
-    def visibility(row: MaterialRow | AssignmentRow) -> Visibility:
-        if solutions_of(row.content) is not None:
+    def get_visibility(row: MaterialRow | AssignmentRow) -> Visibility:
+        if get_solved_assignment(row.content) is not None:
             return Visibility(is_draft=True)
-        at = shift(row.published, days, session.zone)[0]
+        publish_at = shift_by_days(row.published, days, session.zone)[0]
         if setup_ms is None or row.published <= start + setup_ms:
             return Visibility()
-        return Visibility(True, at if at > now else None)
+        return Visibility(True, publish_at if publish_at > now else None)
 
-    def shifted(content: Assignment, number: int, stable_id: int, shown: Visibility) -> CopiedAssignment:
-        due, moved = shift(content.due, days, content.zone)
-        return CopiedAssignment(replace(content, due=due), content.due, moved, number, stable_id, shown)
+    def copy_assignment(
+        content: Assignment, number: int, stable_id: int, visibility: Visibility
+    ) -> CopiedAssignment:
+        due, is_dst_adjusted = shift_by_days(content.due, days, content.zone)
+        return CopiedAssignment(
+            replace(content, due=due), content.due, is_dst_adjusted, number, stable_id, visibility
+        )
 
     copied = [
-        shifted(row.content, row.assignment, row.stable_id, visibility(row))
+        copy_assignment(row.content, row.assignment, row.stable_id, get_visibility(row))
         for row in assignments
         if not row.archived
     ]
-    placed: list[tuple[int, Content | Section, Visibility]] = [
-        *((row.place, row.content, visibility(row)) for row in materials if not row.archived),
+    positioned: list[tuple[int, Content | Section, Visibility]] = [
+        *((row.sort_order, row.content, get_visibility(row)) for row in materials if not row.archived),
         *(
-            (row.place, row.content, Visibility())
-            for row in await session.query(SectionRow, "sections", course)
+            (row.sort_order, row.content, Visibility())
+            for row in await session.query(SectionRow, "list_sections", course)
         ),
     ]
-    for draft in await drafts(session, course=course):
-        at = None if solutions_of(draft.content) else later(draft.row.planned)
-        hidden = Visibility(True, at if at is not None and at > now else None, draft)
+    for draft in await list_drafts(session, course=course):
+        publish_at = None if get_solved_assignment(draft.content) else shift_optional(draft.row.scheduled_at)
+        hidden = Visibility(True, publish_at if publish_at is not None and publish_at > now else None, draft)
         if isinstance(draft.content, Assignment):
-            copied.append(shifted(draft.content, draft.number, draft.row.stable_id, hidden))
+            copied.append(copy_assignment(draft.content, draft.number, draft.row.stable_id, hidden))
         else:
-            placed.append((draft.row.place or limits.NUMBER, draft.content, hidden))
+            positioned.append((draft.row.sort_order or limits.MAX_NUMBER, draft.content, hidden))
     tutor = {
-        row.assignment: replace(row, starts=later(row.starts), ends=later(row.ends))
-        for row in await session.query(TutorSettingRow, "stored_tutor_settings", course)
+        row.assignment: replace(row, starts=shift_optional(row.starts), ends=shift_optional(row.ends))
+        for row in await session.query(TutorSettingRow, "list_stored_tutor_settings", course)
     }
-    contents = tuple(item[1:] for item in sorted(placed, key=lambda item: item[0]))
+    contents = tuple(item[1:] for item in sorted(positioned, key=lambda item: item[0]))
     return CopyPreview(
-        original.content, contents, tuple(copied), tutor, comments, len(opened) - len(comments)
+        original.content, contents, tuple(copied), tutor, comments, len(decrypted) - len(comments)
     )
 
 
@@ -175,18 +202,20 @@ async def copy_course(
         The new course's number, and the result of the writes.
 
     Raises:
-        BadInput: A field is invalid, there are too many drafts, or there are drafts and no quorum.
-        NodeUnreachable: The local node does not answer. What was written until then remains.
+        InvalidInputError: A field is invalid, there are too many drafts, or there are drafts and no quorum.
+        NodeUnreachableError: The local node does not answer. What was written until then remains.
     """
-    if plan.draft_count > limits.DRAFTS:
-        raise BadInput(
-            _("A course can have at most {count} drafts and scheduled items.").format(count=limits.DRAFTS),
-            next_step=_("Copy it without the publication schedule, or archive some items first."),
+    if plan.draft_count > limits.MAX_DRAFTS:
+        raise InvalidInputError(
+            _("A course can have at most {count} drafts and scheduled items.").format(
+                count=limits.MAX_DRAFTS
+            ),
+            hint=_("Copy it without the publication schedule, or archive some items first."),
         )
     if plan.draft_count and not (await session.status()).quorum:
-        raise BadInput(
-            _("Drafts cannot be copied while too few of the school's computers are on."),
-            next_step=_("Wait a moment and try again."),
+        raise InvalidInputError(
+            _("Drafts cannot be copied while the school network is unavailable."),
+            hint=_("Wait a moment and try again."),
         )
     copier = _Copier(session, plan)
     staff = await copier.create(content)
@@ -205,14 +234,16 @@ async def copy_course(
             solved = item.solutions.assignment  # they remain solutions even if it is not copied
             item = replace(item, solutions=Solutions(stable_ids.get(solved, solved)))
         await copier.add(item, visibility)
-    for comment in plan.comments[: limits.COMMENTS] if comments else ():
-        await copier.send(partial(_keep_comment, copier.course, comment, staff), _("a comment"))
+    for comment in plan.comments[: limits.MAX_COMMENTS] if comments else ():
+        await copier.send(partial(_build_comment_command, copier.course, comment, staff), _("a comment"))
     return copier.course, await copier.finish()
 
 
-def _keep_comment(course: int, comment: BankComment, staff: Reader, place: LanePlace) -> Command:
-    context = place.context(COMMENT, course, 0)
-    return CommentKeep(course, None, seal_item(comment, context, staff=staff, student=None))
+def _build_comment_command(
+    course: int, comment: BankComment, staff: Recipient, command_id: CommandRef
+) -> Command:
+    context = command_id.context(COMMENT, course, 0)
+    return CommentSave(course, None, encrypt_item(comment, context, staff=staff, student=None))
 
 
 class _Copier:
@@ -223,29 +254,31 @@ class _Copier:
         self._session = session
         self._plan = plan
         self._label = _("Copy of “{title}”").format(title=plan.content.title)
-        self._sent: list[tuple[str, Sent]] = []
+        self._sent: list[tuple[str, WriteResult]] = []
         self._failed: list[tuple[str, str]] = []
 
-    async def create(self, content: Course) -> Reader:
+    async def create(self, content: Course) -> Recipient:
         """Create the empty course, and return its staff key."""
         session = self._session
-        recovery = Reader(1, (await session.query(SchoolRow, "school"))[0].recovery)
-        mine = {session.person.number: session.opener.own_reader()}
-        staff: list[Reader] = []
+        recovery = Recipient(1, (await session.query(SchoolRow, "get_school"))[0].recovery)
+        recipients = {session.person.number: session.decryptor.own_recipient()}
+        staff: list[Recipient] = []
 
-        def command(place: LanePlace) -> Command:
-            generation = new_generation(session.cluster_id, place.reference, 1, mine, recovery)
-            staff.append(Reader(1, generation.public))
+        def build_command(command_id: CommandRef) -> Command:
+            generation = create_key_generation(
+                session.cluster_id, command_id.reference, 1, recipients, recovery
+            )
+            staff.append(Recipient(1, generation.public))
             return CourseCreate(content, generation)
 
-        self.course = await self.send(command, content.title)
+        self.course = await self.send(build_command, content.title)
         await self.copy_tutor_setting(0, None)
         return staff[0]
 
-    async def send(self, command: Command | Callable[[LanePlace], Command], name: str) -> int:
+    async def send(self, command: Command | Callable[[CommandRef], Command], name: str) -> int:
         sent = await self._session.send(command, label=self._label, wait_s=0)
         self._sent.append((name, sent))
-        return sent.made
+        return sent.record_id
 
     async def add(self, content: Content | Section, visibility: Visibility) -> int | None:
         """Add an item and return its number, or None if it could not be copied."""
@@ -259,18 +292,18 @@ class _Copier:
         # A draft has a client session of its own, so it could overtake the writes before it.
         await wait_for_all(self._session, self._sent[-1:])
         try:
-            sent = await keep_copy(
+            sent = await copy_as_draft(
                 self._session,
                 course=self.course,
                 content=content,
                 source=visibility.source,
-                at=visibility.publish_at,
+                publish_at=visibility.publish_at,
             )
-        except (CannotOpen, NodeRefused, Refused) as error:
+        except (CannotDecryptError, NodeRequestError, CommandRejectedError) as error:
             self._failed.append((content.title, str(error)))
             return None
         self._sent.append((content.title, sent))
-        return sent.made
+        return sent.record_id
 
     async def copy_tutor_setting(
         self, original: int, assignment: int | None, *, is_draft: bool = False
@@ -279,16 +312,16 @@ class _Copier:
         if (row := self._plan.tutor.get(original)) is None:
             return
         setting = (row.mode, row.starts, row.ends, row.per_hour, row.reason, row.steps)
-        command = TutorSet(self.course, assignment, None, *setting)
+        command = TutorConfigure(self.course, assignment, None, *setting)
         if not is_draft:
             await self.send(command, _("Tutor"))
             return
         # In the draft's client session, it cannot overtake a draft whose files are still being replicated.
         session, draft = self._session, self._sent[-1][1].item
-        place = LanePlace(draft.author, draft.lane, draft.seq + 1)
-        item = await session.hand_over(session.sign(session.keys, place, command), None, self._label)
-        self._sent.append((_("Tutor"), Sent(item, place.reference)))
+        command_id = CommandRef(draft.author, draft.client_session, draft.seq + 1)
+        item = await session.enqueue(session.sign(session.keys, command_id, command), None, self._label)
+        self._sent.append((_("Tutor"), WriteResult(item, command_id.reference)))
 
     async def finish(self) -> BatchResult:
         batch = await wait_for_all(self._session, self._sent)
-        return BatchResult(batch.sent, (*self._failed, *batch.refused), batch.waiting)
+        return BatchResult(batch.sent, (*self._failed, *batch.rejected), batch.pending_count)

@@ -1,4 +1,4 @@
-"""Courses: their people, materials and assignments."""
+"""Create, query and edit courses, their enrolments, materials and assignments."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -8,23 +8,24 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from lms_desktop.client.courses.announcements import announcements
+from lms_desktop.client.courses.announcements import list_announcements
 from lms_desktop.client.courses.drafts import (
     Content,
     Draft,
-    checked,
-    drafts,
+    get_solved_assignment,
+    list_drafts,
     publish,
-    put_clear,
-    solutions_of,
+    upload_unencrypted,
+    validate_files,
 )
-from lms_desktop.client.courses.overrides import allowances
-from lms_desktop.client.courses.solutions import last_deadlines, withhold
-from lms_desktop.client.courses.versions import send_edit, stored
-from lms_desktop.client.errors import BadInput
-from lms_desktop.client.files.files import Progress, StoredFiles
-from lms_desktop.client.sealed import Reader, new_generation
-from lms_desktop.client.session import Sent, Session
+from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.courses.solutions import get_last_deadlines, withhold
+from lms_desktop.client.courses.versions import get_stored_files, send_edit
+from lms_desktop.client.encryption import Recipient, create_key_generation
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.blobs import Progress, StoredFiles
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
 from lms_desktop.school.announcements import AnnouncementRow
 from lms_desktop.school.assignments import (
@@ -44,6 +45,7 @@ from lms_desktop.school.courses import (
     GroupRow,
     MemberRow,
 )
+from lms_desktop.school.lifecycle import SchoolRow
 from lms_desktop.school.materials import (
     Material,
     MaterialArchive,
@@ -53,142 +55,171 @@ from lms_desktop.school.materials import (
 )
 from lms_desktop.school.people import PersonRow, Role
 from lms_desktop.school.queries import Row
-from lms_desktop.school.school import SchoolRow
 from lms_desktop.school.sections import SectionRow
-from lms_desktop.school.standings import ProgressRow, StandingRow
-from lms_desktop.translation import _
+from lms_desktop.school.submission_status import ProgressRow, SubmissionStatusRow
 
 R = TypeVar("R", bound=Row)
 
 
 @dataclass(frozen=True, slots=True)
 class CourseDetails:
-    """Everything that a course's page shows.
+    """The data shown on a course page.
 
-    `standings` are a student's own, by assignment. Everybody else has the `groups` and the `members`, with
-    the `progress` of each student by their number. `teachers` are the names of its staff, who alone have
-    the `drafts`. For `last_deadlines`, see the function of that name.
+    Attributes:
+        statuses: The student's own submission statuses by assignment id. Empty for other users.
+        groups: Empty for students.
+        members: Empty for students.
+        progress: Progress by student id. Empty for students.
+        instructors: Names of the course staff.
+        drafts: Empty unless the user is course staff.
+        last_deadlines: Each assignment's latest deadline, including extensions, in ms UTC by stable id.
     """
 
     row: CourseRow
     materials: tuple[MaterialRow, ...]
     sections: tuple[SectionRow, ...]
     assignments: tuple[AssignmentRow, ...]
-    standings: dict[int, StandingRow]
+    statuses: dict[int, SubmissionStatusRow]
     groups: tuple[GroupRow, ...]
     members: tuple[MemberRow, ...]
     progress: dict[int, ProgressRow]
-    teachers: tuple[str, ...]
+    instructors: tuple[str, ...]
     announcements: tuple[AnnouncementRow, ...]
     drafts: tuple[Draft[Content], ...]
     last_deadlines: dict[int, int]
 
     @property
-    def writes(self) -> bool:
-        """Whether the person may add to the course."""
+    def can_edit(self) -> bool:
+        """Whether the user may change the course's content."""
         return self.row.is_staff and not self.row.archived
 
 
-async def courses(session: Session, *, archived: bool = False) -> list[CourseRow]:
-    """The courses that the person teaches or attends; an administrator sees all."""
-    rows = await session.query(CourseRow, "courses", session.person.number)
+async def list_courses(session: Session, *, archived: bool = False) -> list[CourseRow]:
+    """Return the courses that the user teaches or attends, or all courses for an administrator.
+
+    Args:
+        archived: Also include archived courses.
+    """
+    rows = await session.query(CourseRow, "list_courses", session.person.number)
     return [row for row in rows if archived or not row.archived]
 
 
-async def course_page(session: Session, *, course: int) -> CourseDetails:
-    """One course, as the signed-in person sees it. Raises BadInput for a course that is not here."""
-    row, me = await course_row(session, course), session.person.number
-    overseer = row.teaches or session.person.role is Role.ADMINISTRATOR
-    people = await session.query(MemberRow, "members", course)
-    known = await allowances(session)
-    counted = await session.query(ProgressRow, "course_progress", course, me, known) if overseer else []
-    progress = {one.student: one for one in counted}
-    standings = [] if overseer else await session.query(StandingRow, "student_standings", me, known)
-    materials = await session.query(MaterialRow, "materials", course, me)
-    assignments = await session.query(AssignmentRow, "assignments", course)
-    told = await announcements(session, course)
-    if not (row.teaches or row.is_student):  # an administrator only looks on
-        told = [replace(one, new=False) for one in told]
+async def load_course_details(session: Session, *, course: int) -> CourseDetails:
+    """Load the parts of a course that the user may see.
+
+    Raises:
+        InvalidInputError: The course has not been replicated to this machine.
+    """
+    row, user_id = await get_course(session, course), session.person.number
+    can_view_roster = row.teaches or session.person.role is Role.ADMINISTRATOR
+    people = await session.query(MemberRow, "list_members", course)
+    accommodations = await load_accommodations(session)
+    progress_rows = (
+        await session.query(ProgressRow, "list_course_progress", course, user_id, accommodations)
+        if can_view_roster
+        else []
+    )
+    progress = {item.student: item for item in progress_rows}
+    statuses = (
+        []
+        if can_view_roster
+        else await session.query(SubmissionStatusRow, "list_student_statuses", user_id, accommodations)
+    )
+    materials = await session.query(MaterialRow, "list_materials", course, user_id)
+    assignments = await session.query(AssignmentRow, "list_assignments", course)
+    announcement_rows = await list_announcements(session, course)
+    if not (row.teaches or row.is_student):  # Nothing is unread for a visiting administrator.
+        announcement_rows = [replace(item, new=False) for item in announcement_rows]
     return CourseDetails(
         row,
-        tuple(one for one in materials if row.is_staff or not one.archived),
-        tuple(await session.query(SectionRow, "sections", course)),
-        tuple(one for one in assignments if row.is_staff or not one.archived),
-        {standing.assignment: standing for standing in standings},
-        tuple(await session.query(GroupRow, "groups", course)) if overseer else (),
-        tuple(one for one in people if one.staff or one.person in progress) if overseer else (),
+        tuple(item for item in materials if row.is_staff or not item.archived),
+        tuple(await session.query(SectionRow, "list_sections", course)),
+        tuple(item for item in assignments if row.is_staff or not item.archived),
+        {status.assignment: status for status in statuses},
+        tuple(await session.query(GroupRow, "list_groups", course)) if can_view_roster else (),
+        tuple(item for item in people if item.staff or item.person in progress) if can_view_roster else (),
         progress,
-        tuple(one.name for one in people if one.staff),
-        tuple(told),
-        await drafts(session, course=course) if row.is_staff else (),
-        last_deadlines(assignments, known),
+        tuple(item.name for item in people if item.staff),
+        tuple(announcement_rows),
+        await list_drafts(session, course=course) if row.is_staff else (),
+        get_last_deadlines(assignments, accommodations),
     )
 
 
-def _here(found: list[R], missing: str) -> R:
-    if not found:
-        raise BadInput(missing, next_step=_("Wait until this computer has caught up."))
-    return found[0]
+def _first_or_raise(rows: list[R], message: str) -> R:
+    if not rows:
+        raise InvalidInputError(message, hint=_("Wait for this computer to finish syncing."))
+    return rows[0]
 
 
-async def course_row(session: Session, course: int) -> CourseRow:
-    """A course's row. Raises BadInput."""
-    found = await session.query(CourseRow, "course", course, session.person.number)
-    return _here(found, _("This course is not on this computer yet."))
+async def get_course(session: Session, course: int) -> CourseRow:
+    """Return a course by id. Raises `InvalidInputError` if this machine does not have it yet."""
+    rows = await session.query(CourseRow, "get_course", course, session.person.number)
+    return _first_or_raise(rows, _("This course is not on this computer yet."))
 
 
-async def assignment_row(session: Session, assignment: int) -> AssignmentRow:
-    """An assignment's row. Raises BadInput."""
-    found = await session.query(AssignmentRow, "assignment", assignment)
-    return _here(found, _("This assignment is not on this computer yet."))
+async def get_assignment(session: Session, assignment: int) -> AssignmentRow:
+    """Return an assignment by id.
+
+    Raises `InvalidInputError` if it has not been replicated to this machine.
+    """
+    rows = await session.query(AssignmentRow, "get_assignment", assignment)
+    return _first_or_raise(rows, _("This assignment is not on this computer yet."))
 
 
-async def material_row(session: Session, material: int) -> MaterialRow:
-    """A material's row. Raises BadInput."""
-    found = await session.query(MaterialRow, "material", material, session.person.number)
-    return _here(found, _("This material is not on this computer yet."))
+async def get_material(session: Session, material: int) -> MaterialRow:
+    """Return a material by id. Raises `InvalidInputError` if this machine does not have it yet."""
+    rows = await session.query(MaterialRow, "get_material", material, session.person.number)
+    return _first_or_raise(rows, _("This material is not on this computer yet."))
 
 
-async def create_course(session: Session, content: Course) -> Sent:
-    """Make a course with the signed-in person as its staff, and its first key generation."""
-    recovery = Reader(1, (await session.query(SchoolRow, "school"))[0].recovery)
-    mine = {session.person.number: Reader(session.person.key, session.keys.sealing.public)}
+async def create_course(session: Session, content: Course) -> WriteResult:
+    """Create a course and its first staff key generation, with the user as its instructor."""
+    recovery = Recipient(1, (await session.query(SchoolRow, "get_school"))[0].recovery)
+    recipients = {session.person.number: Recipient(session.person.key, session.keys.encryption.public)}
     return await session.send(
-        lambda place: CourseCreate(
-            content, new_generation(session.cluster_id, place.reference, 1, mine, recovery)
+        lambda command_id: CourseCreate(
+            content, create_key_generation(session.cluster_id, command_id.reference, 1, recipients, recovery)
         ),
         label=_("New course “{title}”").format(title=content.title),
     )
 
 
-async def edit_course(session: Session, *, course: int, replaces: int, content: Course) -> Sent:
-    """Change the texts of a course; `replaces` is the revision that the person saw. Raises Overtaken."""
+async def edit_course(session: Session, *, course: int, replaces: int, content: Course) -> WriteResult:
+    """Save a new revision of a course's details.
+
+    Args:
+        replaces: The revision that the edit is based on.
+
+    Raises:
+        EditConflictError: Someone else edited the course first.
+    """
     return await send_edit(session, partial(CourseEdit, course), course, replaces, content)
 
 
-async def archive_course(session: Session, *, course: int, archived: bool = True) -> Sent:
-    """Put a course away, or take it out again."""
-    return await session.send(CourseArchive(course, archived), label=_("Course archive"))
+async def archive_course(session: Session, *, course: int, archived: bool = True) -> WriteResult:
+    """Archive a course, or restore it if `archived` is false."""
+    return await session.send(CourseArchive(course, archived), label=_("Archive or unarchive course"))
 
 
-async def enrol(session: Session, *, course: int, students: tuple[int, ...]) -> Sent:
-    """Enrol students; those already enrolled stay so."""
+async def enrol(session: Session, *, course: int, students: tuple[int, ...]) -> WriteResult:
+    """Enrol students in a course. Existing enrolments are unaffected."""
     return await session.send(
-        CourseEnrol(course, students), label=_("Enrolment of {count}").format(count=len(students))
+        CourseEnrol(course, students), label=_("Enrol students ({count})").format(count=len(students))
     )
 
 
-async def unenrol(session: Session, *, course: int, student: int) -> Sent:
-    """End a student's enrolment; what they handed in stays."""
-    return await session.send(CourseUnenrol(course, (student,)), label=_("End of an enrolment"))
+async def unenrol(session: Session, *, course: int, student: int) -> WriteResult:
+    """Remove a student from a course. Their submissions are kept."""
+    return await session.send(CourseUnenrol(course, (student,)), label=_("Unenrol student"))
 
 
-async def candidates(session: Session, *, course: int, enrolled: bool = False) -> list[PersonRow]:
-    """Active students of the school who are not enrolled in the course, or those who are, by name."""
-    members = {row.person for row in await session.query(MemberRow, "members", course)}
+async def list_students(session: Session, *, course: int, enrolled: bool = False) -> list[PersonRow]:
+    """Return the active students who are `enrolled` in a course, or those who are not, sorted by name."""
+    members = {row.person for row in await session.query(MemberRow, "list_members", course)}
     return [
         row
-        for row in await session.query(PersonRow, "people")
+        for row in await session.query(PersonRow, "list_people")
         if row.role == Role.STUDENT and row.active and (row.person in members) == enrolled
     ]
 
@@ -200,80 +231,113 @@ async def add_material(
     content: Material,
     paths: Sequence[Path] = (),
     on_progress: Progress | None = None,
-) -> Sent:
-    """Publish a material for everyone in the course, with the files at `paths`, if any. Raises BadFile,
-    BadInput."""
-    files = await checked(paths)
+) -> WriteResult:
+    """Upload the files at `paths`, if any, and publish a material.
+
+    Raises:
+        InvalidFileError: A file is unreadable or damaged.
+        InvalidInputError: A field is invalid or a limit is exceeded.
+    """
+    files = await validate_files(paths)
     return await publish(session, course=course, content=content, files=files, on_progress=on_progress)
 
 
 async def edit_material(
     session: Session, *, material: int, replaces: int, content: Material, paths: Sequence[Path] = ()
-) -> Sent:
-    """Change a material; `replaces` is the revision that the person saw, `paths` are new files in the place
-    of the old ones. A material that is newly marked as solutions is withheld from students instead.
+) -> WriteResult:
+    """Save a new revision of a material.
 
-    Raises Overtaken, BadFile, BadInput.
+    A material that is newly marked as solutions is archived and saved as a draft instead.
+
+    Args:
+        replaces: The revision that the edit is based on.
+        paths: If not empty, these files replace the attachments.
+
+    Raises:
+        EditConflictError: Someone else edited the material first.
+        InvalidFileError: A file is unreadable or damaged.
+        InvalidInputError: A field is invalid or a limit is exceeded.
     """
     if content.solutions is not None:
-        row = await material_row(session, material)
-        if solutions_of(row.content) != solutions_of(content):
-            return await withhold(session, row, content, await checked(paths))
+        row = await get_material(session, material)
+        if get_solved_assignment(row.content) != get_solved_assignment(content):
+            return await withhold(session, row, content, await validate_files(paths))
     if paths:
-        content = replace(content, files=await put_clear(session, await checked(paths)))
+        content = replace(content, files=await upload_unencrypted(session, await validate_files(paths)))
     return await send_edit(session, partial(MaterialEdit, material), material, replaces, content)
 
 
-async def archive_material(session: Session, *, material: int, archived: bool = True) -> Sent:
-    """Put a material away, or take it out again."""
-    return await session.send(MaterialArchive(material, archived), label=_("Material archive"))
+async def archive_material(session: Session, *, material: int, archived: bool = True) -> WriteResult:
+    """Archive a material, or restore it if `archived` is false."""
+    return await session.send(MaterialArchive(material, archived), label=_("Archive or unarchive material"))
 
 
 async def open_material(session: Session, *, material: int) -> StoredFiles:
-    """A material's files; marks it read for a student of the course."""
-    row = await material_row(session, material)
+    """Return a material's attachments and, if the user is a student, mark it as read."""
+    row = await get_material(session, material)
     if session.person.role is Role.STUDENT and row.read != row.revision:
         label = _("Read “{title}”").format(title=row.content.title)
         await session.send(MaterialRead(material, row.revision), label=label, wait_s=0)
-    return stored(session, row.content)
+    return get_stored_files(session, row.content)
 
 
 async def add_assignment(
     session: Session, *, course: int, content: Assignment, paths: Sequence[Path] = ()
-) -> Sent:
-    """Set an assignment, with the files at `paths`, if any. Raises BadFile, BadInput."""
-    return await publish(session, course=course, content=content, files=await checked(paths))
+) -> WriteResult:
+    """Upload the files at `paths`, if any, and publish an assignment.
+
+    Raises:
+        InvalidFileError: A file is unreadable or damaged.
+        InvalidInputError: A field is invalid or a limit is exceeded.
+    """
+    return await publish(session, course=course, content=content, files=await validate_files(paths))
 
 
 async def edit_assignment(
     session: Session, *, assignment: int, replaces: int, content: Assignment, paths: Sequence[Path] = ()
-) -> Sent:
-    """Change an assignment; `replaces` is the revision seen, `paths` are new files in the place of the old
-    ones.
+) -> WriteResult:
+    """Save a new revision of an assignment.
 
-    Raises Overtaken, BadFile, BadInput.
+    Args:
+        replaces: The revision that the edit is based on.
+        paths: If not empty, these files replace the attachments.
+
+    Raises:
+        EditConflictError: Someone else edited the assignment first.
+        InvalidFileError: A file is unreadable or damaged.
+        InvalidInputError: A field is invalid or a limit is exceeded.
     """
     if paths:
-        content = replace(content, files=await put_clear(session, await checked(paths)))
+        content = replace(content, files=await upload_unencrypted(session, await validate_files(paths)))
     return await send_edit(session, partial(AssignmentEdit, assignment), assignment, replaces, content)
 
 
-async def archive_assignment(session: Session, *, assignment: int, archived: bool = True) -> Sent:
-    """Put an assignment away, or take it out again."""
-    return await session.send(AssignmentArchive(assignment, archived), label=_("Assignment archive"))
+async def archive_assignment(session: Session, *, assignment: int, archived: bool = True) -> WriteResult:
+    """Archive an assignment, or restore it if `archived` is false."""
+    return await session.send(
+        AssignmentArchive(assignment, archived), label=_("Archive or unarchive assignment")
+    )
 
 
 async def open_assignment(session: Session, *, assignment: int) -> StoredFiles:
-    """The files that came with an assignment."""
-    return stored(session, (await assignment_row(session, assignment)).content)
+    """Return an assignment's attachments."""
+    return get_stored_files(session, (await get_assignment(session, assignment)).content)
 
 
-def assignment_state(row: AssignmentRow, standing: StandingRow | None, now: int, zone: str) -> str:
-    """How an assignment stands for a student, or with none for who looks on: "3 days to submit"."""
-    if standing is None:
-        return deadlines.until(row.content.due, now, zone)
-    if standing.released is not None:
+def format_assignment_status(
+    row: AssignmentRow, status: SubmissionStatusRow | None, now: int, zone: str
+) -> str:
+    """Return a short status for an assignment list: "graded", "submitted" or the time remaining.
+
+    Args:
+        status: The student's submission status, or None for staff.
+        now: Current time in ms UTC.
+        zone: IANA time zone name.
+    """
+    if status is None:
+        return deadlines.format_relative_due(row.content.due, now, zone)
+    if status.released is not None:
         return _("graded")
-    if standing.submission is not None:
-        return _("handed in")
-    return deadlines.sentence(standing.due, now, zone)
+    if status.submission is not None:
+        return _("submitted")
+    return deadlines.format_time_left(status.due, now, zone)

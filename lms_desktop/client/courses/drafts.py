@@ -1,6 +1,7 @@
-"""What staff publish to a course: at once, from a draft that they alone can read, or planned for a time.
+"""Publish course content immediately, save it as a draft, or schedule it.
 
-What nobody has worked on yet can be taken back, and is a draft again.
+Drafts are encrypted to the course staff. An item with no student activity can be unpublished, which turns it
+back into a draft.
 """
 
 import asyncio
@@ -12,110 +13,124 @@ from typing import Any, Generic, TypeVar
 
 from msgspec.structs import replace
 
-from lms_desktop.client.courses.versions import versions
-from lms_desktop.client.errors import BadInput, CannotOpen, NodeRefused, Refused
-from lms_desktop.client.files.files import Progress, clear_name, copy_blob, put_files
-from lms_desktop.client.files.preflight import Preflight, check_size, inspect_all, usable
-from lms_desktop.client.sealed import seal_item
-from lms_desktop.client.session import LanePlace, Sent, Session
+from lms_desktop.client.courses.versions import list_revisions
+from lms_desktop.client.encryption import encrypt_item
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    CommandRejectedError,
+    InvalidInputError,
+    NodeRequestError,
+)
+from lms_desktop.client.files.blobs import Progress, copy_blob, plaintext_manifest_hash, upload_files
+from lms_desktop.client.files.preflight import CheckedFile, check_size, inspect_all, raise_if_invalid
+from lms_desktop.client.session import CommandRef, Session, WriteResult
+from lms_desktop.i18n import _
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.school import limits
 from lms_desktop.school.announcements import Announcement, AnnouncementPublish
 from lms_desktop.school.assignments import Assignment, AssignmentPublish
 from lms_desktop.school.drafts import (
-    DraftDrop,
-    DraftKeep,
+    DraftContent,
+    DraftDelete,
+    DraftReference,
     DraftRow,
-    FromDraft,
-    Plan,
-    SealedBlob,
-    Unpublished,
-    proof,
+    DraftSave,
+    EncryptedBlob,
+    PublishSchedule,
+    schedule_commitment,
 )
+from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
 from lms_desktop.school.machines import MachineRow
 from lms_desktop.school.materials import FileSet, Material, MaterialPublish
-from lms_desktop.school.schema import packed
-from lms_desktop.school.sealed import Sealed, Slot
-from lms_desktop.translation import _
+from lms_desktop.school.schema import encode_compact
+from lms_desktop.trust.item_encryption import ENCRYPTED_CHUNK_BYTES, generate_item_key, wrap_item_key
 from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES
 from lms_desktop.trust.primitives import random_bytes
-from lms_desktop.trust.sealing import SEALED_CHUNK_BYTES, make_slot, new_item_key
 from lms_desktop.trust.wire import decode
 
 Content = Assignment | Material | Announcement
 C = TypeVar("C", bound=Content, covariant=True)
-PATIENCE_MS = 60_000
-"""What no keeper has published for so long after its time, staff's apps publish."""
+PUBLISH_GRACE_MS = 60_000
+"""How long storage nodes have to publish a scheduled draft before a staff client does it instead."""
 _KEY_BYTES = 32
-_KINDS: dict[type[Any], type[Any]] = {
+_PUBLISH_COMMANDS: dict[type[Any], type[Any]] = {
     Assignment: AssignmentPublish,
     Material: MaterialPublish,
     Announcement: AnnouncementPublish,
 }
-_CONTENTS = {command.KIND: content for content, command in _KINDS.items()}
+_CONTENT_TYPES = {command.KIND: content for content, command in _PUBLISH_COMMANDS.items()}
 
 
 @dataclass(frozen=True, slots=True)
 class Draft(Generic[C]):
-    """A draft of a course, opened: what it says, and how that was sealed."""
+    """A decrypted draft. `payload` holds its serialised content, commitment nonce and file key."""
 
     row: DraftRow
     content: C
-    sealed: Unpublished
+    payload: DraftContent
 
     @property
     def number(self) -> int:
-        """By which the class knows it."""
+        """The draft's id."""
         return self.row.draft
 
     @property
-    def files(self) -> SealedBlob | None:
-        """Its sealed files, if it has any."""
+    def files(self) -> EncryptedBlob | None:
+        """The blob that holds the encrypted attachments, if there are any."""
         row = self.row
-        return None if row.manifest is None or row.size is None else SealedBlob(row.manifest, row.size)
+        return None if row.manifest is None or row.size is None else EncryptedBlob(row.manifest, row.size)
 
 
-def solutions_of(content: Content) -> int | None:
+def get_solved_assignment(content: Content) -> int | None:
     """Return the stable id of the assignment that `content` solves, if it is marked as solutions."""
     if isinstance(content, Material) and content.solutions is not None:
         return content.solutions.assignment
     return None
 
 
-async def drafts(session: Session, *, course: int) -> tuple[Draft[Content], ...]:
-    """The drafts of a course, in the order of their keeping: for its staff, whose keys open them."""
-    rows = await session.query(DraftRow, "drafts", course)
-    opened = await session.opener.open_all_as_staff(rows, Unpublished)
+async def list_drafts(session: Session, *, course: int) -> tuple[Draft[Content], ...]:
+    """Return the course's drafts that the user can decrypt, in the order they were saved."""
+    rows = await session.query(DraftRow, "list_drafts", course)
+    payloads = await session.decryptor.decrypt_all_as_staff(rows, DraftContent)
     return tuple(
-        Draft(row, decode(_CONTENTS[found.kind], found.content), found)
-        for row, found in zip(rows, opened, strict=True)
-        if not isinstance(found, CannotOpen) and found.kind in _CONTENTS
+        Draft(row, decode(_CONTENT_TYPES[payload.kind], payload.content), payload)
+        for row, payload in zip(rows, payloads, strict=True)
+        if not isinstance(payload, CannotDecryptError) and payload.kind in _CONTENT_TYPES
     )
 
 
 async def is_conflicting(session: Session, *, course: int, draft: int) -> bool:
-    """Whether a draft was to take the place of one that was changed, published or deleted meanwhile."""
-    rows = await session.query(DraftRow, "drafts", course)
+    """Return whether a draft replaces one that was concurrently edited, published or deleted."""
+    rows = await session.query(DraftRow, "list_drafts", course)
     return any(row.draft == draft and row.conflicting for row in rows)
 
 
-async def checked(paths: Sequence[Path]) -> list[Preflight]:
-    """Files and folders, looked at; none without paths. Raises BadFile for what cannot be used, BadInput."""
-    return [usable(each) for each in await inspect_all(paths)] if paths else []
+async def validate_files(paths: Sequence[Path]) -> list[CheckedFile]:
+    """Inspect files and folders before uploading them.
+
+    Raises:
+        InvalidFileError: A file is unreadable or damaged.
+        InvalidInputError: The folders contain no files, or too many.
+    """
+    return [raise_if_invalid(entry) for entry in await inspect_all(paths)] if paths else []
 
 
-async def put_clear(
-    session: Session, files: Sequence[Preflight], on_progress: Progress | None = None
+async def upload_unencrypted(
+    session: Session, files: Sequence[CheckedFile], on_progress: Progress | None = None
 ) -> FileSet:
-    """Hand files to the node for everybody to read. Raises BadFile, BadInput."""
-    check_size(_size(files), limits.FILE_BYTES)
-    manifest = await put_files(session.link, files, on_progress=on_progress)
-    return _file_set(manifest, files)
+    """Store files on the local node as one plaintext blob.
+
+    Raises:
+        InvalidFileError, InvalidInputError: A file cannot be read, or the size limit is exceeded.
+    """
+    check_size(_total_size(files), limits.MAX_UPLOAD_BYTES)
+    manifest = await upload_files(session.link, files, on_progress=on_progress)
+    return _build_file_set(manifest, files)
 
 
-def _file_set(manifest: bytes, entries: Sequence[Preflight]) -> FileSet:
-    files = tuple(each.file for each in entries if not each.is_folder)
-    return FileSet(manifest, files, tuple(each.file.name for each in entries if each.is_folder))
+def _build_file_set(manifest: bytes, entries: Sequence[CheckedFile]) -> FileSet:
+    files = tuple(entry.file for entry in entries if not entry.is_folder)
+    return FileSet(manifest, files, tuple(entry.file.name for entry in entries if entry.is_folder))
 
 
 async def publish(
@@ -123,179 +138,238 @@ async def publish(
     *,
     course: int,
     content: Content,
-    files: Sequence[Preflight] = (),
+    files: Sequence[CheckedFile] = (),
     draft: Draft[Content] | None = None,
     on_progress: Progress | None = None,
-) -> Sent:
-    """Show something to the students of a course, with `files` in the place of those it had;
-    the draft that it was is gone then. New solutions are saved as a draft instead: publishing that draft
-    releases them. Raises BadFile, BadInput, Refused."""
-    if draft is None and solutions_of(content) is not None:
-        return await keep(session, course=course, content=content, files=files, on_progress=on_progress)
+) -> WriteResult:
+    """Publish an assignment, material or announcement to a course's students.
+
+    New solutions are saved as a draft instead. Publishing that draft releases them.
+
+    Args:
+        files: If not empty, these replace the content's attachments.
+        draft: The draft being published, which is then deleted.
+
+    Raises:
+        InvalidFileError, InvalidInputError: A file or field is invalid.
+        CommandRejectedError: The command was rejected.
+    """
+    if draft is None and get_solved_assignment(content) is not None:
+        return await save_draft(session, course=course, content=content, files=files, on_progress=on_progress)
     if files:
-        content = _with_files(content, await put_clear(session, files, on_progress))
+        content = _with_files(content, await upload_unencrypted(session, files, on_progress))
     elif draft is not None and draft.files is not None and _has_files(content):
-        key = draft.sealed.file_key(course)
-        await copy_blob(session.link, draft.files.manifest, key.open_chunk, PLAIN_CHUNK_BYTES)
-    came = None if draft is None else FromDraft(draft.number, draft.sealed.nonce)
+        key = draft.payload.file_key(course)
+        await copy_blob(session.link, draft.files.manifest, key.decrypt_chunk, PLAIN_CHUNK_BYTES)
+    origin = None if draft is None else DraftReference(draft.number, draft.payload.nonce)
     label = _("New: “{title}”").format(title=content.title)
-    return await session.send(_KINDS[type(content)](course, content, came), label=label)
+    return await session.send(_PUBLISH_COMMANDS[type(content)](course, content, origin), label=label)
 
 
-async def keep(
+async def save_draft(
     session: Session,
     *,
     course: int,
     content: Content,
-    files: Sequence[Preflight] = (),
-    at: int | None = None,
+    files: Sequence[CheckedFile] = (),
+    publish_at: int | None = None,
     draft: Draft[Content] | None = None,
     on_progress: Progress | None = None,
-) -> Sent:
-    """Keep a draft, in the place of another one; the keepers publish it `at` a time (ms UTC). Files as in
-    `publish`. Raises BadFile, BadInput, Refused."""
-    key = random_bytes(_KEY_BYTES) if draft is None or files else draft.sealed.key
-    made = Unpublished(_KINDS[type(content)].KIND, b"", random_bytes(_KEY_BYTES), key)
-    blob = draft.files if draft is not None and _has_files(content) else None
-    if files:
-        check_size(_size(files), limits.FILE_BYTES)
-        manifest = await put_files(session.link, files, key=made.file_key(course), on_progress=on_progress)
-        clear = await asyncio.to_thread(clear_name, files)
-        content = _with_files(content, _file_set(clear, files))
-        blob = SealedBlob(manifest, _size(files))
-    return await _keep(session, course, content, (made, blob), at, None if draft is None else draft.number)
+) -> WriteResult:
+    """Save content as a draft that is encrypted to the course staff.
 
-
-async def take_back(session: Session, *, course: int, thing: int, content: Content) -> Sent:
-    """Make a draft again of what is published under this number. Raises Refused where somebody has worked on
-    it."""
-    return await _keep(session, course, content, await _encrypt_again(session, course, content), None, thing)
-
-
-async def undo_publish(session: Session, *, course: int, sent: Sent, kind: type[Any]) -> Sent:
-    """Turn what `publish` sent into a draft, with its uploaded files. `kind` is the type of its content.
+    Args:
+        files: If not empty, these replace the content's attachments.
+        publish_at: When the storage nodes should publish it, in ms UTC. None leaves it unscheduled.
+        draft: The draft to replace.
 
     Raises:
-        BadInput: It is not published yet, or not any more.
-        Refused: Somebody has worked on it.
+        InvalidFileError, InvalidInputError: A file or field is invalid.
+        CommandRejectedError: The command was rejected.
     """
-    revisions = await versions(session, kind, sent.made)
+    key = random_bytes(_KEY_BYTES) if draft is None or files else draft.payload.key
+    payload = DraftContent(_PUBLISH_COMMANDS[type(content)].KIND, b"", random_bytes(_KEY_BYTES), key)
+    blob = draft.files if draft is not None and _has_files(content) else None
+    if files:
+        check_size(_total_size(files), limits.MAX_UPLOAD_BYTES)
+        manifest = await upload_files(
+            session.link, files, key=payload.file_key(course), on_progress=on_progress
+        )
+        plaintext_manifest = await asyncio.to_thread(plaintext_manifest_hash, files)
+        content = _with_files(content, _build_file_set(plaintext_manifest, files))
+        blob = EncryptedBlob(manifest, _total_size(files))
+    return await _send_draft(
+        session, course, content, (payload, blob), publish_at, None if draft is None else draft.number
+    )
+
+
+async def unpublish(session: Session, *, course: int, item_id: int, content: Content) -> WriteResult:
+    """Turn a published item back into a draft.
+
+    Raises:
+        CommandRejectedError: The item already has student activity.
+    """
+    return await _send_draft(
+        session, course, content, await _reencrypt_files(session, course, content), None, item_id
+    )
+
+
+async def undo_publish(session: Session, *, course: int, sent: WriteResult, kind: type[Any]) -> WriteResult:
+    """Turn an item that was just published into a draft, keeping its uploaded files.
+
+    Args:
+        sent: The result of `publish`.
+        kind: The class of the item's content.
+
+    Raises:
+        InvalidInputError: The item is not currently published.
+        CommandRejectedError: The item already has student activity.
+    """
+    revisions = await list_revisions(session, kind, sent.record_id)
     if not revisions:
-        raise BadInput(_("It is not published at the moment."), next_step=_("Wait a moment and try again."))
-    return await take_back(session, course=course, thing=sent.made, content=revisions[0].content)
+        raise InvalidInputError(
+            _("This item is not currently published."), hint=_("Wait a moment and try again.")
+        )
+    return await unpublish(session, course=course, item_id=sent.record_id, content=revisions[0].content)
 
 
-async def keep_copy(
+async def copy_as_draft(
     session: Session,
     *,
     course: int,
     content: Content,
     source: Draft[Content] | None = None,
-    at: int | None = None,
-) -> Sent:
+    publish_at: int | None = None,
+) -> WriteResult:
     """Save stored content as a new draft that reserves its position at the end of the course.
 
     Args:
-        source: The draft that has the content's files, in any course. None if they are published.
-        at: When to publish it, in ms UTC.
+        source: The draft that holds the content's files, in any course. None if they are published.
+        publish_at: When to publish it, in ms UTC.
 
     Raises:
-        CannotOpen, NodeRefused: Its files are not available.
-        Refused: The course does not accept the draft.
+        CannotDecryptError, NodeRequestError: The files are not available.
+        CommandRejectedError: The draft was rejected.
     """
-    encrypted = await _encrypt_again(session, course, content, source)
-    return await _keep(session, course, content, encrypted, at, None, reserves_place=True)
+    encrypted = await _reencrypt_files(session, course, content, source)
+    return await _send_draft(session, course, content, encrypted, publish_at, None, reserves_position=True)
 
 
-async def _encrypt_again(
+async def _reencrypt_files(
     session: Session, course: int, content: Content, source: Draft[Content] | None = None
-) -> tuple[Unpublished, SealedBlob | None]:
-    """Make the keys of a new draft, and encrypt the content's stored files under them."""
-    made = Unpublished(_KINDS[type(content)].KIND, b"", random_bytes(_KEY_BYTES), random_bytes(_KEY_BYTES))
+) -> tuple[DraftContent, EncryptedBlob | None]:
+    """Generate keys for a new draft and encrypt the content's stored files under them."""
+    payload = DraftContent(
+        _PUBLISH_COMMANDS[type(content)].KIND, b"", random_bytes(_KEY_BYTES), random_bytes(_KEY_BYTES)
+    )
     if isinstance(content, Announcement) or content.files is None:
-        return made, None
+        return payload, None
 
     def encrypt(number: int, chunk: bytes, /, *, last: bool) -> bytes:
         if source is not None:
-            chunk = source.sealed.file_key(source.row.course).open_chunk(number, chunk, last=last)
-        return made.file_key(course).seal_chunk(number, chunk, last=last)
+            chunk = source.payload.file_key(source.row.course).decrypt_chunk(number, chunk, last=last)
+        return payload.file_key(course).encrypt_chunk(number, chunk, last=last)
 
     stored = content.files if source is None or source.files is None else source.files
-    manifest = await copy_blob(session.link, stored.manifest, encrypt, SEALED_CHUNK_BYTES)
-    return made, SealedBlob(manifest, stored.size)
+    manifest = await copy_blob(session.link, stored.manifest, encrypt, ENCRYPTED_CHUNK_BYTES)
+    return payload, EncryptedBlob(manifest, stored.size)
 
 
-async def drop(session: Session, *, draft: Draft[Content]) -> Sent:
-    """Delete a draft."""
-    return await session.send(DraftDrop(draft.number), label=_("Draft deleted"))
+async def delete_draft(session: Session, *, draft: Draft[Content]) -> WriteResult:
+    """Delete a draft, cancelling its publication if it is scheduled."""
+    return await session.send(DraftDelete(draft.number), label=_("Draft deleted"))
 
 
 async def publish_overdue(session: Session, *, course: int) -> None:
-    """Publish what was planned and no keeper could: those that had its key may all be gone."""
-    planned = {
-        row.draft: row.planned
-        for row in await session.query(DraftRow, "drafts", course)
-        if row.planned is not None
+    """Publish scheduled drafts that are past their publication time.
+
+    This is the fallback for when every storage node that holds a draft's key is gone. It does nothing without
+    a quorum or during a clock alarm.
+    """
+    scheduled = {
+        row.draft: row.scheduled_at
+        for row in await session.query(DraftRow, "list_drafts", course)
+        if row.scheduled_at is not None
     }
-    if not planned:
+    if not scheduled:
         return
     status = await session.status()
-    if not status.quorum or any(each.alarm is Alarm.CLOCK for each in status.alarms):
-        return  # staff may publish at any time: by a clock that is ahead, it would be too early
-    late = await session.now_ms() - PATIENCE_MS
-    if min(planned.values()) < late:
-        for draft in await drafts(session, course=course):
-            if planned.get(draft.number, late) < late:
-                with suppress(Refused, NodeRefused, CannotOpen):  # done by others, or without its files
+    if not status.quorum or any(active.alarm is Alarm.CLOCK_SKEW for active in status.alarms):
+        return  # Staff may publish at any time, so a fast clock would publish early.
+    cutoff = await session.now_ms() - PUBLISH_GRACE_MS
+    if min(scheduled.values()) < cutoff:
+        for draft in await list_drafts(session, course=course):
+            if scheduled.get(draft.number, cutoff) < cutoff:
+                # already published, or no files
+                with suppress(CommandRejectedError, NodeRequestError, CannotDecryptError):
                     await publish(session, course=course, content=draft.content, draft=draft)
 
 
-async def _keep(
+async def _send_draft(
     session: Session,
     course: int,
     content: Content,
-    encrypted: tuple[Unpublished, SealedBlob | None],
-    at: int | None,
+    encrypted: tuple[DraftContent, EncryptedBlob | None],
+    publish_at: int | None,
     replaces: int | None,
     *,
-    reserves_place: bool = False,
-) -> Sent:
-    """Hand over a draft in a lane of its own: other writes do not wait for its files."""
-    made, files = encrypted
-    if isinstance(content, Material) and content.solutions is not None:  # each release decides this again
+    reserves_position: bool = False,
+) -> WriteResult:
+    """Send a draft in its own client session, so that other commands do not wait for its files."""
+    payload, files = encrypted
+    if isinstance(content, Material) and content.solutions is not None:  # chosen at each release
         content = replace(content, solutions=replace(content.solutions, opened=False))
-    place = session.new_place()
-    sealed, plan = await encrypt_draft(session, course, content, made, at, place)
-    command = DraftKeep(course, replaces, sealed, plan, files, reserves_place)
+    command_id = session.new_command_id()
+    ciphertext, schedule = await encrypt_draft(session, course, content, payload, publish_at, command_id)
+    command = DraftSave(course, replaces, ciphertext, schedule, files, reserves_position)
     label = _("Draft of “{title}”").format(title=content.title)
-    envelope = session.sign(session.keys, place, command)
-    item = await session.hand_over(envelope, None if files is None else files.manifest, label)
-    return Sent(await session.outcome(item, label), place.reference)
+    envelope = session.sign(session.keys, command_id, command)
+    item = await session.enqueue(envelope, None if files is None else files.manifest, label)
+    return WriteResult(await session.wait_for_outcome(item, label), command_id.reference)
 
 
 async def encrypt_draft(
-    session: Session, course: int, content: Content, draft: Unpublished, at: int | None, place: LanePlace
-) -> tuple[Sealed, Plan | None]:
-    """Encrypt a draft to the staff and, if scheduled `at` a time (ms UTC), to the storage nodes."""
-    draft = replace(draft, content=packed(content))
-    staff, key = await session.opener.staff_reader(course), new_item_key()
-    context = place.context(Unpublished.TYPE, course, 0)
-    plan = None
-    if at is not None:
-        machines = [each for each in await session.query(MachineRow, "machines") if each.keeper]
-        slots = [Slot(each.machine, make_slot(key, each.curve_public, context)) for each in machines]
-        plan = Plan(at, proof(draft.kind, content, draft.nonce), tuple(slots[: limits.KEEPERS_TOLD]))
-    return seal_item(draft, context, staff=staff, student=None, item_key=key), plan
+    session: Session,
+    course: int,
+    content: Content,
+    draft: DraftContent,
+    publish_at: int | None,
+    command_id: CommandRef,
+) -> tuple[EncryptedItem, PublishSchedule | None]:
+    """Encrypt a draft to the course staff and, if it is scheduled, to the storage nodes.
+
+    Args:
+        publish_at: Publication time in ms UTC, or None.
+        command_id: Id of the command that will carry the draft. The ciphertext is bound to it.
+
+    Returns:
+        The encrypted draft, and its schedule if `publish_at` is given.
+    """
+    draft = replace(draft, content=encode_compact(content))
+    staff, key = await session.decryptor.staff_recipient(course), generate_item_key()
+    context = command_id.context(DraftContent.TYPE, course, 0)
+    schedule = None
+    if publish_at is not None:
+        machines = [node for node in await session.query(MachineRow, "list_machines") if node.storage_node]
+        wrapped_keys = [
+            WrappedKey(node.machine, wrap_item_key(key, node.curve_public, context)) for node in machines
+        ]
+        schedule = PublishSchedule(
+            publish_at,
+            schedule_commitment(draft.kind, content, draft.nonce),
+            tuple(wrapped_keys[: limits.MAX_SCHEDULE_RECIPIENTS]),
+        )
+    return encrypt_item(draft, context, staff=staff, student=None, item_key=key), schedule
 
 
-def content_of(draft: Unpublished) -> Content:
-    """Decode what a decrypted draft would publish."""
-    content: Content = decode(_CONTENTS[draft.kind], draft.content)
+def decode_content(draft: DraftContent) -> Content:
+    """Decode the assignment, material or announcement in a decrypted draft."""
+    content: Content = decode(_CONTENT_TYPES[draft.kind], draft.content)
     return content
 
 
-def _size(files: Sequence[Preflight]) -> int:
-    return sum(each.file.size for each in files)
+def _total_size(files: Sequence[CheckedFile]) -> int:
+    return sum(entry.file.size for entry in files)
 
 
 def _has_files(content: Content) -> bool:

@@ -1,178 +1,212 @@
-"""What an assignment is to some students only: extensions and excuses; and closing it for all."""
+"""Grant per-student extensions and exemptions, and close assignments to submissions."""
 
+import dataclasses
 from collections.abc import Callable, Sequence
-from dataclasses import replace as changed
 
 from msgspec.structs import replace
 
-from lms_desktop.client.batch import BatchResult, Write, send_all
-from lms_desktop.client.courses.course import assignment_row, course_row
-from lms_desktop.client.courses.overrides import OpenedOverride, overrides
-from lms_desktop.client.errors import BadInput, Overtaken
-from lms_desktop.client.sealed import OVERRIDE, OverrideContent, Reader, seal_item
-from lms_desktop.client.session import LanePlace, Sent, Session
+from lms_desktop.client.batch import BatchResult, BatchWrite, send_all
+from lms_desktop.client.courses.course import get_assignment, get_course
+from lms_desktop.client.courses.overrides import DecryptedOverride, load_overrides
+from lms_desktop.client.encryption import OVERRIDE, OverrideContent, Recipient, encrypt_item
+from lms_desktop.client.errors import EditConflictError, InvalidInputError
+from lms_desktop.client.session import CommandRef, Session, WriteResult
+from lms_desktop.i18n import _
 from lms_desktop.school.assignments import AssignmentClose, AssignmentRow
 from lms_desktop.school.overrides import Override
-from lms_desktop.school.people import KeysRow
-from lms_desktop.school.schema import CommandError, Reason, check
-from lms_desktop.school.versions import OvertakenRow
-from lms_desktop.translation import _
-from lms_desktop.trust.primitives import SealingKey, random_bytes
-from lms_desktop.trust.sealing import commit_permit, make_slot, new_item_key
+from lms_desktop.school.people import PersonKeysRow
+from lms_desktop.school.revisions import EditConflictRow
+from lms_desktop.school.schema import CommandError, Reason, validate_field
+from lms_desktop.trust.item_encryption import generate_item_key, permit_commitment, wrap_item_key
+from lms_desktop.trust.primitives import EncryptionKey, random_bytes
 
 
-async def extend(
+async def grant_extension(
     session: Session, *, assignment: int, students: Sequence[int], due_ms: int, reason: str
 ) -> BatchResult:
-    """Give these students a later due time; only they and the staff can tell, and why.
+    """Give students a later due date, which applies even if the assignment is closed.
 
-    Whoever has an extension that lies ahead can hand in, even where the assignment is closed. Raises BadInput
-    for one that would end before everybody's time.
+    The extension and its reason are visible only to the student and the staff.
+
+    Raises:
+        InvalidInputError: `due_ms` is not after the assignment's due date, or the reason is invalid.
     """
-    row = await assignment_row(session, assignment)
+    row = await get_assignment(session, assignment)
     if due_ms <= row.content.due:
-        raise BadInput(_("An extension must end after the assignment's due time."), where=row.content.title)
+        raise InvalidInputError(
+            _("An extension must end after the assignment's due date."), location=row.content.title
+        )
     label = _("Extension for “{title}”").format(title=row.content.title)
-    return await _decide(session, row, students, label, until=due_ms, extension_reason=reason)
+    return await _update_overrides(session, row, students, label, until=due_ms, extension_reason=reason)
 
 
-async def end_extension(
+async def remove_extension(
     session: Session, *, assignment: int, students: Sequence[int], reason: str = ""
 ) -> BatchResult:
-    """Take these students' extensions back: everyone's due time counts for them again."""
-    row = await assignment_row(session, assignment)
+    """Remove students' extensions, so that the assignment's due date applies to them again."""
+    row = await get_assignment(session, assignment)
     label = _("Extension for “{title}”").format(title=row.content.title)
-    return await _decide(session, row, students, label, until=None, extension_reason=reason)
+    return await _update_overrides(session, row, students, label, until=None, extension_reason=reason)
 
 
-async def excuse(
-    session: Session, *, assignment: int, students: Sequence[int], excused: bool, reason: str
+async def set_exemption(
+    session: Session, *, assignment: int, students: Sequence[int], exempt: bool, reason: str
 ) -> BatchResult:
-    """Excuse these students from an assignment, or no longer; as private as an extension."""
-    row = await assignment_row(session, assignment)
-    label = _("Excuse from “{title}”") if excused else _("End of an excuse from “{title}”")
+    """Grant or remove exemptions from an assignment. Only the student and the staff can see them."""
+    row = await get_assignment(session, assignment)
+    label = _("Exemption from “{title}”") if exempt else _("Remove exemption from “{title}”")
     label = label.format(title=row.content.title)
-    return await _decide(session, row, students, label, excused=excused, excuse_reason=reason)
+    return await _update_overrides(session, row, students, label, exempt=exempt, exemption_reason=reason)
 
 
-async def close_assignment(session: Session, *, assignment: int, closed: bool = True) -> Sent:
-    """Take no more submissions, but from who has an extension that lies ahead; or take them again."""
-    title = (await assignment_row(session, assignment)).content.title
-    label = _("Closing of “{title}”") if closed else _("Reopening of “{title}”")
+async def close_assignment(session: Session, *, assignment: int, closed: bool = True) -> WriteResult:
+    """Close an assignment to submissions, or reopen it. Unexpired extensions still apply."""
+    title = (await get_assignment(session, assignment)).content.title
+    label = _("Close “{title}”") if closed else _("Reopen “{title}”")
     return await session.send(AssignmentClose(assignment, closed), label=label.format(title=title))
 
 
-async def _decide(
-    session: Session, row: AssignmentRow, students: Sequence[int], label: str, **change: int | str | None
+async def _update_overrides(
+    session: Session, row: AssignmentRow, students: Sequence[int], label: str, **changes: int | str | None
 ) -> BatchResult:
-    """One override a student: what is in force for them, or waits for the class to decide, with this change.
+    """Send one override per student, applying `changes` to their pending or effective override.
 
-    Whom a colleague decided about meanwhile is among the refused.
+    Students whose override was concurrently changed by someone else are reported as rejected.
     """
-    for reason in (value for value in change.values() if isinstance(value, str)):
+    for reason in (value for value in changes.values() if isinstance(value, str)):
         try:
-            check("reason", reason, Reason)
+            validate_field("reason", reason, Reason)
         except CommandError as error:
-            raise BadInput(
-                f"{error}.".capitalize(), where=error.field, next_step=_("Correct it and try again.")
+            raise InvalidInputError(
+                f"{error}.".capitalize(), location=error.field, hint=_("Correct it and try again.")
             ) from error
-    undecided = await session.undecided()
-    known = (await overrides(session)).in_force
+    uncommitted = await session.uncommitted_ids()
+    effective = (await load_overrides(session)).effective
     contents, writes = [], []
     for student in students:
-        about = row.assignment, student
-        before = session.decided.get(about)
-        if before is None or before[0] not in undecided:
-            one = known.get(about)
-            before = (one.row.override, one.content) if one else None
-        number, content = before or (None, OverrideContent(student, 0, None, b""))
-        (keys,) = await session.query(KeysRow, "keys", student)
-        reader = None if keys.sealing is None else Reader(keys.key, keys.sealing)
-        contents.append(_following(replace(content, **change), number, reader))
-        writes.append(Write(await build_override(session, row, contents[-1], reader), label, keys.name))
+        target = row.assignment, student
+        previous = session.last_overrides.get(target)
+        if previous is None or previous[0] not in uncommitted:
+            override = effective.get(target)
+            previous = (override.row.override, override.content) if override else None
+        number, content = previous or (None, OverrideContent(student, 0, None, b""))
+        (keys,) = await session.query(PersonKeysRow, "get_person_keys", student)
+        recipient = None if keys.encryption is None else Recipient(keys.key, keys.encryption)
+        contents.append(_build_successor(replace(content, **changes), number, recipient))
+        writes.append(
+            BatchWrite(await build_override(session, row, contents[-1], recipient), label, keys.name)
+        )
     batch = await send_all(session, writes)
     for content, sent in zip(contents, batch.sent, strict=True):
-        session.decided[row.assignment, content.student] = sent.made, content
-    made = {sent.made for sent in batch.sent if not sent.waiting}
-    instead = [one for one in await overtaken_decisions(session) if one.made in made]
-    told = tuple((one.name, Overtaken(one.by).what) for one in instead)
-    return changed(batch, refused=batch.refused + told)
+        session.last_overrides[row.assignment, content.student] = sent.record_id, content
+    committed = {sent.record_id for sent in batch.sent if not sent.is_pending}
+    conflicts = [
+        override
+        for override in await list_override_conflicts(session)
+        if override.losing_revision in committed
+    ]
+    errors = tuple(
+        (override.name, EditConflictError(override.current_author).message) for override in conflicts
+    )
+    return dataclasses.replace(batch, rejected=batch.rejected + errors)
 
 
-async def write_anew(
-    session: Session, decision: OpenedOverride, reader: Reader | None = None, *, with_reasons: bool = True
+async def reissue_override(
+    session: Session,
+    override: DecryptedOverride,
+    recipient: Recipient | None = None,
+    *,
+    with_reasons: bool = True,
 ) -> None:
-    """Write what is in force once more: for these keys of the student, else for those that it was for."""
-    row = await assignment_row(session, decision.row.assignment)
-    if reader is None and decision.content.key:
-        present = await session.opener.student_reader(decision.content.student)
-        reader = present if present.key == decision.content.key else None
-    content = _following(decision.content, decision.row.override, reader)
+    """Replace an override with a newly encrypted copy.
+
+    Args:
+        recipient: The student key to encrypt to. Defaults to the original key, if it is still current.
+        with_reasons: If false, omit the extension and exemption reasons.
+    """
+    row = await get_assignment(session, override.row.assignment)
+    if recipient is None and override.content.key:
+        current = await session.decryptor.student_recipient(override.content.student)
+        recipient = current if current.key == override.content.key else None
+    content = _build_successor(override.content, override.row.override, recipient)
     if not with_reasons:
-        content = replace(content, extension_reason="", excuse_reason="")
+        content = replace(content, extension_reason="", exemption_reason="")
     label = _("Extension for “{title}”").format(title=row.content.title)
-    await session.send(await build_override(session, row, content, reader), label=label)
+    await session.send(await build_override(session, row, content, recipient), label=label)
 
 
-def _following(content: OverrideContent, replaces: int | None, reader: Reader | None) -> OverrideContent:
-    """The same in the place of an earlier override, for these keys of the student."""
-    key = 0 if reader is None else reader.key
+def _build_successor(
+    content: OverrideContent, replaces: int | None, recipient: Recipient | None
+) -> OverrideContent:
+    """Return a copy of `content` that replaces an earlier override and has a fresh permit secret."""
+    key = 0 if recipient is None else recipient.key
     return replace(content, key=key, replaces=replaces, secret=random_bytes(32))
 
 
 async def build_override(
-    session: Session, row: AssignmentRow, content: OverrideContent, reader: Reader | None
-) -> Callable[[LanePlace], Override]:
-    """What makes the command for its place, for the staff, the student and the assistants of the student's
-    group. Without keys or a group nobody can open that slot: so all overrides look alike."""
-    staff = await session.opener.staff_reader(row.course)
-    group = await session.opener.staff_reader(row.course, content.student)
-    student = SealingKey.generate().public if reader is None else reader.public
-    assistants = SealingKey.generate().public if group.group is None else group.public
+    session: Session, row: AssignmentRow, content: OverrideContent, recipient: Recipient | None
+) -> Callable[[CommandRef], Override]:
+    """Return a function that builds the encrypted override command for a command id.
 
-    def at(place: LanePlace) -> Override:
-        context, key = place.context(OVERRIDE, row.course, row.assignment), new_item_key()
+    The item key is wrapped for the staff, the student and the teaching assistants of the student's group. If
+    the student has no keys or no group, a throwaway key is used, so that all overrides look alike.
+    """
+    staff = await session.decryptor.staff_recipient(row.course)
+    group = await session.decryptor.staff_recipient(row.course, content.student)
+    student = EncryptionKey.generate().public if recipient is None else recipient.public
+    assistants = EncryptionKey.generate().public if group.group is None else group.public
+
+    def build_command(command_id: CommandRef) -> Override:
+        context, key = command_id.context(OVERRIDE, row.course, row.assignment), generate_item_key()
         return Override(
             row.assignment,
-            seal_item(replace(content, group=group.group), context, staff=staff, student=None, item_key=key),
-            make_slot(key, student, context),
-            make_slot(key, assistants, context),
-            commit_permit(content.secret, content.student, content.until or 0),
+            encrypt_item(
+                replace(content, group=group.group), context, staff=staff, student=None, item_key=key
+            ),
+            wrap_item_key(key, student, context),
+            wrap_item_key(key, assistants, context),
+            permit_commitment(content.secret, content.student, content.until or 0),
         )
 
-    return at
+    return build_command
 
 
-async def overtaken_decisions(session: Session, since: int = 0) -> list[OvertakenRow]:
-    """What the signed-in person decided about students since a time (ms UTC), and nobody after them, without
-    it counting; the oldest first. Not what says the same as what counts."""
-    found = await overrides(session)
+async def list_override_conflicts(session: Session, since: int = 0) -> list[EditConflictRow]:
+    """Return the user's overrides that lost to a concurrent change, oldest first.
+
+    Overrides that have since been superseded, or that equal the effective one, are omitted.
+
+    Args:
+        since: Earliest timestamp to include, in ms UTC.
+    """
+    overrides = await load_overrides(session)
     rows = []
-    for one in found.decisions:
-        counts = found.in_force[one.about]
-        is_overtaken = one.row.position > counts.row.position and _says(one) != _says(counts)
-        if is_overtaken and one.row.author == session.person.number and one.row.stamp >= since:
-            course = await course_row(session, one.row.course)
-            title = (await assignment_row(session, one.row.assignment)).content.title
-            (student,) = await session.query(KeysRow, "keys", one.content.student)
-            (by,) = await session.query(KeysRow, "keys", counts.row.author)
+    for override in overrides.history:
+        effective = overrides.effective[override.target]
+        differs = _comparable_fields(override) != _comparable_fields(effective)
+        is_conflict = override.row.position > effective.row.position and differs
+        if is_conflict and override.row.author == session.person.number and override.row.timestamp >= since:
+            course = await get_course(session, override.row.course)
+            title = (await get_assignment(session, override.row.assignment)).content.title
+            (student,) = await session.query(PersonKeysRow, "get_person_keys", override.content.student)
+            (author,) = await session.query(PersonKeysRow, "get_person_keys", effective.row.author)
             rows.append(
-                OvertakenRow(
-                    one.row.override,
-                    counts.row.override,
-                    one.row.assignment,
+                EditConflictRow(
+                    override.row.override,
+                    effective.row.override,
+                    override.row.assignment,
                     title,
                     course.course,
                     course.content.title,
                     student.person,
                     student.name,
-                    by.name,
-                    one.row.stamp,
+                    author.name,
+                    override.row.timestamp,
                 )
             )
     return rows
 
 
-def _says(one: OpenedOverride) -> tuple[object, ...]:
-    content = one.content
-    return content.until, content.extension_reason, content.excused, content.excuse_reason
+def _comparable_fields(override: DecryptedOverride) -> tuple[object, ...]:
+    content = override.content
+    return content.until, content.extension_reason, content.exempt, content.exemption_reason

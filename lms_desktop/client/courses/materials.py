@@ -1,4 +1,4 @@
-"""Materials several at once, and the order in which a course shows them, under headings."""
+"""Bulk upload of materials, and their arrangement into ordered sections."""
 
 import asyncio
 from collections.abc import Sequence
@@ -8,13 +8,14 @@ from pathlib import Path, PurePosixPath
 
 from msgspec.structs import replace
 
-from lms_desktop.client.batch import BatchResult, Write, send_all
-from lms_desktop.client.courses.drafts import put_clear
+from lms_desktop.client.batch import BatchResult, BatchWrite, send_all
+from lms_desktop.client.courses.drafts import upload_unencrypted
 from lms_desktop.client.courses.versions import send_edit
-from lms_desktop.client.errors import BadFile, BadInput
-from lms_desktop.client.files.files import Progress
-from lms_desktop.client.files.preflight import Preflight, inspect_all, refusal
-from lms_desktop.client.session import LanePlace, Sent, Session
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError
+from lms_desktop.client.files.blobs import Progress
+from lms_desktop.client.files.preflight import CheckedFile, file_problem_error, inspect_all
+from lms_desktop.client.session import CommandRef, Session, WriteResult
+from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.materials import Material, MaterialPublish, MaterialRow
 from lms_desktop.school.schema import Command
@@ -25,65 +26,71 @@ from lms_desktop.school.sections import (
     SectionPublish,
     SectionRemove,
     SectionRow,
-    reordered,
+    order_after_move,
 )
-from lms_desktop.translation import _
 from lms_desktop.trust.receipts import MAX_FILES
 
-Thing = MaterialRow | SectionRow
+OutlineItem = MaterialRow | SectionRow
 
 
 @dataclass(frozen=True, slots=True)
 class NewMaterial:
-    """What becomes one material: a file, or a folder with all that is in it."""
+    """A file or folder to be published as one material."""
 
     title: str
-    files: tuple[Preflight, ...]
+    files: tuple[CheckedFile, ...]
 
     @property
     def size(self) -> int:
-        """Bytes of all together."""
-        return sum(each.file.size for each in self.files)
+        """Total size of the files in bytes."""
+        return sum(entry.file.size for entry in self.files)
 
 
-async def look_at(paths: Sequence[Path]) -> tuple[tuple[NewMaterial, ...], tuple[BadFile, ...]]:
-    """What files and folders would become, in their order, and what of them cannot be used."""
+async def prepare_materials(
+    paths: Sequence[Path],
+) -> tuple[tuple[NewMaterial, ...], tuple[InvalidFileError, ...]]:
+    """Inspect files and folders for bulk upload.
+
+    Returns:
+        One material per usable file or folder, and an error for each path that cannot be used.
+    """
     folders = await asyncio.to_thread(lambda: [path for path in paths if path.is_dir()])
-    alone = [path for path in paths if path not in folders]
-    found: list[NewMaterial] = []
-    refused: list[BadFile] = []
-    some = (alone[at : at + MAX_FILES] for at in range(0, len(alone), MAX_FILES))
-    for group in [*some, *([folder] for folder in folders)]:
+    file_paths = [path for path in paths if path not in folders]
+    materials: list[NewMaterial] = []
+    errors: list[InvalidFileError] = []
+    batches = (file_paths[start : start + MAX_FILES] for start in range(0, len(file_paths), MAX_FILES))
+    for group in [*batches, *([folder] for folder in folders)]:
         try:
-            looked = await inspect_all(group)
-        except BadFile as error:
-            refused.append(error)
+            inspected = await inspect_all(group)
+        except InvalidFileError as error:
+            errors.append(error)
             continue
-        except BadInput as error:  # a folder without files, or with too many
-            pack = _("Pack it into one zip file, or choose files inside of it.")
-            refused.append(BadFile(error.what, where=group[0].name, next_step=pack))
+        except InvalidInputError as error:  # The folder has no files, or too many.
+            advice = _("Compress the folder into a ZIP file, or select individual files.")
+            errors.append(InvalidFileError(error.message, location=group[0].name, hint=advice))
             continue
-        refused += [each for each in looked if isinstance(each, BadFile)]
-        files = [each for each in looked if isinstance(each, Preflight)]
+        errors += [entry for entry in inspected if isinstance(entry, InvalidFileError)]
+        files = [entry for entry in inspected if isinstance(entry, CheckedFile)]
         if group[0] in folders:
-            inside = tuple(_inside(group[0].name, each) for each in files)
-            found += [NewMaterial(title_of(group[0].name), inside)] if files else []
+            relative = tuple(_relative_to(group[0].name, entry) for entry in files)
+            materials += [NewMaterial(title_from_file_name(group[0].name), relative)] if files else []
             continue
-        refused += [refusal("empty", each.file.name) for each in files if not each.file.size]
-        found += [NewMaterial(title_of(each.path.name), (each,)) for each in files if each.file.size]
-    return tuple(found), tuple(refused)
+        errors += [file_problem_error("empty", entry.file.name) for entry in files if not entry.file.size]
+        materials += [
+            NewMaterial(title_from_file_name(entry.path.name), (entry,)) for entry in files if entry.file.size
+        ]
+    return tuple(materials), tuple(errors)
 
 
-def _inside(folder: str, file: Preflight) -> Preflight:
-    """A file of a folder by its name there."""
+def _relative_to(folder: str, file: CheckedFile) -> CheckedFile:
     return replace(file, file=replace(file.file, name=file.file.name.removeprefix(f"{folder}/")))
 
 
-def title_of(name: str) -> str:
-    """What a material is called that comes from a file of this name."""
+def title_from_file_name(name: str) -> str:
+    """Derive a material title by dropping the extension and replacing underscores with spaces."""
     stem = PurePosixPath(name).stem if "." in name[1:] else name
-    words = " ".join(stem.replace("_", " ").split())
-    return "".join(filter(str.isprintable, words)).strip()[: limits.TITLE].strip() or _("Material")
+    title = " ".join(stem.replace("_", " ").split())
+    return "".join(filter(str.isprintable, title)).strip()[: limits.MAX_TITLE_LENGTH].strip() or _("Material")
 
 
 async def publish(
@@ -94,91 +101,114 @@ async def publish(
     before: int | None = None,
     on_progress: Progress | None = None,
 ) -> tuple[tuple[int, ...], BatchResult]:
-    """Publish materials, `before` another thing of the course or at its end; none where a file is unreadable.
-    Returns their numbers, and what became of each write.
+    """Upload and publish several materials. Nothing is published if any file is unreadable.
 
-    Raises BadFile, BadInput, NodeUnreachable.
+    Args:
+        before: Id of the material or section to insert them before. None appends them.
+
+    Returns:
+        The ids of the new materials, and the result of the writes.
+
+    Raises:
+        InvalidFileError, InvalidInputError: A file or title is invalid.
+        NodeUnreachableError: The local node does not respond.
     """
-    writes: list[Write] = []
-    made: list[LanePlace] = []
-    total, done = sum(each.size for each in materials), 0
+    writes: list[BatchWrite] = []
+    command_ids: list[CommandRef] = []
+    total, done = sum(material.size for material in materials), 0
 
-    def publishing(content: Material, place: LanePlace) -> Command:
-        made.append(place)
+    def build_command(content: Material, command_id: CommandRef) -> Command:
+        command_ids.append(command_id)
         return MaterialPublish(course, content)
 
-    def progress(before_it: int, now: int, _size: int) -> None:
+    def report_progress(offset: int, uploaded: int, _size: int) -> None:
         if on_progress is not None:
-            on_progress(before_it + now, total)
+            on_progress(offset + uploaded, total)
 
-    for each in materials:
-        files = await put_clear(session, each.files, partial(progress, done))
-        done += each.size
-        label = _("Material “{title}”").format(title=each.title)
-        writes.append(Write(partial(publishing, Material(each.title, files)), label, each.title))
+    for material in materials:
+        files = await upload_unencrypted(session, material.files, partial(report_progress, done))
+        done += material.size
+        label = _("Material “{title}”").format(title=material.title)
+        writes.append(
+            BatchWrite(partial(build_command, Material(material.title, files)), label, material.title)
+        )
         if before is not None:
-            writes.append(Write(lambda _place: MaterialMove(made[-1].reference, before), label, each.title))
+            writes.append(
+                BatchWrite(
+                    lambda _command_id: MaterialMove(command_ids[-1].reference, before), label, material.title
+                )
+            )
     batch = await send_all(session, writes)
-    return tuple(place.reference for place in made), batch
+    return tuple(command_id.reference for command_id in command_ids), batch
 
 
 # --- sections and their order -------------------------------------------------------------------------------
 
 
-def things(materials: Sequence[MaterialRow], sections: Sequence[SectionRow]) -> list[Thing]:
-    """Materials and headings as they stand below one another."""
-    return sorted([*materials, *sections], key=lambda each: each.place)
+def build_outline(materials: Sequence[MaterialRow], sections: Sequence[SectionRow]) -> list[OutlineItem]:
+    """Merge materials and section headings into display order."""
+    return sorted([*materials, *sections], key=lambda entry: entry.sort_order)
 
 
-def number(thing: Thing) -> int:
-    """By which a thing is moved."""
-    return thing.section if isinstance(thing, SectionRow) else thing.material
+def get_item_id(item: OutlineItem) -> int:
+    """Return the id of a material or section."""
+    return item.section if isinstance(item, SectionRow) else item.material
 
 
-def is_whole(shown: Sequence[Thing], thing: Thing) -> bool:
-    """Whether it is a section with something in it, which goes past others as a whole."""
-    after = shown[shown.index(thing) + 1 :]
-    return isinstance(thing, SectionRow) and bool(after) and isinstance(after[0], MaterialRow)
+def is_nonempty_section(outline: Sequence[OutlineItem], item: OutlineItem) -> bool:
+    """Return whether `item` is a section that contains materials, and so moves as a block."""
+    after = outline[outline.index(item) + 1 :]
+    return isinstance(item, SectionRow) and bool(after) and isinstance(after[0], MaterialRow)
 
 
-def step(shown: Sequence[Thing], thing: Thing, way: int) -> tuple[int, int | None] | None:
-    """What is moved, and before what, so that a thing goes one place up (-1) or down (1); None where it
-    cannot."""
-    at, whole = shown.index(thing), is_whole(shown, thing)
-    others = [each for each in shown if isinstance(each, SectionRow)] if whole else shown
-    place = others.index(thing) + way
-    if place < 0 < at:  # the first heading: what stands above it comes in
-        return number(shown[at - 1]), number(shown[at + 1])
-    if not 0 <= place < len(others):
+def plan_move(
+    outline: Sequence[OutlineItem], item: OutlineItem, direction: int
+) -> tuple[int, int | None] | None:
+    """Work out how to move an item one position up (`direction` -1) or down (1).
+
+    Returns:
+        The `item_id` and `before` arguments for `move`, or None if the item cannot move.
+    """
+    index, is_block = outline.index(item), is_nonempty_section(outline, item)
+    siblings = [entry for entry in outline if isinstance(entry, SectionRow)] if is_block else outline
+    target = siblings.index(item) + direction
+    if target < 0 < index:  # Moving the first heading up pulls in the material above it.
+        return get_item_id(outline[index - 1]), get_item_id(outline[index + 1])
+    if not 0 <= target < len(siblings):
         return None
-    after = place if way < 0 else place + 1
-    return number(thing), number(others[after]) if after < len(others) else None
+    after = target if direction < 0 else target + 1
+    return get_item_id(item), get_item_id(siblings[after]) if after < len(siblings) else None
 
 
-def moved(shown: Sequence[Thing], thing: int, before: int | None) -> list[Thing]:
-    """What the list will be once this move has counted."""
-    known = {number(each): each for each in shown}
-    order = reordered([(each, isinstance(known[each], SectionRow)) for each in known], thing, before)
-    return [replace(known[each], place=was.place) for each, was in zip(order, shown, strict=True)]
+def preview_move(outline: Sequence[OutlineItem], item_id: int, before: int | None) -> list[OutlineItem]:
+    """Return the outline as it will be after the corresponding `move` commits."""
+    by_id = {get_item_id(entry): entry for entry in outline}
+    order = order_after_move(
+        [(entry, isinstance(by_id[entry], SectionRow)) for entry in by_id], item_id, before
+    )
+    return [
+        replace(by_id[entry], sort_order=previous.sort_order)
+        for entry, previous in zip(order, outline, strict=True)
+    ]
 
 
-async def move(session: Session, *, thing: int, before: int | None) -> Sent:
-    """Put a material, or a section with all that is in it, before another thing; None: at the end."""
-    return await session.send(MaterialMove(thing, before), label=_("Order of the materials"))
+async def move(session: Session, *, item_id: int, before: int | None) -> WriteResult:
+    """Move a material or a whole section before another item, or to the end if `before` is None."""
+    return await session.send(MaterialMove(item_id, before), label=_("Reorder materials"))
 
 
-async def begin_section(session: Session, *, course: int, title: str) -> Sent:
-    """Begin a section at the end of the course."""
+async def add_section(session: Session, *, course: int, title: str) -> WriteResult:
+    """Append a section to a course."""
     label = _("Section “{title}”").format(title=title)
     return await session.send(SectionPublish(course, Section(title)), label=label)
 
 
-async def rename_section(session: Session, *, section: SectionRow, title: str) -> Sent:
-    """Give a section another title. Raises Overtaken."""
+async def rename_section(session: Session, *, section: SectionRow, title: str) -> WriteResult:
+    """Rename a section. Raises `EditConflictError` if someone else renamed it first."""
     edit = partial(SectionEdit, section.section)
     return await send_edit(session, edit, section.section, section.revision, Section(title))
 
 
-async def remove_section(session: Session, *, section: int) -> Sent:
-    """Take a heading away; what stood under it stays."""
-    return await session.send(SectionRemove(section), label=_("A section's heading"))
+async def remove_section(session: Session, *, section: int) -> WriteResult:
+    """Remove a section heading. Its materials are kept."""
+    return await session.send(SectionRemove(section), label=_("Remove section"))

@@ -1,89 +1,103 @@
-"""What is in force of the overrides of an assignment's due time, as the signed-in person can tell.
+"""Decrypt per-student overrides (extensions and exemptions) and resolve which are in effect.
 
-Staff of a course open all of it, assistants what is about their group, a student what is about themself. The
-node of this computer is told with each question that has to know it, and keeps nothing of it.
+Course staff can decrypt all overrides, teaching assistants those of their group, and students their own. The
+local node cannot decrypt them, so they are passed to each query that needs them and never stored.
 """
 
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from lms_desktop.client.sealed import OverrideContent
+from lms_desktop.client.encryption import OverrideContent
 from lms_desktop.client.session import Role, Session
-from lms_desktop.school.overrides import Allowance, Allowances, ListedRow, OverrideRow, Permit
+from lms_desktop.school.overrides import (
+    Accommodation,
+    Accommodations,
+    ExtensionPermit,
+    OverrideIdRow,
+    OverrideRow,
+)
 
 
 @dataclass(frozen=True, slots=True)
-class OpenedOverride:
-    """An override that the person can open."""
+class DecryptedOverride:
+    """An override's row and its decrypted content."""
 
     row: OverrideRow
     content: OverrideContent
 
     @property
-    def about(self) -> tuple[int, int]:
-        """The assignment and the student."""
+    def target(self) -> tuple[int, int]:
+        """The (assignment id, student id) pair that the override applies to."""
         return self.row.assignment, self.content.student
 
 
 @dataclass(frozen=True, slots=True)
 class Overrides:
-    """Every decision that the person can open, in the ledger's order, and by assignment and student the one
-    that is in force."""
+    """The overrides that the user can decrypt.
 
-    decisions: tuple[OpenedOverride, ...]
-    in_force: dict[tuple[int, int], OpenedOverride]
+    Attributes:
+        history: All of them, in log order.
+        effective: The one in effect for each (assignment id, student id).
+    """
+
+    history: tuple[DecryptedOverride, ...]
+    effective: dict[tuple[int, int], DecryptedOverride]
 
     @property
-    def allowances(self) -> Allowances:
-        """What queries are told."""
+    def accommodations(self) -> Accommodations:
+        """The effective extensions and exemptions, in the form that queries accept."""
         return tuple(
-            Allowance(*about, one.content.until, one.content.excused)
-            for about, one in self.in_force.items()
-            if one.content.until is not None or one.content.excused
+            Accommodation(*target, override.content.until, override.content.exempt)
+            for target, override in self.effective.items()
+            if override.content.until is not None or override.content.exempt
         )
 
 
-async def overrides(session: Session) -> Overrides:
-    """The overrides of all courses of the signed-in person. Raises SignedOut where there are some and no keys
-    to open them."""
-    listed = await session.query(ListedRow, "listed_overrides", session.person.number)
+async def load_overrides(session: Session) -> Overrides:
+    """Load and decrypt the overrides in all of the user's courses.
+
+    Raises:
+        SignedOutError: There are overrides, but the session has no keys.
+    """
+    listed = await session.query(OverrideIdRow, "list_override_ids", session.person.number)
     if not listed:
         return Overrides((), {})
-    await session.ready()
-    opened = await session.opener.open_overrides(
+    await session.wait_for_keys()
+    decrypted = await session.decryptor.decrypt_overrides(
         [row.override for row in listed], as_student=session.person.role is Role.STUDENT
     )
-    found = [OpenedOverride(row, content) for row, content in opened]
-    return Overrides(tuple(found), in_force(found))
+    history = [DecryptedOverride(row, content) for row, content in decrypted]
+    return Overrides(tuple(history), resolve_effective(history))
 
 
-async def allowances(session: Session) -> Allowances:
-    """What is in force in all courses of the signed-in person, for queries; as `overrides`."""
-    return (await overrides(session)).allowances
+async def load_accommodations(session: Session) -> Accommodations:
+    """Load the effective extensions and exemptions in the user's courses, to pass to queries."""
+    return (await load_overrides(session)).accommodations
 
 
-def in_force(decisions: Iterable[OpenedOverride]) -> dict[tuple[int, int], OpenedOverride]:
-    """By assignment and student, the last decision that was made from the one in force before it.
+def resolve_effective(history: Iterable[DecryptedOverride]) -> dict[tuple[int, int], DecryptedOverride]:
+    """Return the override in effect for each (assignment id, student id), given a history in log order.
 
-    What was made from an older one never counts, nor does what builds on that. A student with new keys cannot
-    open the first ones: whatever these replaced, the first that opens counts.
+    An override takes effect only if it replaces the one that was in effect. One based on a stale override is
+    ignored, as are its successors. A student whose keys were reset cannot decrypt the start of the chain, so
+    the first override they can decrypt is accepted whatever it replaces.
     """
-    found: dict[tuple[int, int], OpenedOverride] = {}
-    passed: set[int] = set()  # what was replaced, or never counted
-    for one in decisions:
-        replaces = one.content.replaces
-        if replaces in passed or (replaces is None and one.about in found):
-            passed.add(one.row.override)
+    effective: dict[tuple[int, int], DecryptedOverride] = {}
+    stale: set[int] = set()  # superseded or ignored
+    for override in history:
+        replaces = override.content.replaces
+        if replaces in stale or (replaces is None and override.target in effective):
+            stale.add(override.row.override)
             continue
-        found[one.about] = one
+        effective[override.target] = override
         if replaces is not None:
-            passed.add(replaces)
-    return found
+            stale.add(replaces)
+    return effective
 
 
-async def own_permit(session: Session, assignment: int) -> Permit | None:
-    """What the signed-in student shows to hand in where others may no more; None without an extension."""
-    one = (await overrides(session)).in_force.get((assignment, session.person.number))
-    if one is None or one.content.until is None:
+async def get_own_permit(session: Session, assignment: int) -> ExtensionPermit | None:
+    """Return the proof of extension that lets the student submit after closing, or None without one."""
+    override = (await load_overrides(session)).effective.get((assignment, session.person.number))
+    if override is None or override.content.until is None:
         return None
-    return Permit(one.row.override, one.content.until, one.content.secret)
+    return ExtensionPermit(override.row.override, override.content.until, override.content.secret)

@@ -1,25 +1,28 @@
-"""Sources: passages quoted from the course's own pages, and how one is opened where it stands."""
+"""Passages quoted from course documents, and access to the files they come from."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from lms_desktop.client.courses.course import assignment_row, open_assignment, open_material
-from lms_desktop.client.errors import BadFile
+from lms_desktop.client.courses.course import get_assignment, open_assignment, open_material
+from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.questions import Citation
+from lms_desktop.school.discussions import Citation
 from lms_desktop.school.tutor import DocumentKind, DocumentRow
-from lms_desktop.translation import _
 
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """A passage of one page, word for word: `page` counts from 1 in the document's `file` of that number, 0
-    is its own title and text.
+    """A verbatim passage from one page of a course document.
 
-    `document` is the reference of a material or an assignment; `title` is empty for one that is not in force
-    or not on this computer. `score` is in thousandths, None where nobody scored it. `name` is the file's,
-    where it has to be told.
+    Attributes:
+        document: Id of the material or assignment.
+        page: 1-based page number, or 0 for the document's own title and text.
+        score: Relevance in thousandths, or None if it was not scored.
+        title: Empty if the document is no longer published or is not on this machine.
+        file: Index into the document's attachments.
+        name: The attachment's file name. Empty if the only attachment is a PDF.
     """
 
     document: int
@@ -32,8 +35,8 @@ class Source:
     name: str = ""
 
     @property
-    def place(self) -> str:
-        """Where it stands, for people: the document's title and the page."""
+    def location(self) -> str:
+        """The document title, file name and page, formatted for display."""
         title = self.title or _("a document that is no longer in the course")
         if self.name:
             title = f"{title}, {self.name}"
@@ -42,56 +45,59 @@ class Source:
         return _("{title}, page {page}").format(title=title, page=self.page) if self.page else title
 
 
-async def documents(session: Session, *, course: int) -> list[DocumentRow]:
-    """What the course consists of now: the assignments and materials whose pages can be cited."""
-    return await session.query(DocumentRow, "course_documents", course)
+async def list_documents(session: Session, *, course: int) -> list[DocumentRow]:
+    """Return the course's current assignments and materials that can be cited."""
+    return await session.query(DocumentRow, "list_course_documents", course)
 
 
 async def open_document(session: Session, *, source: Source) -> tuple[str, bytes]:
-    """The file that a source is in: its name and its bytes. An assignment's own title and text have no name.
+    """Return the name and contents of the file that contains a passage.
 
-    Raises BadFile for a file that is no longer there.
+    For an assignment's own title and instructions, the name is empty.
+
+    Raises:
+        InvalidFileError: The file has been removed from the document.
     """
     if source.kind is DocumentKind.MATERIAL:
         files = await open_material(session, material=source.document)
     elif source.page:
         files = await open_assignment(session, assignment=source.document)
     else:
-        content = (await assignment_row(session, source.document)).content
+        content = (await get_assignment(session, source.document)).content
         return "", f"{content.title}\n\n{content.text}".encode()
     if source.file >= len(files.files):
-        raise BadFile(
-            _("The file of this passage is no longer there."),
-            where=source.title,
-            next_step=_("Look at the files that took its place."),
+        raise InvalidFileError(
+            _("The file containing this passage has been removed."),
+            location=source.title,
+            hint=_("Check the current attachments instead."),
         )
     file = files.files[source.file]
     return file.name, await files.read(file)
 
 
-def source_of(
-    known: Mapping[int, DocumentRow],
+def build_source(
+    documents: Mapping[int, DocumentRow],
     document: int,
     page: int,
     quote: str,
     score: int | None = None,
     file: int = 0,
 ) -> Source:
-    """A source with the title of its document, where that is among the `known`."""
-    found = known.get(document)
-    if found is None:
+    """Build a `Source`, taking its title, kind and file name from `documents` if it is listed there."""
+    row = documents.get(document)
+    if row is None:
         return Source(document, page, quote, score, file=file)
-    files = found.files.files if page and found.files else ()
+    files = row.files.files if page and row.files else ()
     name = files[file].name if file < len(files) and (len(files) > 1 or not is_pdf(files[file].name)) else ""
-    return Source(document, page, quote, score, found.kind, found.title, file, name)
+    return Source(document, page, quote, score, row.kind, row.title, file, name)
 
 
 def is_pdf(name: str) -> bool:
-    """Whether a file of this name has pages."""
+    """Return whether a file name has a .pdf extension, ignoring case."""
     return name.lower().endswith(".pdf")
 
 
-def citation(source: Source) -> Citation:
-    """A source as a question or its reply cites it: one line, at most `limits.QUOTE` characters."""
-    quote = " ".join(source.quote.split())[: limits.QUOTE].strip()
+def to_citation(source: Source) -> Citation:
+    """Convert a source to a citation for a discussion post, with its quote truncated to one line."""
+    quote = " ".join(source.quote.split())[: limits.MAX_QUOTE_LENGTH].strip()
     return Citation(source.document, source.page, quote, source.file)

@@ -1,168 +1,191 @@
-"""A course's staff: who teaches it holds its newest key; another staff comes with a new one.
+"""Manage course staff, groups and teaching assistants, and rotate their keys.
 
-So it is with the assistants of a group, whose key opens what is of its students and nothing else.
+Every change of staff creates a new generation of the course key. Each group has its own key, which gives its
+teaching assistants access to the work of that group's students only.
 """
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from lms_desktop.client.courses.course import course_row
-from lms_desktop.client.errors import BadInput, CannotOpen
-from lms_desktop.client.sealed import Reader, new_generation
-from lms_desktop.client.session import LanePlace, Role, Sent, Session
+from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.encryption import Recipient, create_key_generation
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.session import CommandRef, Role, Session, WriteResult
+from lms_desktop.i18n import _
 from lms_desktop.school.courses import (
-    CourseGroup,
-    CourseStaff,
-    Generation,
-    GenerationRow,
-    GroupGeneration,
+    CourseSetGroup,
+    CourseSetStaff,
+    GroupKeyGeneration,
     GroupRow,
+    KeyGeneration,
+    KeyGenerationRow,
     MemberRow,
-    StaffSlotRow,
+    StaffWrappedKeyRow,
 )
-from lms_desktop.school.people import KeysRow, PersonRow
+from lms_desktop.school.lifecycle import SchoolRow
+from lms_desktop.school.people import PersonKeysRow, PersonRow
 from lms_desktop.school.schema import Command
-from lms_desktop.school.school import SchoolRow
-from lms_desktop.translation import _, overheard
 from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.item_encryption import CourseKey
 from lms_desktop.trust.keyring import RecoveryKey
-from lms_desktop.trust.primitives import SealingKey
-from lms_desktop.trust.sealing import CourseKey
+from lms_desktop.trust.primitives import EncryptionKey
 
 
 @dataclass(frozen=True, slots=True)
-class Candidate:
-    """Somebody who teaches a course or assists a group of it, or could; only who has `signed_in_before` can
-    be given its key.
+class StaffCandidate:
+    """A current or eligible member of a course's staff or of a group's teaching assistants.
 
-    `locked_out`: one of its staff who was invited anew, without a key of it until the staff is set again.
-    `switched_off`: one whose account was; they are no `staff`, and lose the course when it is set again.
+    Attributes:
+        is_staff: Currently a member, with an active account.
+        has_signed_in: Has a public key, and so can be given the course or group key.
+        is_locked_out: A member whose keys were reset. They regain access when the staff is next saved.
+        is_deactivated: The account is deactivated. They are removed when the staff is next saved.
     """
 
     person: int
-    login: str
+    username: str
     name: str
     role: Role
-    staff: bool
-    signed_in_before: bool
-    locked_out: bool
-    switched_off: bool
+    is_staff: bool
+    has_signed_in: bool
+    is_locked_out: bool
+    is_deactivated: bool
 
 
-async def candidates(session: Session, *, course: int) -> tuple[Candidate, ...]:
-    """Who teaches a course and who could: first its staff, then the school's active instructors and
-    administrators."""
-    return await _candidates(session, course, await _staff(session, course))
+async def list_staff_candidates(session: Session, *, course: int) -> tuple[StaffCandidate, ...]:
+    """Return a course's staff, followed by the other active instructors and administrators."""
+    return await _list_candidates(session, course, await _list_staff_ids(session, course))
 
 
-async def assistants(session: Session, *, course: int, group: GroupRow | None) -> tuple[Candidate, ...]:
-    """Who assists a group (None: one still to be made), and who could: nobody of the course's staff."""
-    staff = await _staff(session, course)
-    owner, now = (group.group, group.assistants) if group else (0, ())
-    found = await _candidates(session, owner, now)
-    return tuple(one for one in found if one.person not in staff)
+async def list_assistant_candidates(
+    session: Session, *, course: int, group: GroupRow | None
+) -> tuple[StaffCandidate, ...]:
+    """Return the current and eligible teaching assistants of a group, or of a new one if it is None.
+
+    Course staff are not eligible.
+    """
+    staff = await _list_staff_ids(session, course)
+    owner, current = (group.group, group.assistants) if group else (0, ())
+    candidates = await _list_candidates(session, owner, current)
+    return tuple(candidate for candidate in candidates if candidate.person not in staff)
 
 
-async def _staff(session: Session, course: int) -> tuple[int, ...]:
-    return tuple(one.person for one in await session.query(MemberRow, "members", course) if one.staff)
+async def _list_staff_ids(session: Session, course: int) -> tuple[int, ...]:
+    return tuple(
+        member.person for member in await session.query(MemberRow, "list_members", course) if member.staff
+    )
 
 
-async def _candidates(session: Session, owner: int, staff: Sequence[int]) -> tuple[Candidate, ...]:
-    """Who is the `staff` of a course or a group, and who could be."""
-    slots: dict[int, int] = {}
+async def _list_candidates(session: Session, owner: int, staff: Sequence[int]) -> tuple[StaffCandidate, ...]:
+    """Return the candidates for `owner`, a course or group id, whose current members are `staff`."""
+    key_numbers: dict[int, int] = {}
     for person in staff:
-        newest, *_older = await session.query(StaffSlotRow, "staff_slots", owner, person)
-        slots[person] = newest.key
-    found = [
-        Candidate(
+        newest, *_older = await session.query(StaffWrappedKeyRow, "list_staff_wrapped_keys", owner, person)
+        key_numbers[person] = newest.key
+    candidates = [
+        StaffCandidate(
             row.person,
-            row.login,
+            row.username,
             row.name,
             row.role,
-            row.person in slots and row.active,
+            row.person in key_numbers and row.active,
             row.key > 0,
-            row.active and slots.get(row.person, row.key) < row.key,
+            row.active and key_numbers.get(row.person, row.key) < row.key,
             not row.active,
         )
-        for row in await session.query(PersonRow, "people")
-        if row.person in slots or (row.role != Role.STUDENT and row.active)
+        for row in await session.query(PersonRow, "list_people")
+        if row.person in key_numbers or (row.role != Role.STUDENT and row.active)
     ]
-    return tuple(sorted(found, key=lambda one: (not one.staff, one.role != Role.INSTRUCTOR, one.name)))
+    return tuple(
+        sorted(
+            candidates,
+            key=lambda candidate: (not candidate.is_staff, candidate.role != Role.INSTRUCTOR, candidate.name),
+        )
+    )
 
 
-async def set_staff(session: Session, *, course: int, people: Sequence[int]) -> Sent:
-    """Let these people be a course's staff from now on: a new key for them, which opens what is older too.
+async def set_staff(session: Session, *, course: int, people: Sequence[int]) -> WriteResult:
+    """Replace a course's staff and rotate its key. The new key also decrypts earlier generations.
 
-    For somebody of its present staff. Raises CannotOpen, BadInput, Refused.
+    Raises:
+        CannotDecryptError: The user does not hold the current course key.
+        InvalidInputError: `people` is empty, or includes someone who has never signed in.
+        CommandRejectedError: The command was rejected.
     """
-    number = (await course_row(session, course)).generation
-    previous = await session.opener.course_key(course, number)
-    return await _hand_over(session, course, people, number, previous)
+    number = (await get_course(session, course)).generation
+    previous = await session.decryptor.course_key(course, number)
+    return await _rotate_course_key(session, course, people, number, previous)
 
 
-async def appoint_with_kit(
+async def set_staff_with_recovery_key(
     session: Session, *, course: int, people: Sequence[int], recovery_key: str
-) -> Sent:
-    """As `set_staff`, by an administrator who has the school's recovery key, whoever taught the course.
+) -> WriteResult:
+    """Replace a course's staff as an administrator, using the recovery key to unwrap the course key.
 
-    Raises BadInput where the key is mistyped (it names the group) or of another school.
+    Raises:
+        InvalidInputError: The recovery key is mistyped or belongs to another school, or `people` is invalid.
+        CannotDecryptError: The recovery key does not decrypt the course key.
     """
     try:
-        kit = RecoveryKey.parse(recovery_key)
+        parsed_key = RecoveryKey.parse(recovery_key)
     except TrustError as error:
-        raise BadInput(
-            overheard(str(error)), where=_("recovery key"), next_step=_("Compare it with the paper.")
+        raise InvalidInputError(
+            str(error), location=_("recovery key"), hint=_("Check it against the printed copy.")
         ) from error
-    number = (await course_row(session, course)).generation
-    rows = await session.query(GenerationRow, "generations", course)
+    number = (await get_course(session, course)).generation
+    rows = await session.query(KeyGenerationRow, "list_key_generations", course)
     row = next(row for row in rows if row.generation == number)
-    school = (await session.query(SchoolRow, "school"))[0]
-    if kit.sealing.public != school.recovery:
-        raise BadInput(
-            _("This is not the recovery key of {school}.").format(school=session.school),
-            where=_("recovery key"),
-            next_step=_("Take the paper that was printed when this school was founded."),
+    school = (await session.query(SchoolRow, "get_school"))[0]
+    if parsed_key.encryption.public != school.recovery:
+        raise InvalidInputError(
+            _("This is not the recovery key for {school}.").format(school=session.school),
+            location=_("recovery key"),
+            hint=_("Use the key that was printed when this school was set up."),
         )
     try:
-        published = CourseKey(session.cluster_id, course, number, row.public)
-        previous = published.open_slot(row.above, kit.sealing)
+        course_key = CourseKey(session.cluster_id, course, number, row.public)
+        previous = course_key.unwrap(row.wrapped_for_parent, parsed_key.encryption)
     except TrustError as error:
-        raise CannotOpen(
-            _("The recovery key does not open this course: {error}").format(error=error),
-            next_step=_("Whoever teaches the course has to hand it over."),
+        raise CannotDecryptError(
+            _("The recovery key cannot unlock this course: {error}").format(error=error),
+            hint=_("Ask a current instructor of the course to change its staff."),
         ) from error
-    return await _hand_over(session, course, people, number, previous)
+    return await _rotate_course_key(session, course, people, number, previous)
 
 
-async def _hand_over(
-    session: Session, course: int, people: Sequence[int], number: int, previous: SealingKey
-) -> Sent:
+async def _rotate_course_key(
+    session: Session, course: int, people: Sequence[int], number: int, previous: EncryptionKey
+) -> WriteResult:
     if not people:
-        raise BadInput(_("Somebody has to teach the course."), next_step=_("Choose at least one person."))
-    readers = await _readers(session, people)
-    recovery = Reader(1, (await session.query(SchoolRow, "school"))[0].recovery)
-    generation = new_generation(session.cluster_id, course, number + 1, readers, recovery, previous)
+        raise InvalidInputError(
+            _("A course needs at least one instructor."), hint=_("Choose at least one person.")
+        )
+    recipients = await _load_recipients(session, people)
+    recovery = Recipient(1, (await session.query(SchoolRow, "get_school"))[0].recovery)
+    generation = create_key_generation(session.cluster_id, course, number + 1, recipients, recovery, previous)
     groups = [
-        GroupGeneration(group.group, await _renewed(session, group, readers, generation, previous))
-        for group in await session.query(GroupRow, "groups", course)
+        GroupKeyGeneration(
+            group.group, await _rotate_group_key(session, group, recipients, generation, previous)
+        )
+        for group in await session.query(GroupRow, "list_groups", course)
     ]
-    return await session.send(CourseStaff(course, generation, tuple(groups)), label=_("Staff of a course"))
+    return await session.send(CourseSetStaff(course, generation, tuple(groups)), label=_("Course staff"))
 
 
-async def _readers(session: Session, people: Sequence[int]) -> dict[int, Reader]:
-    """The keys of people, to seal a course's or a group's key to. Raises BadInput for who has none."""
-    readers = {}
+async def _load_recipients(session: Session, people: Sequence[int]) -> dict[int, Recipient]:
+    """Return public encryption keys by person id. Raises `InvalidInputError` if someone has none."""
+    recipients = {}
     for person in people:
-        (row,) = await session.query(KeysRow, "keys", person)
-        if row.sealing is None:
-            raise BadInput(
-                _("{name} has not signed in yet, so the course's key cannot be sealed to them.").format(
+        (row,) = await session.query(PersonKeysRow, "get_person_keys", person)
+        if row.encryption is None:
+            raise InvalidInputError(
+                _("{name} has not signed in yet and cannot be given access to the course.").format(
                     name=row.name
                 ),
-                next_step=_("Add them as soon as they have signed in once."),
+                hint=_("Add them after their first sign-in."),
             )
-        readers[person] = Reader(row.key, row.sealing)
-    return readers
+        recipients[person] = Recipient(row.key, row.encryption)
+    return recipients
 
 
 async def save_group(
@@ -173,47 +196,60 @@ async def save_group(
     title: str,
     students: Sequence[int],
     assistants: Sequence[int],
-) -> Sent:
-    """Make a group, or change it as it was seen; one with nobody is gone. For the course's staff.
+) -> WriteResult:
+    """Create a group, or update `group`. A group with no members is deleted.
 
-    It has a new key each time, so that who assists no more opens nothing that comes. What is of its students
-    already is sealed to it in the background (`grading.rewrap`). Raises CannotOpen, BadInput, Refused.
+    Every save rotates the group key, so removed assistants cannot decrypt later work. The students' existing
+    work is rewrapped for the group in the background.
+
+    Raises:
+        CannotDecryptError: The user does not hold the course key.
+        InvalidInputError: An assistant has never signed in.
+        CommandRejectedError: The command was rejected.
     """
-    readers, above = await _readers(session, assistants), await session.opener.staff_reader(course)
+    recipients, parent_key = (
+        await _load_recipients(session, assistants),
+        await session.decryptor.staff_recipient(course),
+    )
     previous = None
     if group is not None:
-        previous = await session.opener.course_key(course, group.generation, group.group)
+        previous = await session.decryptor.course_key(course, group.generation, group.group)
 
-    def at(place: LanePlace) -> Command:
-        owner, number = (place.reference, 1) if group is None else (group.group, group.generation + 1)
-        generation = new_generation(session.cluster_id, owner, number, readers, above, previous)
-        named = None if group is None else group.group
-        return CourseGroup(course, named, title, tuple(students), generation)
+    def build_command(command_id: CommandRef) -> Command:
+        owner, number = (command_id.reference, 1) if group is None else (group.group, group.generation + 1)
+        generation = create_key_generation(
+            session.cluster_id, owner, number, recipients, parent_key, previous
+        )
+        group_id = None if group is None else group.group
+        return CourseSetGroup(course, group_id, title, tuple(students), generation)
 
-    return await session.send(at, label=_("Group “{title}”").format(title=title))
+    return await session.send(build_command, label=_("Group “{title}”").format(title=title))
 
 
-async def _renewed(
+async def _rotate_group_key(
     session: Session,
     group: GroupRow,
-    staff: Mapping[int, Reader],
-    course: Generation,
-    previous: SealingKey,
-) -> Generation:
-    """A group's next generation under that of its course, whose `previous` key opens the group's present one.
-    Its assistants stay, but for who is `staff` of the whole course now, or switched off."""
-    newest, *_older = await session.query(GenerationRow, "generations", group.group)
-    published = CourseKey(session.cluster_id, group.group, newest.generation, newest.public)
+    staff: Mapping[int, Recipient],
+    course: KeyGeneration,
+    previous: EncryptionKey,
+) -> KeyGeneration:
+    """Create a group's next key generation, wrapped under the new course key.
+
+    `previous` is the old course key, which unwraps the current group key. Assistants who are deactivated or
+    have joined the course `staff` are dropped.
+    """
+    newest, *_older = await session.query(KeyGenerationRow, "list_key_generations", group.group)
+    group_key = CourseKey(session.cluster_id, group.group, newest.generation, newest.public)
     assistants = {}
     for person in group.assistants:
-        (row,) = await session.query(KeysRow, "keys", person)
-        if row.active and row.sealing is not None and person not in staff:
-            assistants[person] = Reader(row.key, row.sealing)
-    return new_generation(
+        (row,) = await session.query(PersonKeysRow, "get_person_keys", person)
+        if row.active and row.encryption is not None and person not in staff:
+            assistants[person] = Recipient(row.key, row.encryption)
+    return create_key_generation(
         session.cluster_id,
         group.group,
         newest.generation + 1,
         assistants,
-        Reader(course.number, course.public),
-        published.open_slot(newest.above, previous),
+        Recipient(course.number, course.public),
+        group_key.unwrap(newest.wrapped_for_parent, previous),
     )

@@ -1,4 +1,4 @@
-"""Versions of what staff change together: shown, opened, and changed so that no change is dropped unsaid."""
+"""Revision history of course content, and editing with optimistic concurrency control."""
 
 import hashlib
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -6,90 +6,98 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from lms_desktop.client.errors import ContentErased, Overtaken
-from lms_desktop.client.files.file_names import portable
-from lms_desktop.client.files.files import StoredFiles, WorkFile
-from lms_desktop.client.session import Sent, Session
+from lms_desktop.client.errors import ContentErasedError, EditConflictError
+from lms_desktop.client.files.blobs import FileEntry, StoredFiles
+from lms_desktop.client.files.file_names import portable_name
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.i18n import _
 from lms_desktop.school.announcements import Announcement
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.courses import Course
 from lms_desktop.school.materials import Material
-from lms_desktop.school.schema import EMPTIED_HASH, Command
+from lms_desktop.school.revisions import EditConflictRow, RevisionRow
+from lms_desktop.school.schema import ERASED_HASH, Command
 from lms_desktop.school.sections import Section
-from lms_desktop.school.versions import OvertakenRow, RevisionRow
-from lms_desktop.translation import _
 
 C = TypeVar("C", Announcement, Assignment, Course, Material, Section)
 
 
-async def versions(session: Session, content: type[C], thing: int) -> list[RevisionRow[C]]:
-    """The versions of a thing with such a content, the newest first."""
-    return await session.query(RevisionRow[content], "revisions", thing)  # type: ignore[valid-type]
+async def list_revisions(session: Session, content_type: type[C], item_id: int) -> list[RevisionRow[C]]:
+    """Return the revisions of an item, newest first."""
+    return await session.query(RevisionRow[content_type], "list_revisions", item_id)  # type: ignore[valid-type]
 
 
 async def send_edit(
-    session: Session, edit: Callable[[int, C], Command], thing: int, seen: int, content: C
-) -> Sent:
-    """Change a thing from the version that the person saw; `edit` is the command that puts a content in a
-    version's place.
+    session: Session, build_command: Callable[[int, C], Command], item_id: int, base_revision: int, content: C
+) -> WriteResult:
+    """Save a new revision of an item, detecting concurrent edits.
 
-    Nobody conflicts with themselves: where this session made a newer version from the same, decided or
-    waiting, only what the person now changed is changed in that. Raises Overtaken where a colleague's counts
-    instead; sent once more, the edit changes the colleague's.
+    Users never conflict with themselves. If this session has already edited `base_revision`, the changed
+    fields are merged into that edit, whether or not it has been committed.
+
+    Args:
+        build_command: Builds the edit command from the revision to replace and the new content.
+        base_revision: The revision that the user started from.
+
+    Raises:
+        EditConflictError: Someone else edited the item first. A retry applies the changes to their revision.
     """
-    undecided = await session.undecided()
-    known = {row.revision: row.content for row in await versions(session, type(content), thing)}
-    replaces, newer = session.edits.get(seen, (seen, content))
-    if replaces not in undecided and replaces not in known:
-        replaces, newer = seen, content
-    before = known.get(seen)
+    uncommitted = await session.uncommitted_ids()
+    revisions = {row.revision: row.content for row in await list_revisions(session, type(content), item_id)}
+    replaces, newer = session.edits.get(base_revision, (base_revision, content))
+    if replaces not in uncommitted and replaces not in revisions:
+        replaces, newer = base_revision, content
+    base = revisions.get(base_revision)
     changed = {name: getattr(content, name) for name in content.__struct_fields__}
-    if before is not None:
-        changed = {name: value for name, value in changed.items() if value != getattr(before, name)}
+    if base is not None:
+        changed = {name: value for name, value in changed.items() if value != getattr(base, name)}
     content = replace(newer, **changed)
     sent = await session.send(
-        edit(replaces, content), label=_("Changes to “{title}”").format(title=content.title)
+        build_command(replaces, content), label=_("Changes to “{title}”").format(title=content.title)
     )
-    session.edits[seen] = sent.made, content
-    instead = (await overtaken(session, (sent,))).get(sent.made)
-    if instead is not None:
-        for row in await versions(session, type(content), thing):
-            if row.revision == instead.counts:
-                session.edits[seen] = row.revision, row.content
-        raise Overtaken(instead.by)
+    session.edits[base_revision] = sent.record_id, content
+    conflict = (await find_conflicts(session, (sent,))).get(sent.record_id)
+    if conflict is not None:
+        for row in await list_revisions(session, type(content), item_id):
+            if row.revision == conflict.current_revision:
+                session.edits[base_revision] = row.revision, row.content
+        raise EditConflictError(conflict.current_author)
     return sent
 
 
-async def overtaken(session: Session, sent: Sequence[Sent]) -> dict[int, OvertakenRow]:
-    """Which of these the class has accepted without their counting, by what they made."""
-    made = {one.made for one in sent if not one.waiting}
-    rows = await session.query(OvertakenRow, "overtaken", session.person.number, 0) if made else []
-    return {row.made: row for row in rows if row.made in made}
+async def find_conflicts(session: Session, sent: Sequence[WriteResult]) -> dict[int, EditConflictRow]:
+    """Return those of the `sent` edits that committed but lost to a concurrent edit, by revision id."""
+    committed = {edit.record_id for edit in sent if not edit.is_pending}
+    rows = await session.query(EditConflictRow, "list_edit_conflicts", session.person.number, 0) if committed else []
+    return {row.losing_revision: row for row in rows if row.losing_revision in committed}
 
 
-class WrittenPage(StoredFiles):
-    """A page that was written in the app, as the file that it is like."""
+class MarkdownPageFiles(StoredFiles):
+    """Presents a page written in the app as a single Markdown attachment."""
 
     def __init__(self, session: Session, material: Material) -> None:
         self._data = material.text.encode()
-        name = f"{portable(material.title, fallback='page')}.md"
-        file = WorkFile(name, len(self._data), hashlib.sha256(self._data).digest())
-        super().__init__(session.link, EMPTIED_HASH, None, (file,))
+        name = f"{portable_name(material.title, fallback='page')}.md"
+        file = FileEntry(name, len(self._data), hashlib.sha256(self._data).digest())
+        super().__init__(session.link, ERASED_HASH, None, (file,))
 
-    async def pieces(self, file: WorkFile) -> AsyncIterator[bytes]:
-        """The whole page."""
+    async def stream(self, file: FileEntry) -> AsyncIterator[bytes]:
+        """Yield the whole page as one chunk."""
         yield self._data
 
 
-def stored(session: Session, content: Assignment | Material) -> StoredFiles:
-    """What there is to read of a material, an assignment or one of its versions: none for a link. Raises
-    ContentErased."""
+def get_stored_files(session: Session, content: Assignment | Material) -> StoredFiles:
+    """Return the readable files of a material or assignment. A link has none.
+
+    Raises:
+        ContentErasedError: The material has been purged.
+    """
     if isinstance(content, Material):
         if content.text:
-            return WrittenPage(session, content)
+            return MarkdownPageFiles(session, content)
         if not content.files and not content.link:
-            raise ContentErased
+            raise ContentErasedError
     files = content.files
     if files is None:
-        return StoredFiles(session.link, EMPTIED_HASH, None, ())
+        return StoredFiles(session.link, ERASED_HASH, None, ())
     return StoredFiles(session.link, files.manifest, None, files.files, files.empty_folders)

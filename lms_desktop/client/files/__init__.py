@@ -1,1 +1,1 @@
-"""Files on this computer: looked at safely, made, named, listed and packed."""
+"""Local file handling: validation, upload, download, naming and generated documents."""

@@ -1,7 +1,7 @@
-"""File names made of what people wrote: one part of a path that every file system takes, and nothing else.
+"""Sanitise user-supplied file names so that they denote the same file on Windows, macOS and Linux.
 
-Windows forbids the most (its characters, its device names, a dot or a space at the end), macOS compares
-decomposed and without case, Linux counts bytes: a name made here means the same file on all three.
+Windows forbids certain characters, device names and trailing dots or spaces. macOS ignores case and Unicode
+normalisation. Linux limits names by bytes.
 """
 
 import os
@@ -10,96 +10,101 @@ import unicodedata
 from collections.abc import Sequence
 from pathlib import PurePosixPath
 
-from lms_desktop.translation import _
+from lms_desktop.i18n import _
 
-PART_BYTES = 180
-"""A part of a path, in UTF-8: below every system's limit, with room for a folder before it on Windows."""
-PATH_BYTES = 240
-"""A path below a folder: one that is longer loses its first folders."""
-SAVED_PATH_BYTES = 150 if os.name == "nt" else PATH_BYTES
-"""The same for copies on this computer: Windows limits a whole path to 260 characters."""
+MAX_NAME_BYTES = 180
+"""Limit for one path component in UTF-8. Leaves room for a parent folder on Windows."""
+MAX_PATH_BYTES = 240
+"""Limit for a relative path. Longer paths lose their leading folders."""
+MAX_SAVED_PATH_BYTES = 150 if os.name == "nt" else MAX_PATH_BYTES
+"""Limit for a relative path saved locally. Windows limits the full path to 260 characters."""
 
 _FORBIDDEN = re.compile(r'[<>:"/\\|?*]')
 _DEVICES = re.compile(
     r"(con|prn|aux|nul|con(in|out)\$|com[0-9¹²³]|lpt[0-9¹²³]) *(\..*)?", re.IGNORECASE | re.DOTALL
 )
-_JOINERS = "\u200c\u200d"  # invisible, but scripts need them to spell
+_JOINERS = "\u200c\u200d"  # invisible, but required by some scripts
 
 
-def portable(text: str, *, end: str = "", longest: int = PART_BYTES, fallback: str = "_") -> str:
-    """One part of a path that shows `text` (or `fallback` where nothing of it can stand), shortened where it
-    must be, and then all of `end`.
+def portable_name(
+    text: str, *, suffix: str = "", max_bytes: int = MAX_NAME_BYTES, fallback: str = "_"
+) -> str:
+    """Turn `text` into a path component that is valid on every platform.
 
-    Without separators, control and formatting characters (which could hide or reorder an ending), device
-    names, and dots or spaces at its ends; at most `longest` bytes of UTF-8. Never empty, "." or "..".
+    Neutralises separators, device names, outer dots and spaces, and the control and formatting characters
+    that could disguise an extension. The result is never empty, "." or "..".
+
+    Args:
+        suffix: Appended after `text` has been truncated to make room for it.
+        max_bytes: Maximum length in UTF-8.
+        fallback: Used if nothing of `text` remains.
     """
-    tail = _clean(end)
-    head = shortened(_clean(text).strip(". "), max(longest - len(tail.encode()), 0)) or fallback
-    name = shortened(head + tail, longest).rstrip(" .")
+    tail = _clean(suffix)
+    head = truncate_utf8(_clean(text).strip(". "), max(max_bytes - len(tail.encode()), 0)) or fallback
+    name = truncate_utf8(head + tail, max_bytes).rstrip(" .")
     return f"_{name}" if _DEVICES.fullmatch(name) else name
 
 
-def portable_paths(names: Sequence[str], longest: int = PATH_BYTES) -> list[str]:
-    """Where files of these names may lie below one folder, in their order: parts that every system takes,
-    divided by slashes, and none that leads out of it.
+def portable_paths(names: Sequence[str], max_bytes: int = MAX_PATH_BYTES) -> list[str]:
+    """Sanitise slash-separated paths so that they can all be created inside one folder on any platform.
 
-    No two are one file on any system, and none is the folder of another: the later has a number behind its
-    name. What came out of here goes through again unchanged.
+    The results are relative and keep their order. A name that collides with an earlier file or with a folder
+    gets a number appended. Idempotent.
     """
-    paths = [_portable_path(name, longest) for name in names]
-    taken = {folded("/".join(parts[:depth])) for parts in paths for depth in range(1, len(parts))}
-    found = []
+    paths = [_portable_path(name, max_bytes) for name in names]
+    taken = {fold_name("/".join(parts[:depth])) for parts in paths for depth in range(1, len(parts))}
+    results = []
     for *folders, last in paths:
         name, path, number = PurePosixPath(last), "/".join((*folders, last)), 1
-        while folded(path) in taken:
+        while fold_name(path) in taken:
             number += 1
-            path = "/".join((*folders, portable(name.stem, end=f" ({number}){name.suffix}")))
-        taken.add(folded(path))
-        found.append(path)
-    return found
+            path = "/".join((*folders, portable_name(name.stem, suffix=f" ({number}){name.suffix}")))
+        taken.add(fold_name(path))
+        results.append(path)
+    return results
 
 
-def _portable_path(name: str, longest: int) -> list[str]:
+def _portable_path(name: str, max_bytes: int) -> list[str]:
     parts = [_portable_part(part) for part in name.split("/") if part.strip(". ")] or [_portable_part(name)]
-    while len(parts) > 1 and len("/".join(parts).encode()) > longest:
+    while len(parts) > 1 and len("/".join(parts).encode()) > max_bytes:
         del parts[0]
     return parts
 
 
 def _portable_part(part: str) -> str:
-    """A part with its ending whole; one that begins with a dot (`.gitignore`) still does."""
+    """Sanitise one component, preserving its extension and a leading dot (`.gitignore`)."""
     dot = "." if part.startswith(".") and part.strip(". ") else ""
-    name = PurePosixPath(portable(part, longest=len(part.encode(errors="replace")) + 1))
-    whole = len(name.name.encode()) < PART_BYTES
-    return dot + (name.name if whole else portable(name.stem, end=name.suffix))
+    name = PurePosixPath(portable_name(part, max_bytes=len(part.encode(errors="replace")) + 1))
+    fits = len(name.name.encode()) < MAX_NAME_BYTES
+    return dot + (name.name if fits else portable_name(name.stem, suffix=name.suffix))
 
 
-def in_short(names: Sequence[str]) -> str:
-    """One name, or the first of several and how many more there are."""
+def summarize_names(names: Sequence[str]) -> str:
+    """Return the only name, or "first and N more"."""
     if len(names) < 2:
         return "".join(names)
     return _("{name} and {n} more").format(name=names[0], n=len(names) - 1)
 
 
-def folded(name: str) -> str:
-    """What two names have in common that some file system takes for the same file."""
+def fold_name(name: str) -> str:
+    """Return a key for comparing file names that ignores case and Unicode normalisation."""
     return unicodedata.normalize("NFC", name).casefold()
 
 
-def shortened(text: str, longest: int) -> str:
-    """The beginning of `text` in at most `longest` bytes of UTF-8, never a letter without its marks."""
+def truncate_utf8(text: str, max_bytes: int) -> str:
+    """Truncate to `max_bytes` of UTF-8 without separating a letter from its combining marks."""
     raw = text.encode()
-    if len(raw) <= longest:
+    if len(raw) <= max_bytes:
         return text
-    kept = raw[:longest].decode(errors="ignore")
-    while kept and unicodedata.combining(text[len(kept)]):  # the cut would part a letter from its marks
-        kept = kept[:-1]
-    return kept.rstrip()
+    prefix = raw[:max_bytes].decode(errors="ignore")
+    while prefix and unicodedata.combining(text[len(prefix)]):
+        prefix = prefix[:-1]
+    return prefix.rstrip()
 
 
 def _clean(text: str) -> str:
-    shown = (
+    visible = (
         "" if unicodedata.category(char) in ("Cc", "Cf", "Cs", "Co", "Cn") and char not in _JOINERS else char
         for char in re.sub(r"\s", " ", text)
     )
-    return _FORBIDDEN.sub("_", re.sub(" +", " ", unicodedata.normalize("NFC", "".join(shown))))
+    return _FORBIDDEN.sub("_", re.sub(" +", " ", unicodedata.normalize("NFC", "".join(visible))))

@@ -9,8 +9,9 @@ from collections.abc import Callable
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
-from lms_desktop.client.files.generated import is_lock_file, is_os_metadata
-from lms_desktop.translation import N_
+from lms_desktop.client.files.generated_files import is_lock_file
+from lms_desktop.documents.archives import is_os_metadata
+from lms_desktop.i18n import N_
 
 _TEMPORARY = N_("This is a temporary file, not your document. Save and close the document, then choose it.")
 _SHORTCUT = N_("This is only a shortcut. Choose the file itself; download it first if it is online.")
@@ -35,7 +36,7 @@ class _Format(NamedTuple):
     is_complete: Callable[[bytes], bool] = lambda _data: True
 
 
-def _little(data: bytes, start: int, size: int) -> int:
+def _read_uint_le(data: bytes, start: int, size: int) -> int:
     return int.from_bytes(data[start : start + size], "little")
 
 
@@ -44,7 +45,7 @@ def _zip_is_complete(data: bytes) -> bool:
     end = data.rfind(b"PK\x05\x06", -65_557)
     if end < 0 or len(data) - end < 22:
         return False
-    directory = _little(data, end + 16, 4)
+    directory = _read_uint_le(data, end + 16, 4)
     return directory == 0xFFFFFFFF or data.startswith(b"PK\x01\x02", directory)
 
 
@@ -77,8 +78,10 @@ _OLE = _Format(rb"\xd0\xcf\x11\xe0", lambda data: len(data) % 512 == 0)  # also 
 _BRACES = _Format(rb"(\xef\xbb\xbf)?\s*\{", _ends_with_brace)
 _MARKUP = rb"(\xef\xbb\xbf)?\s*<"
 _MP4 = _Format(rb"....(ftyp|moov|mdat|wide|free)", _mp4_is_complete)
-_RIFF = _Format(rb"RIFF", lambda data: not len(data) < _little(data, 4, 4) < 0x7FFF0000)  # more: a stream
-# Viewers and players go by content, so any picture or media format may have any extension of its group.
+_RIFF = _Format(
+    rb"RIFF", lambda data: not len(data) < _read_uint_le(data, 4, 4) < 0x7FFF0000
+)  # more: a stream
+# Viewers detect the format from the content, so any extension in a group may hold any of its formats.
 _FORMATS = {
     f".{extension}": formats
     for extensions, formats in {
@@ -91,7 +94,7 @@ _FORMATS = {
             _Format(rb"\x89PNG", lambda data: data.rfind(b"IEND\xaeB`\x82") >= 0),
             _Format(rb"\xff\xd8", _jpeg_is_complete),
             _Format(rb"GIF8", lambda data: data.rstrip(b"\0\r\n").endswith(b";")),
-            _Format(rb"BM", lambda data: _little(data, 2, 4) <= len(data)),
+            _Format(rb"BM", lambda data: _read_uint_le(data, 2, 4) <= len(data)),
             _Format(rb"II[*+]\0|MM\0[*+]"),
             _RIFF,
             _MP4,
@@ -101,7 +104,11 @@ _FORMATS = {
             _RIFF,
             _Format(rb"ID3|\0*\xff[\xe0-\xff]|OggS|fLaC|FORM|RF64|\x1aE\xdf\xa3"),
         ],
-        "7z": [_Format(rb"7z", lambda data: 32 + _little(data, 12, 8) + _little(data, 20, 8) <= len(data))],
+        "7z": [
+            _Format(
+                rb"7z", lambda data: 32 + _read_uint_le(data, 12, 8) + _read_uint_le(data, 20, 8) <= len(data)
+            )
+        ],
         "gz tgz": [_Format(rb"\x1f\x8b")],
         "rar": [_Format(rb"Rar!")],
         "psd": [_Format(rb"8BPS")],

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import psutil
 
-from lms_desktop import files
+from lms_desktop.system import filesystem
 
 STALE_LOCK_S = 12 * 3600
 
@@ -56,7 +56,7 @@ def _has_lock_file(path: Path, oldest: float) -> bool:
 
 def _has_sharing_violation(path: Path) -> bool:
     try:
-        files.replace(path, path)
+        filesystem.replace(path, path)
     except OSError as error:
         return isinstance(error, PermissionError)
     return False

@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
-from lms_desktop.client.files.file_names import folded, in_short, portable_paths
-from lms_desktop.client.files.scanning import Scan
+from lms_desktop.client.files.file_names import fold_name, portable_paths, summarize_names
+from lms_desktop.client.files.folder_scan import Scan
 
 _COPY_MARK = re.compile(r"(\s*\(\d+\)|[ _-]+(copy|copie|final|new|fixed|v\d+)( \d+)?)+\Z")
 
@@ -49,18 +49,18 @@ class ExistingFiles:
             submitted: The previous version. Only its files are replaced on the evidence of a base name alone.
             required: Names that the assignment asks for; a file chosen alone keeps the folders they mention.
         """
-        self._files = {folded(name): name for name in names}
+        self._files = {fold_name(name): name for name in names}
         self._submitted = set(submitted)
-        self._required = {folded(name) for name in required}
+        self._required = {fold_name(name) for name in required}
         self._folders = {
-            folded(name[: slash.start()]): name[: slash.start()]
+            fold_name(name[: slash.start()]): name[: slash.start()]
             for name in names
             for slash in re.finditer("/", name)
         }
         self._by_suffix = defaultdict(list)
         for name in names:
             for suffix in _suffixes(name):
-                self._by_suffix[folded(suffix)].append(name)
+                self._by_suffix[fold_name(suffix)].append(name)
 
     def place(self, chosen: Scan) -> tuple[Placement, ...]:
         """Return the possible places: exactly one unless the student must be asked."""
@@ -72,20 +72,22 @@ class ExistingFiles:
     def _place_file(self, path: str) -> tuple[Placement, ...]:
         own = PurePosixPath(path)
         name = self._within_known_folder(path)
-        if name is not None and folded(name) in self._files:
+        if name is not None and fold_name(name) in self._files:
             return (Placement(name),)
-        if name is not None and folded(own.name) in self._files:  # the folder's name may be a coincidence
-            return _options([self._files[folded(own.name)]], name)
+        if name is not None and fold_name(own.name) in self._files:  # the folder's name may be a coincidence
+            return _options([self._files[fold_name(own.name)]], name)
         if name is None:
-            name = next((suffix for suffix in _suffixes(path) if folded(suffix) in self._required), own.name)
-            matches = next(filter(None, (self._by_suffix.get(folded(s)) for s in _suffixes(path))), [])
-            matches = [match for match in matches if folded(match).endswith(folded(name))]
+            name = next(
+                (suffix for suffix in _suffixes(path) if fold_name(suffix) in self._required), own.name
+            )
+            matches = next(filter(None, (self._by_suffix.get(fold_name(s)) for s in _suffixes(path))), [])
+            matches = [match for match in matches if fold_name(match).endswith(fold_name(name))]
             if len(matches) == 1 and matches[0] in self._submitted and not _are_numbered(path, matches[0]):
                 return (Placement(matches[0]),)
             if matches:
                 return _options(matches, name)
-        original = folded(_without_copy_mark(own.stem) + own.suffix)
-        return _options(self._by_suffix.get(original, []) if original != folded(own.name) else [], name)
+        original = fold_name(_without_copy_mark(own.stem) + own.suffix)
+        return _options(self._by_suffix.get(original, []) if original != fold_name(own.name) else [], name)
 
     def _place_folder(self, path: str, files: Sequence[str]) -> tuple[Placement, ...]:
         own = PurePosixPath(path).name
@@ -93,13 +95,13 @@ class ExistingFiles:
         similar: Counter[str] = Counter()
         for file in files:
             for suffix in _suffixes(file):
-                if folded(suffix) in self._files:
+                if fold_name(suffix) in self._files:
                     enclosing[file.removesuffix(suffix)].append(suffix)
-            for match in self._by_suffix.get(folded(file.partition("/")[2]), ()):
+            for match in self._by_suffix.get(fold_name(file.partition("/")[2]), ()):
                 similar["/".join(match.split("/")[: -file.count("/")])] += 1
         old_root = max(enclosing, key=lambda root: (len(enclosing[root]), -len(root)), default="")
         enclosed = enclosing[old_root]
-        outer = [Placement(own, in_short(enclosed), old_root)] if old_root else []
+        outer = [Placement(own, summarize_names(enclosed), old_root)] if old_root else []
         if outer and len(enclosed) == len(self._files):
             return tuple(outer)
         name = self._within_known_folder(path)
@@ -117,7 +119,7 @@ class ExistingFiles:
         for suffix in reversed(_suffixes(path)):
             parts = suffix.split("/")
             for depth in range(len(parts), best_depth, -1):
-                key = folded("/".join(parts[:depth]))
+                key = fold_name("/".join(parts[:depth]))
                 known = self._folders.get(key) or (self._files.get(key) if depth > 1 else None)
                 if known is not None:
                     best, best_depth = "/".join([known, *parts[depth:]]), depth
@@ -126,7 +128,7 @@ class ExistingFiles:
 
 
 def _options(matches: Sequence[str], own: str) -> tuple[Placement, ...]:
-    others = [Placement(match, match) for match in matches if folded(match) != folded(own)]
+    others = [Placement(match, match) for match in matches if fold_name(match) != fold_name(own)]
     return (*others, Placement(own, own if len(others) < len(matches) else ""))
 
 
@@ -137,10 +139,14 @@ def _suffixes(path: str) -> list[str]:
 
 
 def _without_copy_mark(stem: str) -> str:
-    return _COPY_MARK.sub("", folded(stem))
+    return _COPY_MARK.sub("", fold_name(stem))
 
 
 def _are_numbered(first: str, second: str) -> bool:
-    """Whether two files lie in folders such as task1 and task2, or partA and partB."""
-    one, other = (folded(PurePosixPath(path).parent.name) for path in (first, second))
-    return bool(other) and one != other and re.sub(r"\d+|.\Z", "", one) == re.sub(r"\d+|.\Z", "", other)
+    """Return whether two files are in numbered folders such as task1 and task2, or partA and partB."""
+    first_folder, second_folder = (fold_name(PurePosixPath(path).parent.name) for path in (first, second))
+    return (
+        bool(second_folder)
+        and first_folder != second_folder
+        and re.sub(r"\d+|.\Z", "", first_folder) == re.sub(r"\d+|.\Z", "", second_folder)
+    )

@@ -1,7 +1,7 @@
-"""Looking at files before they are handed over: they are there and not too large, and a PDF opens.
+"""Validate files before upload.
 
-Files go as they are, whatever their kind. A PDF is looked into, by a child process, because nobody could read
-a broken one. Other files get a warning if they do not seem to hold the work (see `integrity`).
+Any file type is accepted unchanged if it is readable and within the size limit. PDFs must also open, which is
+tested in a subprocess. Other files get a warning if they look damaged (see `integrity`).
 """
 
 import asyncio
@@ -16,63 +16,63 @@ from unicodedata import normalize
 
 from msgspec.structs import replace
 
-from lms_desktop.client.errors import BadFile, BadInput
-from lms_desktop.client.files.bounded import Bounds, Child, OutOfBounds
-from lms_desktop.client.files.file_names import folded, in_short, portable_paths
-from lms_desktop.client.files.generated import Generated
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError
+from lms_desktop.client.files.file_names import fold_name, portable_paths, summarize_names
+from lms_desktop.client.files.folder_scan import ExclusionPolicy, scan
+from lms_desktop.client.files.generated_files import GeneratedKind
 from lms_desktop.client.files.integrity import content_problem, name_problem
-from lms_desktop.client.files.scanning import ExclusionPolicy, scan
+from lms_desktop.i18n import N_, _, format_decimal, format_integer
 from lms_desktop.school import limits
-from lms_desktop.translation import N_, _, decimal, whole
-from lms_desktop.trust.receipts import MAX_FILES, WorkFile
+from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitError, ResourceLimits
+from lms_desktop.trust.receipts import MAX_FILES, FileEntry
 from lms_desktop.trust.wire import Count, Record
 
-BOUNDS = Bounds(seconds=20.0, memory=768 << 20)
-SKIPPED_FOLDERS = N_(
+PDF_CHECK_LIMITS = ResourceLimits(seconds=20.0, memory=768 << 20)
+SKIPPED_FOLDERS_NOTICE = N_(
     "Packages and caches such as .venv and .git are skipped. Zip the folder to include them."
 )
-PLACEHOLDERS = {
+PLACEHOLDER_MESSAGES = {
     "form": (
-        N_("The pages do not show what is filled in: this form opens in Adobe Reader alone."),
-        N_("Print it there to a new PDF, then choose that file."),
+        N_("The answers in this form are visible only in Adobe Reader."),
+        N_("Print it to a new PDF from Adobe Reader, then choose that file."),
     ),
     "portfolio": (
-        N_("The pages do not show the documents inside: this is a portfolio."),
-        N_("Print each of them to a new PDF, then choose those files."),
+        N_("This is a PDF portfolio, so the documents inside it cannot be displayed."),
+        N_("Print each document to a new PDF, then choose those files."),
     ),
 }
-UNREAD = {
+READ_ERROR_MESSAGES = {
     "missing": (
         N_("The file cannot be read."),
-        N_("Check that it is still there, or copy it to this computer first."),
+        N_("Check that it has not been moved or deleted, or copy it to this computer first."),
     ),
     "changed": (
-        N_("The file changed while it was read."),
+        N_("The file changed while it was being read."),
         N_("Close it in other programs, then choose it again."),
     ),
 }
 
 _MESSAGES = {
-    **UNREAD,
+    **READ_ERROR_MESSAGES,
     "empty": (N_("The file is empty."), N_("Save your work again, then choose that file.")),
-    "no_file": (N_("This is no file."), N_("Choose the files inside of it.")),
+    "no_file": (N_("This is not a regular file."), N_("If it is a folder, choose the files inside it.")),
     "not_pdf": (
         N_("The file is not a PDF."),
         N_("Export or print your work as PDF, then choose that file."),
     ),
     "truncated": (
-        N_("The PDF is cut off: its end is missing."),
-        N_("Save or copy it again; the copying may have stopped."),
+        N_("The PDF is incomplete."),
+        N_("Save or copy it again."),
     ),
     "encrypted": (
-        N_("The PDF is protected with a password."),
+        N_("The PDF is password-protected."),
         N_("Save a copy without a password, then choose that file."),
     ),
     "damaged": (
-        N_("The PDF is damaged and does not open."),
+        N_("The PDF is damaged and cannot be opened."),
         N_("Save your work as a PDF again, then choose that file."),
     ),
-    "endless": (
+    "too_complex": (
         N_("The PDF takes too much time or memory to open."),
         N_("Print it to a new PDF, then choose that file."),
     ),
@@ -83,144 +83,157 @@ _MESSAGES = {
 }
 
 
-class Preflight(Record):
-    """A file on this computer as it was when it was looked at, and the name that it is to have.
+class CheckedFile(Record):
+    """A local file that has passed validation.
 
-    `place` is its path as the system writes it; `pages` are those of a PDF, else 0. `warning` says what its
-    readers will not see, and what to do. `kept` marks a copy from the previous version; `replaces` is the
-    file's name in that version, if it was a different one.
+    Attributes:
+        raw_path: The local path in the file system encoding.
+        file: Its name in the upload, and its size and hash when it was checked.
+        pages: Page count of a PDF, otherwise 0.
+        warning: A user-facing warning, or "".
+        is_carried_over: It was copied from the previous version.
+        replaces: Its name in the previous version, if different.
     """
 
-    place: bytes
-    file: WorkFile
+    raw_path: bytes
+    file: FileEntry
     pages: Count = 0
     warning: str = ""
-    kept: bool = False
+    is_carried_over: bool = False
     replaces: str = ""
 
     @property
     def is_folder(self) -> bool:
-        """Whether this stands for an empty folder: as in a zip, its name ends in a slash."""
+        """Whether this entry is an empty folder. As in a ZIP archive, its name ends in a slash."""
         return self.file.name.endswith("/")
 
     @property
     def path(self) -> Path:
-        """Where it is."""
-        return Path(os.fsdecode(self.place))
+        """The local path."""
+        return Path(os.fsdecode(self.raw_path))
 
 
 class CandidateFile(NamedTuple):
-    """A file to check, with its portable name. The other fields are copied to its `Preflight`."""
+    """A file to check, with its portable name. The other fields are copied to its `CheckedFile`."""
 
     name: str
     path: Path
     replaces: str = ""
-    kept: bool = False
+    is_carried_over: bool = False
 
 
-async def inspect(
-    path: Path, *, name: str = "", limit: int = limits.FILE_BYTES, bounds: Bounds = BOUNDS
-) -> Preflight:
-    """Look at one file, which is to have this name, or keeps its own.
+async def inspect_file(
+    path: Path,
+    *,
+    name: str = "",
+    limit: int = limits.MAX_UPLOAD_BYTES,
+    resource_limits: ResourceLimits = PDF_CHECK_LIMITS,
+) -> CheckedFile:
+    """Validate and hash one file.
 
-    Raises BadFile: missing, empty, over the limit, or a PDF that is cut off, encrypted, damaged or without
-    pages.
+    Args:
+        name: Its name in the upload. Defaults to its local name.
+        limit: Maximum size in bytes.
+
+    Raises:
+        InvalidFileError: The file is missing, empty or too large, or is a PDF that cannot be opened.
     """
     (name,) = portable_paths([name or path.name])
-    (found,) = await asyncio.to_thread(
-        inspect_candidates, [CandidateFile(name, path)], limit=limit, bounds=bounds
+    (result,) = await asyncio.to_thread(
+        inspect_candidates, [CandidateFile(name, path)], limit=limit, resource_limits=resource_limits
     )
-    return usable(found)
+    return raise_if_invalid(result)
 
 
-def usable(found: Preflight | BadFile) -> Preflight:
-    """A file that was looked at. Raises what was found wrong with it."""
-    if isinstance(found, BadFile):
-        raise found
-    return found
+def raise_if_invalid(result: CheckedFile | InvalidFileError) -> CheckedFile:
+    """Return the checked file, or raise `result` if it is an error."""
+    if isinstance(result, InvalidFileError):
+        raise result
+    return result
 
 
-async def inspect_all(paths: Sequence[Path]) -> list[Preflight | BadFile]:
+async def inspect_all(paths: Sequence[Path]) -> list[CheckedFile | InvalidFileError]:
     """Check files and folders that staff hand out; an unusable file is represented by its error.
 
     Empty folders and executable bits are recorded. Dependencies and caches are skipped, but build output and
     ignored files are not: instructors hand out compiled code and data on purpose.
 
     Raises:
-        BadInput: There are no files, or too many.
+        InvalidInputError: There are no files, or too many.
     """
-    return await asyncio.to_thread(_look_at_all, paths)
+    return await asyncio.to_thread(_inspect_all, paths)
 
 
-async def recheck(entries: Sequence[Preflight]) -> tuple[Preflight, ...]:
-    """Refresh a result of `inspect_all`. Raises BadFile if a file is no longer usable."""
-    files = [each for each in entries if not each.is_folder]
-    current = map(usable, await asyncio.to_thread(inspect_candidates, (), beside=files))
+async def recheck(entries: Sequence[CheckedFile]) -> tuple[CheckedFile, ...]:
+    """Refresh a result of `inspect_all`. Raises InvalidFileError if a file is no longer usable."""
+    files = [entry for entry in entries if not entry.is_folder]
+    current = map(raise_if_invalid, await asyncio.to_thread(inspect_candidates, (), existing=files))
     return (
         *(
             replace(new, file=replace(new.file, executable=old.file.executable))
             for old, new in zip(files, current, strict=True)
         ),
-        *(each for each in entries if each.is_folder),
+        *(entry for entry in entries if entry.is_folder),
     )
 
 
-def renamed(files: Sequence[Preflight]) -> str:
-    """What is said of files that have other names than on this computer; empty where none has."""
+def describe_renames(files: Sequence[CheckedFile]) -> str:
+    """Return a notice listing the files whose names were sanitised, or "" if there are none."""
     names = [
-        _("{old} is now {new}").format(old=each.path.name, new=PurePath(each.file.name).name)
-        for each in files
-        if normalize("NFC", each.path.name) != PurePath(each.file.name).name
+        _("{old} is now {new}").format(old=entry.path.name, new=PurePath(entry.file.name).name)
+        for entry in files
+        if normalize("NFC", entry.path.name) != PurePath(entry.file.name).name
     ]
-    text = _("Renamed, so that every computer can save it: {names}").format(names=in_short(names))
+    text = _("Renamed for compatibility: {names}").format(names=summarize_names(names))
     return text if names else ""
 
 
 def check_count(count: int, limit: int = MAX_FILES) -> None:
-    """Refuse so many files before any is looked at. Raises BadInput."""
+    """Raise `InvalidInputError` unless the number of selected files is between 1 and `limit`."""
     if not count:
-        raise BadInput(_("No file was chosen."))
+        raise InvalidInputError(_("No file selected."))
     if count > limit:
-        raise BadInput(
-            _("These are {count} files, more than {most}.").format(count=whole(count), most=whole(limit)),
-            next_step=_("Choose those that belong to your work."),
+        raise InvalidInputError(
+            _("You selected {count} files. The maximum is {limit}.").format(
+                count=format_integer(count), limit=format_integer(limit)
+            ),
+            hint=_("Select only the files that you need."),
         )
 
 
 def check_size(size: int, limit: int) -> None:
-    """Refuse files that have more than so many bytes together. Raises BadInput."""
+    """Raise `InvalidInputError` if the total size of the selected files exceeds `limit` bytes."""
     if size > limit:
-        raise BadInput(
-            _("The files have {size} MB together, more than the limit of {limit} MB.").format(
-                size=decimal(size / 1e6), limit=f"{limit / 1e6:.0f}"
+        raise InvalidInputError(
+            _("The files total {size} MB. The maximum is {limit} MB.").format(
+                size=format_decimal(size / 1e6), limit=f"{limit / 1e6:.0f}"
             ),
-            next_step=_("Choose fewer, or make pictures smaller."),
+            hint=_("Remove some files or use smaller images."),
         )
 
 
-def _look_at_all(paths: Sequence[Path]) -> list[Preflight | BadFile]:
-    """Blocking: as `inspect_all`."""
+def _inspect_all(paths: Sequence[Path]) -> list[CheckedFile | InvalidFileError]:
     check_count(len(paths))
-    scans = scan(paths, ExclusionPolicy({Generated.DEPENDENCY, Generated.CACHE}))
-    files = [file for each in scans for file in each.files]
-    folders = [folder for each in scans for folder in each.empty_folders]
-    refused = [error for each in scans for error in each.refused]
-    check_count(len(files) + len(refused))
+    scans = scan(paths, ExclusionPolicy({GeneratedKind.DEPENDENCY, GeneratedKind.CACHE}))
+    files = [file for entry in scans for file in entry.files]
+    folders = [folder for entry in scans for folder in entry.empty_folders]
+    rejected = [error for entry in scans for error in entry.rejected]
+    check_count(len(files) + len(rejected))
     check_count(len(folders) or 1)
     names = portable_paths([name for name, _path in files + folders])
     entries = [CandidateFile(name, path) for name, (_name, path) in zip(names, files + folders, strict=True)]
     checked = [
-        replace(each, file=replace(each.file, executable=True))
-        if isinstance(each, Preflight) and _is_executable(each.path)
-        else each
-        for each in inspect_candidates(entries[: len(files)])
+        replace(entry, file=replace(entry.file, executable=True))
+        if isinstance(entry, CheckedFile) and _is_executable(entry.path)
+        else entry
+        for entry in inspect_candidates(entries[: len(files)])
     ]
-    if any(isinstance(each, Preflight) for each in checked):
+    if any(isinstance(entry, CheckedFile) for entry in checked):
         checked += [
-            Preflight(os.fsencode(each.path), WorkFile(f"{each.name}/", 0, bytes(32)))
-            for each in entries[len(files) :]
+            CheckedFile(os.fsencode(entry.path), FileEntry(f"{entry.name}/", 0, bytes(32)))
+            for entry in entries[len(files) :]
         ]
-    return [*checked, *refused]
+    return [*checked, *rejected]
 
 
 def _is_executable(path: Path) -> bool:
@@ -236,98 +249,111 @@ def _is_executable(path: Path) -> bool:
 def inspect_candidates(
     candidates: Sequence[CandidateFile],
     *,
-    beside: Sequence[Preflight] = (),
-    limit: int = limits.FILE_BYTES,
-    bounds: Bounds = BOUNDS,
-) -> list[Preflight | BadFile]:
+    existing: Sequence[CheckedFile] = (),
+    limit: int = limits.MAX_UPLOAD_BYTES,
+    resource_limits: ResourceLimits = PDF_CHECK_LIMITS,
+) -> list[CheckedFile | InvalidFileError]:
     """Check files; an unusable one is represented by its error. Blocking.
 
     Empty files, such as `__init__.py`, are accepted only together with one that has content.
 
     Args:
         candidates: The new files.
-        beside: Files checked earlier. Those that no candidate replaces are checked again and come first.
+        existing: Files checked earlier. Those that no candidate replaces are checked again and come first.
         limit: The maximum size of one file, in bytes.
-        bounds: The limits of the subprocess that opens PDFs.
+        resource_limits: For the subprocess that opens PDFs.
     """
-    taken = {folded(name) for each in candidates for name in (each.name, each.replaces)}
-    earlier = [each for each in beside if folded(each.file.name) not in taken]
-    candidates = [*(CandidateFile(e.file.name, e.path, e.replaces, e.kept) for e in earlier), *candidates]
-    found = [_measure(candidate, limit) for candidate in candidates]
-    if not any(isinstance(each, BadFile) or each.file.size for each in found):
-        return [refusal("empty", each.name) for each in candidates]
-    opened: dict[Preflight, Preflight | BadFile] = {replace(e, pages=0, warning=""): e for e in earlier}
-    new = [each for each in found if isinstance(each, Preflight) and each not in opened and _is_pdf(each)]
-    opened.update(zip(new, _look_into(new, bounds), strict=True))
-    return [opened.get(each, each) if isinstance(each, Preflight) else each for each in found]
+    taken = {fold_name(name) for entry in candidates for name in (entry.name, entry.replaces)}
+    earlier = [entry for entry in existing if fold_name(entry.file.name) not in taken]
+    candidates = [
+        *(CandidateFile(old.file.name, old.path, old.replaces, old.is_carried_over) for old in earlier),
+        *candidates,
+    ]
+    results = [_hash_and_check(candidate, limit) for candidate in candidates]
+    if not any(isinstance(entry, InvalidFileError) or entry.file.size for entry in results):
+        return [file_problem_error("empty", entry.name) for entry in candidates]
+    pdf_results: dict[CheckedFile, CheckedFile | InvalidFileError] = {
+        replace(old, pages=0, warning=""): old for old in earlier
+    }
+    new = [
+        entry
+        for entry in results
+        if isinstance(entry, CheckedFile) and entry not in pdf_results and _is_pdf(entry)
+    ]
+    pdf_results.update(zip(new, _check_pdfs(new, resource_limits), strict=True))
+    return [pdf_results.get(entry, entry) if isinstance(entry, CheckedFile) else entry for entry in results]
 
 
-def _measure(candidate: CandidateFile, limit: int) -> Preflight | BadFile:
-    name, path, replaces, kept = candidate
+def _hash_and_check(candidate: CandidateFile, limit: int) -> CheckedFile | InvalidFileError:
+    name, path, replaces, is_carried_over = candidate
     try:
         size = path.stat().st_size
-        if not path.is_file():  # to open a pipe would wait for who writes into it
-            return refusal("no_file", name)
+        if not path.is_file():  # opening a FIFO would block
+            return file_problem_error("no_file", name)
         if size > limit:
-            return BadFile(
-                _("The file has {size} MB, more than the limit of {limit} MB.").format(
-                    size=decimal(size / 1e6), limit=f"{limit / 1e6:.0f}"
+            return InvalidFileError(
+                _("The file is {size} MB. The maximum size is {limit} MB.").format(
+                    size=format_decimal(size / 1e6), limit=f"{limit / 1e6:.0f}"
                 ),
-                where=name,
-                next_step=_("Make it smaller, for example by lowering the resolution of pictures."),
+                location=name,
+                hint=_("Reduce its size, for example by lowering the image resolution."),
             )
         with path.open("rb") as file:
             data = file.read(size + 1)
     except OSError:
-        return refusal("missing", name)
+        return file_problem_error("missing", name)
     if len(data) != size:
-        return refusal("changed", name)
+        return file_problem_error("changed", name)
     damage = content_problem(name, data)
     warning = name_problem(name) or damage
-    described = WorkFile(name, size, hashlib.sha256(data).digest(), damaged=bool(damage))
-    return Preflight(os.fsencode(path.absolute()), described, 0, warning and _(warning), kept, replaces)
+    metadata = FileEntry(name, size, hashlib.sha256(data).digest(), damaged=bool(damage))
+    return CheckedFile(
+        os.fsencode(path.absolute()), metadata, 0, warning and _(warning), is_carried_over, replaces
+    )
 
 
-def _is_pdf(found: Preflight) -> bool:
-    """Whether a file says that it is a PDF, by its name or its first bytes."""
-    if found.file.name.lower().endswith(".pdf"):
+def _is_pdf(checked: CheckedFile) -> bool:
+    """Detect a PDF by its extension or signature."""
+    if checked.file.name.lower().endswith(".pdf"):
         return True
     try:
-        with found.path.open("rb") as file:
+        with checked.path.open("rb") as file:
             return file.read(5) == b"%PDF-"
     except OSError:
-        return True  # the child tells
+        return True  # the PDF check will report the error
 
 
-def _look_into(pdfs: Sequence[Preflight], bounds: Bounds) -> list[Preflight | BadFile]:
-    """Blocking: let a child open PDFs. One that ends it is refused, and another child goes on behind it."""
-    looked: list[Preflight | BadFile] = []
-    child = None
-    for each in pdfs:
-        if child is None or not child.alive:
-            child = Child("pdfcheck", bounds)
+def _check_pdfs(
+    pdfs: Sequence[CheckedFile], resource_limits: ResourceLimits
+) -> list[CheckedFile | InvalidFileError]:
+    """Open PDFs in a subprocess. If one kills it, reject that file and start a new subprocess."""
+    results: list[CheckedFile | InvalidFileError] = []
+    process = None
+    for entry in pdfs:
+        if process is None or not process.is_alive:
+            process = LimitedProcess("pdfcheck", resource_limits)
         try:
-            looked.append(_judge(each, json.loads(child.ask(each.place))))
-        except OutOfBounds:
-            looked.append(refusal("endless", each.file.name))
+            results.append(_apply_pdf_result(entry, json.loads(process.call(entry.raw_path))))
+        except ResourceLimitError:
+            results.append(file_problem_error("too_complex", entry.file.name))
         except ValueError:
-            looked.append(refusal("damaged", each.file.name))
-    if child is not None:
-        child.close()
-    return looked
+            results.append(file_problem_error("damaged", entry.file.name))
+    if process is not None:
+        process.close()
+    return results
 
 
-def _judge(pdf: Preflight, answer: Any) -> Preflight | BadFile:
-    match answer:
+def _apply_pdf_result(pdf: CheckedFile, response: Any) -> CheckedFile | InvalidFileError:
+    match response:
         case {"pages": int(pages), "placeholder": str(placeholder)}:
-            warning = " ".join(map(_, PLACEHOLDERS.get(placeholder, ())))
+            warning = " ".join(map(_, PLACEHOLDER_MESSAGES.get(placeholder, ())))
             return replace(pdf, pages=pages, warning=warning or pdf.warning)
         case {"problem": str(problem)}:
-            return refusal(problem, pdf.file.name)
-    return refusal("damaged", pdf.file.name)
+            return file_problem_error(problem, pdf.file.name)
+    return file_problem_error("damaged", pdf.file.name)
 
 
-def refusal(problem: str, name: str) -> BadFile:
-    """The error for a file with this problem: a key of `_MESSAGES`."""
-    what, next_step = _MESSAGES.get(problem, _MESSAGES["damaged"])
-    return BadFile(_(what), where=name, next_step=_(next_step))
+def file_problem_error(problem: str, name: str) -> InvalidFileError:
+    """Build the user-facing error for a problem code such as "empty" or "truncated"."""
+    message, hint = _MESSAGES.get(problem, _MESSAGES["damaged"])
+    return InvalidFileError(_(message), location=name, hint=_(hint))

@@ -1,1 +1,1 @@
-"""Grading: the room, the gradebook, and work to disk and back."""
+"""Grading: drafts, release, the gradebook, and bulk import and export."""

@@ -1,142 +1,164 @@
-"""Grades in a table: a course's for its staff, one's own for a student."""
+"""A course's gradebook for staff, and a student's own list of grades."""
 
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, field
 
 from msgspec.structs import asdict
 
-from lms_desktop.client.courses.asked import missing_from
-from lms_desktop.client.courses.course import course_row
-from lms_desktop.client.courses.overrides import allowances
-from lms_desktop.client.errors import CannotOpen
-from lms_desktop.client.grading.grading import files_of
-from lms_desktop.client.sealed import GradeContent
+from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.courses.file_requirements import find_missing_files
+from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.grading.grades import load_file_lists
 from lms_desktop.client.session import Session
-from lms_desktop.client.work.work import own_grade
-from lms_desktop.school.assignments import AskedFile, AssignmentRow
+from lms_desktop.client.submissions.decryption import decrypt_own_grade
+from lms_desktop.school.assignments import AssignmentRow, RequiredFile
 from lms_desktop.school.grades import GradeRow
-from lms_desktop.school.standings import ProgressRow, StandingRow
+from lms_desktop.school.submission_status import ProgressRow, SubmissionStatusRow
 from lms_desktop.school.submissions import SubmissionRow
 
 
 @dataclass(frozen=True, slots=True)
-class Cell:
-    """One student's standing in one assignment, and what staff last wrote."""
+class GradebookCell:
+    """A student's submission status and latest grade, draft or released, for one assignment."""
 
-    standing: StandingRow
-    written: GradeContent
-    lacking: tuple[AskedFile, ...] = ()  # what is asked for and was not handed in with the others
+    status: SubmissionStatusRow
+    content: GradeContent
+    missing_files: tuple[RequiredFile, ...] = ()  # Required files that the submission lacks.
 
     @property
     def over_maximum(self) -> bool:
-        """There are more points than possible."""
-        return (self.written.points or 0) > self.standing.points
+        """Whether the score exceeds the assignment's maximum points."""
+        return (self.content.points or 0) > self.status.points
 
 
 class GradebookLine(ProgressRow):
-    """One student's line; the cells stand in the order of the columns; totals count released grades only."""
+    """A student's gradebook row. Cells are in column order; totals include only released grades."""
 
-    cells: tuple[Cell, ...]
+    cells: tuple[GradebookCell, ...]
     total: int
     possible: int
 
 
-Sealed = tuple[int, bytes]
-"""A grade and its box."""
-Asked = tuple[int, tuple[AskedFile, ...]]
-"""A submission, and what is asked for."""
+GradeCacheKey = tuple[int, bytes]
+"""(grade ID, ciphertext)"""
+FileCheckKey = tuple[int, tuple[RequiredFile, ...]]
+"""(submission ID, required files)"""
 
 
 @dataclass(frozen=True, slots=True)
 class Gradebook:
-    """A course's grades; `opened` are those that need not be opened again for the next look at it, and
-    `lacking` what was found to be, or not to be, in hand-ins."""
+    """A course's grades, with caches that let the next `load_gradebook` skip decryption."""
 
     title: str
     columns: tuple[AssignmentRow, ...]
     lines: tuple[GradebookLine, ...]
-    opened: Mapping[Sealed, GradeContent] = field(repr=False)
-    lacking: Mapping[Asked, tuple[AskedFile, ...]] = field(repr=False)
+    grade_cache: Mapping[GradeCacheKey, GradeContent] = field(repr=False)
+    missing_files_cache: Mapping[FileCheckKey, tuple[RequiredFile, ...]] = field(repr=False)
 
 
-class MyLine(StandingRow):
-    """One assignment on the student's own grades page; there are no points in `content` until released."""
+class StudentGradeEntry(SubmissionStatusRow):
+    """An assignment on the student's Grades page. `content` is empty until the grade is released."""
 
     content: GradeContent
 
 
-async def gradebook(session: Session, *, course: int, before: Gradebook | None = None) -> Gradebook:
-    """The course's gradebook, opened with the staff key; of what was seen `before` only what is new.
+async def load_gradebook(session: Session, *, course: int, previous: Gradebook | None = None) -> Gradebook:
+    """Load a course's gradebook and decrypt it with the staff key.
 
-    Raises CannotOpen.
+    Args:
+        previous: An earlier result, whose decrypted grades are reused.
+
+    Raises:
+        CannotDecryptError: The user lacks the course's keys.
     """
-    title, me = (await course_row(session, course)).content.title, session.person.number
-    known = await allowances(session)
-    columns = [row for row in await session.query(AssignmentRow, "assignments", course) if not row.archived]
-    seen = before.opened if before is not None else {}
-    opened: dict[Sealed, GradeContent] = {}
-    standings: dict[int, list[StandingRow]] = {}
-    # One by one: asked for all at once, a node is silent for longer than others wait for their leader.
+    title, viewer = (await get_course(session, course)).content.title, session.person.number
+    student_allowances = await load_accommodations(session)
+    columns = [row for row in await session.query(AssignmentRow, "list_assignments", course) if not row.archived]
+    cached = previous.grade_cache if previous is not None else {}
+    decrypted: dict[GradeCacheKey, GradeContent] = {}
+    statuses: dict[int, list[SubmissionStatusRow]] = {}
+    # Query one assignment at a time: a single large query would block the node past the election timeout.
     for column in columns:
-        rows = await session.query(GradeRow, "assignment_grades", column.assignment)
-        sealed = {(row.grade, row.box): row for row in rows}
-        opened |= {key: seen[key] for key in sealed if key in seen}
-        new = {key: row for key, row in sealed.items() if key not in seen}
-        found = await session.opener.open_all_as_staff(list(new.values()), GradeContent)
-        opened |= {key: one for key, one in zip(new, found, strict=True) if not isinstance(one, CannotOpen)}
-        for standing in await session.query(
-            StandingRow, "assignment_standings", column.assignment, me, known
+        rows = await session.query(GradeRow, "list_assignment_grades", column.assignment)
+        encrypted = {(row.grade, row.ciphertext): row for row in rows}
+        decrypted |= {key: cached[key] for key in encrypted if key in cached}
+        new = {key: row for key, row in encrypted.items() if key not in cached}
+        results = await session.decryptor.decrypt_all_as_staff(list(new.values()), GradeContent)
+        decrypted |= {
+            key: result
+            for key, result in zip(new, results, strict=True)
+            if not isinstance(result, CannotDecryptError)
+        }
+        for status in await session.query(
+            SubmissionStatusRow, "list_assignment_statuses", column.assignment, viewer, student_allowances
         ):
-            standings.setdefault(standing.student, []).append(standing)
-    counting = {one.submission for each in standings.values() for one in each}
-    lacking = await _lacking(session, columns, counting, before.lacking if before is not None else {})
-    files = {submission: found for (submission, _asked), found in lacking.items()}
-    grades = {grade: content for (grade, _box), content in opened.items()}
+            statuses.setdefault(status.student, []).append(status)
+    current_submissions = {status.submission for group in statuses.values() for status in group}
+    missing_files = await _find_missing_files(
+        session, columns, current_submissions, previous.missing_files_cache if previous is not None else {}
+    )
+    files = {submission: missing for (submission, _required), missing in missing_files.items()}
+    grades = {grade: content for (grade, _ciphertext), content in decrypted.items()}
     lines = []
-    for progress in await session.query(ProgressRow, "course_progress", course, me, known):
-        own = standings.get(progress.student, [])
+    for progress in await session.query(ProgressRow, "list_course_progress", course, viewer, student_allowances):
+        own = statuses.get(progress.student, [])
         if len(own) < len(columns):
-            continue  # enrolled just now: the change is told, and all is asked again
-        counted = [one for one in own if one.released is not None and not one.excused]
+            continue  # Enrolled during the load; the change event triggers a reload.
+        counted = [status for status in own if status.released is not None and not status.exempt]
         line = GradebookLine(
             **asdict(progress),
             cells=tuple(
-                Cell(one, grades.get(one.grade or 0, GradeContent()), files.get(one.submission or 0, ()))
-                for one in own
+                GradebookCell(
+                    status,
+                    grades.get(status.grade or 0, GradeContent()),
+                    files.get(status.submission or 0, ()),
+                )
+                for status in own
             ),
-            total=sum(grades.get(one.released or 0, GradeContent()).points or 0 for one in counted),
-            possible=sum(one.points for one in counted),
+            total=sum(grades.get(status.released or 0, GradeContent()).points or 0 for status in counted),
+            possible=sum(status.points for status in counted),
         )
         lines.append(line)
-    return Gradebook(title, tuple(columns), tuple(lines), opened, lacking)
+    return Gradebook(title, tuple(columns), tuple(lines), decrypted, missing_files)
 
 
-async def my_grades(session: Session) -> tuple[MyLine, ...]:
-    """Every assignment of the signed-in student, with what has been released. Raises CannotOpen."""
-    me = session.person.number
-    rows = await session.query(GradeRow, "student_grades", me)
-    released = {row.grade: own_grade(session, row) for row in rows}
-    standings = await session.query(StandingRow, "student_standings", me, await allowances(session))
+async def load_own_grades(session: Session) -> tuple[StudentGradeEntry, ...]:
+    """Return all of the signed-in student's assignments with their released grades.
+
+    Raises:
+        CannotDecryptError: A grade cannot be decrypted.
+    """
+    viewer = session.person.number
+    rows = await session.query(GradeRow, "list_student_grades", viewer)
+    released = {row.grade: decrypt_own_grade(session, row) for row in rows}
+    statuses = await session.query(
+        SubmissionStatusRow, "list_student_statuses", viewer, await load_accommodations(session)
+    )
     return tuple(
-        MyLine(**asdict(one), content=released.get(one.released or 0, GradeContent())) for one in standings
+        StudentGradeEntry(**asdict(status), content=released.get(status.released or 0, GradeContent()))
+        for status in statuses
     )
 
 
-async def _lacking(
+async def _find_missing_files(
     session: Session,
     assignments: Sequence[AssignmentRow],
-    counting: Set[int | None],
-    known: Mapping[Asked, tuple[AskedFile, ...]],
-) -> dict[Asked, tuple[AskedFile, ...]]:
-    """What the submissions that count lack, where something is asked for."""
-    found: dict[Asked, tuple[AskedFile, ...]] = {}
+    current_submissions: Set[int | None],
+    cache: Mapping[FileCheckKey, tuple[RequiredFile, ...]],
+) -> dict[FileCheckKey, tuple[RequiredFile, ...]]:
+    """Return the required files that each current submission lacks."""
+    missing: dict[FileCheckKey, tuple[RequiredFile, ...]] = {}
     for row in assignments:
-        asked = row.content.asked
-        if asked:
-            versions = await session.query(SubmissionRow, "assignment_submissions", row.assignment, ())
-            here = [one for one in versions if one.submission in counting]
-            new = [one for one in here if (one.submission, asked) not in known]
-            for number, files in (await files_of(session, new)).items():
-                found[number, asked] = missing_from(asked, files)
-            found |= {key: known[key] for one in here if (key := (one.submission, asked)) in known}
-    return found
+        required = row.content.required_files
+        if required:
+            versions = await session.query(SubmissionRow, "list_assignment_submissions", row.assignment, ())
+            current = [version for version in versions if version.submission in current_submissions]
+            new = [version for version in current if (version.submission, required) not in cache]
+            for number, files in (await load_file_lists(session, new)).items():
+                missing[number, required] = find_missing_files(required, files)
+            missing |= {
+                key: cache[key] for version in current if (key := (version.submission, required)) in cache
+            }
+    return missing

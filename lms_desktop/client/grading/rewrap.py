@@ -1,19 +1,18 @@
-"""What staff's apps seal anew in the background, in batches, whenever something changed.
+"""Background rewrapping of item keys, done in batches by the staff's apps after every change.
 
-**For a student who was invited anew.** What they handed in and were told before is sealed to keys that are
-gone. Whoever teaches the course still opens it, and so can make the student's slot anew: of the same item
-key, so that nothing else changes. A grade that was not released has no student slot: the query does not list
-it, the rules refuse it. By itself it is done only where an administrator or the course's own staff made the
-slip behind the new keys. Any instructor may enrol any student and make them a slip; whoever used that one may
-not be the student. So what a stranger to the course vouches for is held back until its staff have agreed.
+**Re-invited students.** Their earlier submissions and grades are encrypted to lost keys. Course staff can
+still decrypt them, and wrap the same item keys for the student's new key. Unreleased grades are never
+rewrapped: the query omits them and the rules reject them. This is automatic only if an administrator or the
+course's own staff issued the invitation. Any instructor can enrol and re-invite any student, and so could
+impersonate them; in that case the course's staff must approve first.
 
-**For the assistants of a group.** What is of a student was not sealed to them where the student came into the
-group later, or where its author's computer had not heard of that.
+**Teaching assistants.** A student's items are not encrypted to their group if the student joined it later, or
+if the author's machine had not seen the change yet.
 
-Extensions and excuses are written anew for both, because only staff know whose they are. So it is also their
-apps that erase what was said of a person whose content an administrator erased.
+Extensions and exemptions are rewritten in both cases, because only staff know whom they concern. For the same
+reason, the staff's apps purge them after an administrator erases a person's content.
 
-Several of the staff doing it at once do no harm. What the class refuses stays as it is, and the rest goes on.
+Concurrent runs by several staff members are harmless. A rejected command does not stop the rest.
 """
 
 import logging
@@ -22,208 +21,216 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
-from lms_desktop.client.courses.course import courses
+from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.courses.drafts import publish_overdue
-from lms_desktop.client.courses.extensions import write_anew
-from lms_desktop.client.courses.overrides import OpenedOverride, Overrides, overrides
-from lms_desktop.client.errors import CannotOpen, ClientError, Refused, SignedOut
-from lms_desktop.client.sealed import Reader
+from lms_desktop.client.courses.extensions import reissue_override
+from lms_desktop.client.courses.overrides import DecryptedOverride, Overrides, load_overrides
+from lms_desktop.client.encryption import Recipient
+from lms_desktop.client.errors import CannotDecryptError, ClientError, CommandRejectedError, SignedOutError
 from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
 from lms_desktop.school import limits
+from lms_desktop.school.audit import ErasureRow, Purge
 from lms_desktop.school.courses import CourseRow
-from lms_desktop.school.ledger import ErasureRow, Purge
 from lms_desktop.school.rewrap import (
-    AwaitedRow,
-    GroupedRow,
+    GroupedStudentRow,
     GroupRewrap,
-    ItemSlot,
-    SlotsRewrap,
+    ItemWrappedKey,
+    PendingRewrapRow,
     StaleItemRow,
     StaleStudentRow,
+    StudentRewrap,
 )
 from lms_desktop.school.schema import Command
-from lms_desktop.translation import _
 
 log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class HeldBack:
-    """Past items of a student of a course, whose present keys came from a slip of somebody who does not teach
-    it."""
+class RewrapApproval:
+    """A rewrap that needs approval, because the student was re-invited from outside the course's staff."""
 
     course: CourseRow
     student: StaleStudentRow
 
 
-async def awaited(session: Session) -> list[AwaitedRow]:
-    """What the signed-in student still waits for, by course."""
-    return await session.query(AwaitedRow, "awaited", session.person.number)
+async def list_pending_rewraps(session: Session) -> list[PendingRewrapRow]:
+    """Return, per course, how many items the student cannot read until staff rewrap their keys."""
+    return await session.query(PendingRewrapRow, "list_pending_rewraps", session.person.number)
 
 
 class Rewrapper:
-    """Seals anew what is stale in the courses that one session teaches; `run` is called at every change.
+    """Rewraps stale keys in the courses that the signed-in user teaches. Call `run` after every change.
 
-    What is held back waits for `give_back`; that holds for those keys, until the person signs out. Nothing is
-    handed over twice: it may not be decided yet.
+    An approval covers one student key and lasts until sign-out. Nothing is sent twice, because the first
+    command may still be uncommitted.
     """
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self._sealed: set[tuple[int, Reader]] = set()  # items, and for whom
-        self._renewed: dict[int, bool] = {}  # overrides that were written anew, and whether that was taken
-        self._erased: set[int] = set()  # overrides
-        self._agreed: set[tuple[int, int, int]] = set()  # (course, student, key)
+        self._rewrapped: set[tuple[int, Recipient]] = set()  # (item, recipient)
+        self._rewritten: dict[int, bool] = {}  # Override ID -> whether its rewrite was accepted.
+        self._erased: set[int] = set()  # Override IDs.
+        self._approved: set[tuple[int, int, int]] = set()  # (course, student, key)
         self._running = False
-        self._again = False
+        self._needs_rerun = False
 
-    async def held_back(self) -> tuple[HeldBack, ...]:
-        """What waits for the signed-in person to agree, by course."""
-        found: list[HeldBack] = []
-        known = await overrides(self._session)
-        for course in await courses(self._session, archived=True):
+    async def pending_approvals(self) -> tuple[RewrapApproval, ...]:
+        """Return the rewraps that await the user's approval, ordered by course."""
+        approvals: list[RewrapApproval] = []
+        override_set = await load_overrides(self._session)
+        for course in await list_courses(self._session, archived=True):
             if course.is_staff:
-                found += [
-                    HeldBack(course, row)
-                    for row, _decided in await self._stale(course.course, known)
-                    if not self._may(course.course, row)
+                approvals += [
+                    RewrapApproval(course, row)
+                    for row, _overrides in await self._find_stale_students(course.course, override_set)
+                    if not self._is_approved(course.course, row)
                 ]
-        return tuple(found)
+        return tuple(approvals)
 
-    async def give_back(self, held: HeldBack) -> None:
-        """Agree that those keys are really the student's, and seal to them what was held back."""
-        self._agreed.add((held.course.course, held.student.student, held.student.key))
+    async def approve(self, approval: RewrapApproval) -> None:
+        """Confirm that the new key belongs to the student, and rewrap their items for it."""
+        self._approved.add((approval.course.course, approval.student.student, approval.student.key))
         await self.run()
 
     async def run(self) -> None:
-        """Seal anew all that is stale now. What fails is tried again at the next call, or by a colleague.
+        """Rewrap all stale keys. Failures are retried on the next call, or by a colleague's app.
 
-        Called while it runs, it looks once more at the end.
+        A concurrent call schedules one more pass and returns.
         """
-        self._again = True
+        self._needs_rerun = True
         if self._running:
             return
         self._running = True
         try:
-            await self._session.ready()
-            while self._again:
-                self._again = False
-                taught = [one for one in await courses(self._session, archived=True) if one.is_staff]
-                await self._erase_decisions({course.course for course in taught})
-                known = await overrides(self._session)
+            await self._session.wait_for_keys()
+            while self._needs_rerun:
+                self._needs_rerun = False
+                taught = [
+                    course for course in await list_courses(self._session, archived=True) if course.is_staff
+                ]
+                await self._purge_overrides({course.course for course in taught})
+                override_set = await load_overrides(self._session)
                 for course in taught:
-                    with suppress(CannotOpen):  # invited anew: a colleague has to hand over the course
-                        await self._session.opener.course_key(course.course, course.generation)
-                        await self._for_students(course.course, known)
-                        await self._for_assistants(course.course, known)
-                        if not course.archived:  # else each refusal would be news, and the next attempt
+                    # This user was re-invited and is waiting for the course key.
+                    with suppress(CannotDecryptError):
+                        await self._session.decryptor.course_key(course.course, course.generation)
+                        await self._rewrap_for_students(course.course, override_set)
+                        await self._rewrap_for_assistants(course.course, override_set)
+                        if not course.archived:  # Each rejection would trigger another attempt.
                             await publish_overdue(self._session, course=course.course)
-        except SignedOut:
+        except SignedOutError:
             return
         except ClientError as error:
-            log.info("re-wrapping was put off: %s", type(error).__name__)
+            log.info("deferred rewrapping: %s", type(error).__name__)
         finally:
             self._running = False
 
-    async def _erase_decisions(self, taught: Collection[int]) -> None:
-        """Erase what was decided about people whose content was erased since. What is in force is written
-        anew, without its reasons; it stays where the class refuses that."""
-        erased = {row.person: row.position for row in await self._session.query(ErasureRow, "erasures")}
-        found = await overrides(self._session)
+    async def _purge_overrides(self, taught: Collection[int]) -> None:
+        """Purge the overrides of people whose content has been erased.
+
+        An active override is first rewritten without its reasons, and is kept if that is rejected.
+        """
+        erased = {row.person: row.position for row in await self._session.query(ErasureRow, "list_erasures")}
+        override_set = await load_overrides(self._session)
         old = [
-            one
-            for one in found.decisions
-            if one.row.course in taught
-            and one.row.position < erased.get(one.content.student, 0)
-            and one.row.override not in self._erased
-            and (found.in_force[one.about] is not one or await self._renew(one, with_reasons=False))
+            override
+            for override in override_set.history
+            if override.row.course in taught
+            and override.row.position < erased.get(override.content.student, 0)
+            and override.row.override not in self._erased
+            and (
+                override_set.effective[override.target] is not override
+                or await self._rewrite_override(override, with_reasons=False)
+            )
         ]
-        for start in range(0, len(old), limits.PURGE_ENTRIES):
-            batch = old[start : start + limits.PURGE_ENTRIES]
-            purge = Purge(tuple(one.row.position for one in batch), _("With the content of a person"))
-            await self._session.send(purge, label=_("Erasing content"))
-            self._erased |= {one.row.override for one in batch}
+        for start in range(0, len(old), limits.MAX_PURGE_ENTRIES):
+            batch = old[start : start + limits.MAX_PURGE_ENTRIES]
+            purge = Purge(tuple(override.row.position for override in batch), _("Personal data erasure"))
+            await self._session.send(purge, label=_("Erase content"))
+            self._erased |= {override.row.override for override in batch}
 
-    async def _stale(
-        self, course: int, known: Overrides
-    ) -> list[tuple[StaleStudentRow, list[OpenedOverride]]]:
-        """Whose items are sealed to earlier keys, with what was decided about them before they had these."""
-        decided = _by_student(course, known)
-        rows = await self._session.query(StaleStudentRow, "stale_students", course, tuple(decided))
-        found = []
+    async def _find_stale_students(
+        self, course: int, override_set: Overrides
+    ) -> list[tuple[StaleStudentRow, list[DecryptedOverride]]]:
+        """Return the students with items encrypted to old keys, each with their stale overrides."""
+        by_student = _overrides_by_student(course, override_set)
+        rows = await self._session.query(StaleStudentRow, "list_stale_students", course, tuple(by_student))
+        stale = []
         for row in rows:
-            earlier = [one for one in decided.get(row.student, ()) if one.content.key < row.key]
+            earlier = [
+                override for override in by_student.get(row.student, ()) if override.content.key < row.key
+            ]
             if row.items or earlier:
-                found.append((row, earlier))
-        return found
+                stale.append((row, earlier))
+        return stale
 
-    def _may(self, course: int, row: StaleStudentRow) -> bool:
-        return row.vouched or (course, row.student, row.key) in self._agreed
+    def _is_approved(self, course: int, row: StaleStudentRow) -> bool:
+        return row.is_inviter_trusted or (course, row.student, row.key) in self._approved
 
-    async def _for_students(self, course: int, known: Overrides) -> None:
-        """Seal what students have to their present keys."""
-        for row, decided in await self._stale(course, known):
-            if not self._may(course, row):
+    async def _rewrap_for_students(self, course: int, override_set: Overrides) -> None:
+        for row, stale_overrides in await self._find_stale_students(course, override_set):
+            if not self._is_approved(course, row):
                 continue
-            reader = await self._session.opener.student_reader(row.student)
-            if reader.key != row.key:
-                continue  # newer keys, that nobody has vouched for yet: their change calls again
-            for one in decided:
-                await self._renew(one, reader)
-            items = await self._session.query(StaleItemRow, "stale_items", course, row.student)
-            await self._seal(items, reader, partial(SlotsRewrap, course, row.student), row.name)
+            recipient = await self._session.decryptor.student_recipient(row.student)
+            if recipient.key != row.key:
+                continue  # The key changed again and is not approved yet; that triggers another run.
+            for override in stale_overrides:
+                await self._rewrite_override(override, recipient)
+            items = await self._session.query(StaleItemRow, "list_stale_items", course, row.student)
+            await self._rewrap_items(items, recipient, partial(StudentRewrap, course, row.student), row.name)
 
-    async def _for_assistants(self, course: int, known: Overrides) -> None:
-        """Seal what is of the students of groups to the newest key of the group."""
-        decided = _by_student(course, known)
-        for row in await self._session.query(GroupedRow, "grouped_students", course):
-            for one in decided.get(row.student, ()):
-                if one.content.group != row.group:
-                    await self._renew(one)
+    async def _rewrap_for_assistants(self, course: int, override_set: Overrides) -> None:
+        """Rewrap each student's items for the newest key of their group."""
+        by_student = _overrides_by_student(course, override_set)
+        for row in await self._session.query(GroupedStudentRow, "list_grouped_students", course):
+            for override in by_student.get(row.student, ()):
+                if override.content.group != row.group:
+                    await self._rewrite_override(override)
             if row.items:
-                asked = "ungrouped_items", course, row.student, row.group
-                items = await self._session.query(StaleItemRow, *asked)
-                reader = Reader(row.generation, row.public, row.group)
+                query = "list_items_outside_group", course, row.student, row.group
+                items = await self._session.query(StaleItemRow, *query)
+                recipient = Recipient(row.generation, row.public, row.group)
                 command = partial(GroupRewrap, course, row.student, row.group)
-                await self._seal(items, reader, command, row.name)
+                await self._rewrap_items(items, recipient, command, row.name)
 
-    async def _renew(
-        self, decision: OpenedOverride, reader: Reader | None = None, *, with_reasons: bool = True
+    async def _rewrite_override(
+        self, override: DecryptedOverride, recipient: Recipient | None = None, *, with_reasons: bool = True
     ) -> bool:
-        """Write what is in force anew. False where the class refuses it: an assignment takes so many."""
-        number = decision.row.override
-        if number not in self._renewed:
+        """Rewrite an active override. Return False if rejected, as when the assignment's limit is reached."""
+        number = override.row.override
+        if number not in self._rewritten:
             try:
-                await write_anew(self._session, decision, reader, with_reasons=with_reasons)
-                self._renewed[number] = True
-            except Refused as error:
-                log.info("an override was not written anew: %s", error)
-                self._renewed[number] = False
-        return self._renewed[number]
+                await reissue_override(self._session, override, recipient, with_reasons=with_reasons)
+                self._rewritten[number] = True
+            except CommandRejectedError as error:
+                log.info("could not rewrite an override: %s", error)
+                self._rewritten[number] = False
+        return self._rewritten[number]
 
-    async def _seal(
+    async def _rewrap_items(
         self,
         items: Sequence[StaleItemRow],
-        reader: Reader,
-        command: Callable[[tuple[ItemSlot, ...]], Command],
+        recipient: Recipient,
+        command: Callable[[tuple[ItemWrappedKey, ...]], Command],
         name: str,
     ) -> None:
-        """Hand over the keys of a student's items, sealed to a reader: in each command what it takes."""
-        new = [item for item in items if (item.item, reader) not in self._sealed]
-        for start in range(0, len(new), limits.SLOTS_AT_ONCE):
-            batch = new[start : start + limits.SLOTS_AT_ONCE]
-            slots = await self._session.opener.resealed(batch, reader)
-            if slots:
-                with suppress(Refused):
-                    label = _("Past work for {name}").format(name=name)
-                    await self._session.send(command(slots), label=label)
-            self._sealed |= {(item.item, reader) for item in batch}
+        """Wrap the keys of a student's items for `recipient` and send them in batches."""
+        new = [item for item in items if (item.item, recipient) not in self._rewrapped]
+        for start in range(0, len(new), limits.MAX_REWRAPS_PER_COMMAND):
+            batch = new[start : start + limits.MAX_REWRAPS_PER_COMMAND]
+            wrapped_keys = await self._session.decryptor.rewrap(batch, recipient)
+            if wrapped_keys:
+                with suppress(CommandRejectedError):
+                    label = _("Access to earlier work for {name}").format(name=name)
+                    await self._session.send(command(wrapped_keys), label=label)
+            self._rewrapped |= {(item.item, recipient) for item in batch}
 
 
-def _by_student(course: int, known: Overrides) -> dict[int, list[OpenedOverride]]:
-    """What is in force in a course, by the student whom it is about."""
-    found: dict[int, list[OpenedOverride]] = {}
-    for one in known.in_force.values():
-        if one.row.course == course:
-            found.setdefault(one.content.student, []).append(one)
-    return found
+def _overrides_by_student(course: int, override_set: Overrides) -> dict[int, list[DecryptedOverride]]:
+    """Group a course's active overrides by student."""
+    by_student: dict[int, list[DecryptedOverride]] = {}
+    for override in override_set.effective.values():
+        if override.row.course == course:
+            by_student.setdefault(override.content.student, []).append(override)
+    return by_student

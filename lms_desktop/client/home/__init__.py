@@ -1,1 +1,1 @@
-"""What a person finds on coming in: today, the inbox, and the search over everything."""
+"""Client API for the dashboard, the inbox and global search."""

@@ -1,7 +1,6 @@
-"""The inbox: what waits for the signed-in person, gathered from every part of the app.
+"""Collect the signed-in user's notifications from every part of the app.
 
-An item names what there is and where it is opened; it never carries a grade, feedback, or the words of a
-question, so that it can be shown as the desktop's own notification.
+Items never contain grades, feedback or question text, so they are safe to show as desktop notifications.
 """
 
 import time
@@ -9,56 +8,56 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from lms_desktop.client.courses.announcements import recent
-from lms_desktop.client.courses.extensions import overtaken_decisions
-from lms_desktop.client.courses.overrides import allowances
-from lms_desktop.client.errors import NodeRefused
-from lms_desktop.client.home.today import StudentOverview, student_today
+from lms_desktop.client.courses.announcements import list_recent_announcements
+from lms_desktop.client.courses.extensions import list_override_conflicts
+from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.errors import NodeRequestError
+from lms_desktop.client.home.dashboard import StudentOverview, load_student_overview
 from lms_desktop.client.machines import backup as backup_api
-from lms_desktop.client.machines.machines import DAY_MS, machines_page
-from lms_desktop.client.questions.questions import unanswered
+from lms_desktop.client.machines.machines import DAY_MS, load_overview
+from lms_desktop.client.questions.discussions import list_unanswered_threads
 from lms_desktop.client.session import Role, Session
-from lms_desktop.client.work.work import overtaken
+from lms_desktop.client.submissions.decryption import find_conflicting_version
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.announcements import AnnouncementRow
-from lms_desktop.school.outcomes import Changes, sentence
-from lms_desktop.school.overrides import Allowances
-from lms_desktop.school.receipts import ClaimedRow
-from lms_desktop.school.standings import StandingRow
+from lms_desktop.school.outcomes import Changes, outcome_message
+from lms_desktop.school.overrides import Accommodations
+from lms_desktop.school.receipts import PendingClaimsRow
+from lms_desktop.school.revisions import EditConflictRow
+from lms_desktop.school.submission_status import SubmissionStatusRow
 from lms_desktop.school.submissions import SubmissionRow
-from lms_desktop.school.versions import OvertakenRow
-from lms_desktop.translation import _, ngettext
 
-CHANGES = (
+INBOX_CHANGES = (
     Changes.COURSES
     | Changes.ASSIGNMENTS
     | Changes.GRADES
     | Changes.PEOPLE
-    | Changes.QUESTIONS
+    | Changes.DISCUSSIONS
     | Changes.ANNOUNCEMENTS
     | Changes.MATERIALS
     | Changes.SUBMISSIONS
     | Changes.PROGRESS
 )
-"""What an inbox is made of."""
-QUESTIONS_SHOWN = 20
-WAITS_MS = 60_000  # what is handed over within a minute needs no word
-UNSEEN_MS = 7 * DAY_MS
-OVERTAKEN_MS = 7 * DAY_MS  # for whoever leaves it at what a colleague decided
+"""The kinds of ledger change after which the inbox must be reloaded."""
+MAX_QUESTIONS = 20
+SYNC_NOTICE_DELAY_MS = 60_000  # Commands that sync within this time are not reported.
+OFFLINE_NOTICE_DELAY_MS = 7 * DAY_MS
+CONFLICT_NOTICE_TTL_MS = 7 * DAY_MS  # Unresolved conflicts stop being reported after this.
 
 
 class InboxKind(StrEnum):
-    """What an item is about."""
+    """The subject of an inbox item, which determines its label and the page it opens."""
 
     FEEDBACK = "feedback"
     REPLY = "reply"
     CLASS_ANSWER = "class_answer"
     ANNOUNCEMENT = "announcement"
     MATERIAL = "material"
-    REFUSED = "refused"
-    WAITING = "waiting"
-    AWAITED = "awaited"
-    OVERTAKEN = "overtaken"
+    REJECTED = "rejected"
+    UNSYNCED = "unsynced"
+    PENDING_REWRAP = "pending_rewrap"
+    CONFLICT = "conflict"
     QUESTION = "question"
     LATE = "late"
     CLAIM = "claim"
@@ -69,151 +68,166 @@ class InboxKind(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class InboxItem:
-    """One thing that waits: `number` (and `course`, 0: none) is what is opened, `key` the same item at the
-    next look. `when_ms` is UTC, 0 where there is no time."""
+    """One notification.
+
+    Attributes:
+        key: Identifies the item across reloads.
+        timestamp_ms: Time of the event in ms UTC, or 0 if it has none.
+        number: Id of the record to open. Its type depends on `kind`.
+        course: Id of the related course, or 0.
+    """
 
     kind: InboxKind
     key: Hashable
     title: str
-    about: str
-    when_ms: int = 0
+    subtitle: str
+    timestamp_ms: int = 0
     number: int = 0
     course: int = 0
 
 
-async def inbox(session: Session) -> tuple[InboxItem, ...]:
-    """What waits for the person, the newest first; what has no time leads."""
+async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
+    """Return the user's notifications: those without a timestamp first, then newest first."""
     role = session.person.role
     if role == Role.STUDENT:
-        today = await student_today(session)
-        found, told = [*_of_student(today), *await _not_counted(session)], today.announcements
+        overview = await load_student_overview(session)
+        items, announcements = (
+            [*_student_items(overview), *await _submission_conflict_items(session)],
+            overview.announcements,
+        )
     else:
-        known = await allowances(session)
-        found = [*await _questions(session), *await _late(session, known), *await _claimed(session, known)]
-        found += await _overtaken(session)
-        told = await recent(session)
+        accommodations = await load_accommodations(session)
+        items = [
+            *await _question_items(session),
+            *await _late_submission_items(session, accommodations),
+            *await _claim_items(session, accommodations),
+        ]
+        items += await _edit_conflict_items(session)
+        announcements = await list_recent_announcements(session)
     if role == Role.ADMINISTRATOR:
-        found += await _alarms(session)
-    found += _announced(session, told)
-    found += _work(await session.outbox())
-    return tuple(sorted(found, key=lambda item: (item.when_ms != 0, -item.when_ms)))
+        items += await _administrator_items(session)
+    items += _announcement_items(session, announcements)
+    items += _outbox_items(await session.outbox())
+    return tuple(sorted(items, key=lambda item: (item.timestamp_ms != 0, -item.timestamp_ms)))
 
 
-def _of_student(today: StudentOverview) -> list[InboxItem]:
-    found = [
+def _student_items(overview: StudentOverview) -> list[InboxItem]:
+    items = [
         InboxItem(
             InboxKind.FEEDBACK,
-            (InboxKind.FEEDBACK, one.assignment, one.released_at),
-            _("Feedback on “{title}”").format(title=one.title),
-            one.course_title,
-            one.released_at or 0,
-            one.assignment,
-            one.course,
+            (InboxKind.FEEDBACK, row.assignment, row.released_at),
+            _("Feedback on “{title}”").format(title=row.title),
+            row.course_title,
+            row.released_at or 0,
+            row.assignment,
+            row.course,
         )
-        for one in today.feedback
-        if one.unread
+        for row in overview.feedback
+        if row.has_unread_grade
     ]
-    for reply in today.replies:
-        about = reply.assignment_title or reply.course_title
+    for reply in overview.replies:
+        subtitle = reply.assignment_title or reply.course_title
         if reply.to_class or reply.question is None:
             kind, number = InboxKind.CLASS_ANSWER, reply.item
-            title = _("An answer for the class: “{title}”").format(title=reply.title)
+            title = _("Answer shared with the class: “{title}”").format(title=reply.title)
         else:
             kind, number = InboxKind.REPLY, reply.question
             title = _("{name} replied to your question").format(name=reply.name)
         key = (kind, reply.item)
-        found.append(InboxItem(kind, key, title, about, reply.stamp, number, reply.course))
-    found += [
+        items.append(InboxItem(kind, key, title, subtitle, reply.timestamp, number, reply.course))
+    items += [
         InboxItem(
             InboxKind.MATERIAL,
-            (InboxKind.MATERIAL, one.material, one.stamp),
-            (_("New material: “{title}”") if one.read is None else _("Changed material: “{title}”")).format(
-                title=one.content.title
+            (InboxKind.MATERIAL, row.material, row.timestamp),
+            (_("New material: “{title}”") if row.read is None else _("Updated material: “{title}”")).format(
+                title=row.content.title
             ),
-            one.course_title,
-            one.stamp,
-            one.material,
-            one.course,
+            row.course_title,
+            row.timestamp,
+            row.material,
+            row.course,
         )
-        for one in today.materials
+        for row in overview.materials
     ]
-    found += [
+    items += [
         InboxItem(
-            InboxKind.AWAITED,
-            (InboxKind.AWAITED, one.course),
+            InboxKind.PENDING_REWRAP,
+            (InboxKind.PENDING_REWRAP, row.course),
             ngettext(
-                "{n} earlier item waits for an instructor to sign in",
-                "{n} earlier items wait for an instructor to sign in",
-                one.items,
-            ).format(n=one.items),
-            one.title,
-            course=one.course,
-            number=one.course,
+                "{n} earlier item will be available after an instructor signs in",
+                "{n} earlier items will be available after an instructor signs in",
+                row.items,
+            ).format(n=row.items),
+            row.title,
+            course=row.course,
+            number=row.course,
         )
-        for one in today.awaited
+        for row in overview.pending_rewraps
     ]
-    return found
+    return items
 
 
-async def _not_counted(session: Session) -> list[InboxItem]:
-    """Work that the student handed in last, while an earlier version counts, an item for each assignment."""
-    since = await session.now_ms() - OVERTAKEN_MS
+async def _submission_conflict_items(session: Session) -> list[InboxItem]:
+    """Return an item per assignment where the student's latest submission is not the current one."""
+    since = await session.now_ms() - CONFLICT_NOTICE_TTL_MS
     versions: dict[int, list[SubmissionRow]] = {}
-    for row in await session.query(SubmissionRow, "my_submissions", session.person.number, ()):
+    for row in await session.query(SubmissionRow, "list_student_submissions", session.person.number, ()):
         versions.setdefault(row.assignment, []).append(row)
-    found = []
+    items = []
     for assignment, rows in versions.items():
-        last = overtaken(rows)
-        if last is not None and last.stamp >= since:
-            title = _("Your last version does not count: “{title}”").format(title=rows[0].title)
-            key, about = (InboxKind.OVERTAKEN, last.submission), rows[0].course_title
-            found.append(
-                InboxItem(InboxKind.OVERTAKEN, key, title, about, last.stamp, assignment, rows[0].course)
+        last = find_conflicting_version(rows)
+        if last is not None and last.timestamp >= since:
+            title = _("Your latest submission will not be graded: “{title}”").format(title=rows[0].title)
+            key, subtitle = (InboxKind.CONFLICT, last.submission), rows[0].course_title
+            items.append(
+                InboxItem(
+                    InboxKind.CONFLICT, key, title, subtitle, last.timestamp, assignment, rows[0].course
+                )
             )
-    return found
+    return items
 
 
-async def _questions(session: Session) -> list[InboxItem]:
+async def _question_items(session: Session) -> list[InboxItem]:
     return [
         InboxItem(
             InboxKind.QUESTION,
-            (InboxKind.QUESTION, card.question, card.last_stamp),
-            _("{name} waits for an answer").format(name=card.name),
-            card.assignment_title or card.course_title,
-            card.last_stamp,
-            card.question,
-            card.course,
+            (InboxKind.QUESTION, thread.question, thread.last_timestamp),
+            _("{name} is waiting for a reply").format(name=thread.name),
+            thread.assignment_title or thread.course_title,
+            thread.last_timestamp,
+            thread.question,
+            thread.course,
         )
-        for card in await unanswered(session, at_most=QUESTIONS_SHOWN)
+        for thread in await list_unanswered_threads(session, limit=MAX_QUESTIONS)
     ]
 
 
-async def _late(session: Session, known: Allowances) -> list[InboxItem]:
-    """Work that came late and has no grade yet, an item for each assignment."""
-    late: dict[int, list[StandingRow]] = {}
-    for row in await session.query(StandingRow, "late", session.person.number, known):
+async def _late_submission_items(session: Session, accommodations: Accommodations) -> list[InboxItem]:
+    """Return an item per assignment that has ungraded late submissions."""
+    late: dict[int, list[SubmissionStatusRow]] = {}
+    for row in await session.query(SubmissionStatusRow, "list_late_submissions", session.person.number, accommodations):
         late.setdefault(row.assignment, []).append(row)
-    found = []
+    items = []
     for assignment, rows in late.items():
         n, newest = len(rows), max(row.submitted or 0 for row in rows)
         title = ngettext(
-            "{n} late hand-in to look at: “{title}”", "{n} late hand-ins to look at: “{title}”", n
+            "{n} late submission to review: “{title}”", "{n} late submissions to review: “{title}”", n
         ).format(n=n, title=rows[0].title)
         key = (InboxKind.LATE, assignment, newest)
-        about, course = rows[0].course_title, rows[0].course
-        found.append(InboxItem(InboxKind.LATE, key, title, about, newest, assignment, course))
-    return found
+        subtitle, course = rows[0].course_title, rows[0].course
+        items.append(InboxItem(InboxKind.LATE, key, title, subtitle, newest, assignment, course))
+    return items
 
 
-async def _claimed(session: Session, known: Allowances) -> list[InboxItem]:
-    """Claims of work that a restart of the school lost, an item for each assignment."""
+async def _claim_items(session: Session, accommodations: Accommodations) -> list[InboxItem]:
+    """Return an item per assignment with claims for submissions lost in disaster recovery."""
     return [
         InboxItem(
             InboxKind.CLAIM,
             (InboxKind.CLAIM, row.assignment, row.newest),
             ngettext(
-                "{n} claim of lost work to look at: “{title}”",
-                "{n} claims of lost work to look at: “{title}”",
+                "{n} lost submission claim to review: “{title}”",
+                "{n} lost submission claims to review: “{title}”",
                 row.claims,
             ).format(n=row.claims, title=row.title),
             row.course_title,
@@ -221,105 +235,112 @@ async def _claimed(session: Session, known: Allowances) -> list[InboxItem]:
             row.assignment,
             row.course,
         )
-        for row in await session.query(ClaimedRow, "claimed", session.person.number, known)
+        for row in await session.query(PendingClaimsRow, "list_pending_claims", session.person.number, accommodations)
     ]
 
 
-async def _overtaken(session: Session) -> list[InboxItem]:
-    """What the person changed without its counting, an item for each thing: the class may have decided long
-    after they were told that it waits."""
-    since = await session.now_ms() - OVERTAKEN_MS
-    found = {}
-    rows = await session.query(OvertakenRow, "overtaken", session.person.number, since)
-    for row in (*rows, *await overtaken_decisions(session, since)):
+async def _edit_conflict_items(session: Session) -> list[InboxItem]:
+    """Return an item per record where the user's edit lost to a concurrent one.
+
+    A queued edit may commit long after its dialog has closed, so the conflict is reported here.
+    """
+    since = await session.now_ms() - CONFLICT_NOTICE_TTL_MS
+    items = {}
+    rows = await session.query(EditConflictRow, "list_edit_conflicts", session.person.number, since)
+    for row in (*rows, *await list_override_conflicts(session, since)):
         title = (
-            _("Your change for {name} does not count: “{title}”")
+            _("Your change for {name} was not applied: “{title}”")
             if row.student
-            else _("Your change does not count: “{title}”")
+            else _("Your change was not applied: “{title}”")
         )
-        found[row.thing, row.student] = InboxItem(
-            InboxKind.OVERTAKEN,
-            (InboxKind.OVERTAKEN, row.made),
+        items[row.item, row.student] = InboxItem(
+            InboxKind.CONFLICT,
+            (InboxKind.CONFLICT, row.losing_revision),
             title.format(title=row.title, name=row.name),
             row.course_title or session.school,
-            row.stamp,
-            row.thing if row.student else 0,
+            row.timestamp,
+            row.item if row.student else 0,
             row.course,
         )
-    return list(found.values())
+    return list(items.values())
 
 
-async def _alarms(session: Session) -> list[InboxItem]:
-    found = []
-    page = await machines_page(session, ask_tutor=False)
-    if page.status.alarm:
-        about = _("Records differ")
-        found.append(
-            InboxItem(InboxKind.ALARM, (InboxKind.ALARM, page.status.alarm), page.status.alarm, about)
+async def _administrator_items(session: Session) -> list[InboxItem]:
+    items = []
+    cluster = await load_overview(session, include_tutors=False)
+    if cluster.status.alarm_text:
+        subtitle = _("Data mismatch")
+        items.append(
+            InboxItem(
+                InboxKind.ALARM,
+                (InboxKind.ALARM, cluster.status.alarm_text),
+                cluster.status.alarm_text,
+                subtitle,
+            )
         )
     now = time.time_ns() // 1_000_000
-    for machine in page.machines:
+    for machine in cluster.machines:
         seen = machine.last_seen_ms
         if machine.online or machine.guest or not machine.active or seen is None:
             continue
-        if now - seen > UNSEEN_MS:
-            title = _("{name} has not been on for more than a week").format(name=machine.name)
+        if now - seen > OFFLINE_NOTICE_DELAY_MS:
+            title = _("{name} has been offline for more than a week").format(name=machine.name)
             key = (InboxKind.MACHINE, machine.machine, seen)
-            found.append(InboxItem(InboxKind.MACHINE, key, title, _("Machines"), seen, machine.machine))
+            items.append(InboxItem(InboxKind.MACHINE, key, title, _("Computers"), seen, machine.machine))
     try:
-        state = await backup_api.backup_state(session)
-    except NodeRefused:  # the machines page says what a node of another version cannot
-        return found
-    if state.warns:
+        state = await backup_api.get_backup_state(session)
+    except NodeRequestError:  # The node runs another version, which the Computers page reports.
+        return items
+    if state.overdue:
         title = (
-            _("The school is not backed up yet")
+            _("The school has not been backed up yet")
             if state.last is None
-            else _("No backup of the school has succeeded lately")
+            else _("No recent backup has succeeded")
         )
-        since = state.last.made_ms if state.last else 0
-        found.append(InboxItem(InboxKind.BACKUP, (InboxKind.BACKUP, since), title, _("Backups")))
-    return found
+        since = state.last.created_ms if state.last else 0
+        items.append(InboxItem(InboxKind.BACKUP, (InboxKind.BACKUP, since), title, _("Backups")))
+    return items
 
 
-def _announced(session: Session, told: Sequence[AnnouncementRow]) -> list[InboxItem]:
+def _announcement_items(session: Session, announcements: Sequence[AnnouncementRow]) -> list[InboxItem]:
     return [
         InboxItem(
             InboxKind.ANNOUNCEMENT,
-            (InboxKind.ANNOUNCEMENT, one.announcement, one.revision),
-            _("Announcement: “{title}”").format(title=one.content.title),
-            one.course_title or session.school,
-            one.edited or one.stamp,
-            one.announcement,
-            one.course,
+            (InboxKind.ANNOUNCEMENT, row.announcement, row.revision),
+            _("Announcement: “{title}”").format(title=row.content.title),
+            row.course_title or session.school,
+            row.edited or row.timestamp,
+            row.announcement,
+            row.course,
         )
-        for one in told
-        if one.new
+        for row in announcements
+        if row.new
     ]
 
 
-def _work(outbox: tuple[OutboxItem, ...]) -> list[InboxItem]:
-    """What the class refused, and what has waited on this computer for more than a minute."""
-    found = [
+def _outbox_items(outbox: tuple[OutboxItem, ...]) -> list[InboxItem]:
+    """Return items for rejected commands and for those that are slow to sync."""
+    items = [
         InboxItem(
-            InboxKind.REFUSED,
-            (InboxKind.REFUSED, item.key),
-            _("Not accepted: {label}").format(label=item.label),
-            sentence(item.code) if item.code is not None else "",
+            InboxKind.REJECTED,
+            (InboxKind.REJECTED, item.key),
+            _("Rejected: {label}").format(label=item.label),
+            outcome_message(item.code) if item.code is not None else "",
             item.queued_ms,
         )
         for item in outbox
-        if item.state is ItemState.REFUSED
+        if item.state is ItemState.REJECTED
     ]
-    before = time.time_ns() // 1_000_000 - WAITS_MS
-    waiting = [
+    cutoff = time.time_ns() // 1_000_000 - SYNC_NOTICE_DELAY_MS
+    unsynced = [
         item
         for item in outbox
-        if item.state in (ItemState.SAVED, ItemState.SENDING) and item.queued_ms < before
+        if item.state in (ItemState.SAVED, ItemState.SENDING) and item.queued_ms < cutoff
     ]
-    if waiting:
-        title = ngettext("{n} item waits on this computer", "{n} items wait on this computer", len(waiting))
-        about = _("It goes on by itself. Leave this computer on.")
-        oldest = min(item.queued_ms for item in waiting)
-        key = (InboxKind.WAITING, len(waiting))
-        found.append(InboxItem(InboxKind.WAITING, key, title.format(n=len(waiting)), about, oldest))
-    return found
+    if unsynced:
+        title = ngettext("{n} item is waiting to sync", "{n} items are waiting to sync", len(unsynced))
+        subtitle = _("Syncing will continue automatically. Leave this computer on.")
+        oldest = min(item.queued_ms for item in unsynced)
+        key = (InboxKind.UNSYNCED, len(unsynced))
+        items.append(InboxItem(InboxKind.UNSYNCED, key, title.format(n=len(unsynced)), subtitle, oldest))
+    return items

@@ -1,6 +1,6 @@
-"""Finding something again: over courses, materials, assignments, announcements, questions and people.
+"""Global search over courses, materials, assignments, announcements, discussions and people.
 
-What is sealed is opened and compared here, by the person's own app; no other machine learns what was sought.
+Decryption and matching happen in the user's own app, so queries never leave the machine.
 """
 
 import asyncio
@@ -9,38 +9,38 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from lms_desktop.client.courses.announcements import for_me
-from lms_desktop.client.courses.course import courses
-from lms_desktop.client.errors import CannotOpen
-from lms_desktop.client.sealed import QuestionContent
+from lms_desktop.client.courses.announcements import list_own_announcements
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.encryption import QuestionContent
+from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.assignments import AssignmentRow
 from lms_desktop.school.courses import CourseRow, GroupRow, MemberRow
+from lms_desktop.school.discussions import ClassAnswerRow, ThreadRow
 from lms_desktop.school.materials import MaterialRow
 from lms_desktop.school.people import PersonRow
-from lms_desktop.school.questions import ClassAnswerRow, QuestionRow
 
-AT_MOST = 50
-ENTRIES_AT_MOST = 20_000
-WORDS_AT_MOST = 200  # characters of what is sought
-EXCERPT = 80
+MAX_RESULTS = 50
+MAX_INDEX_ENTRIES = 20_000
+MAX_QUERY_CHARS = 200
+EXCERPT_CHARS = 80
 
 
 class SearchKind(StrEnum):
-    """What was found."""
+    """The type of record that a search entry refers to."""
 
     COURSE = "course"
     ASSIGNMENT = "assignment"
     MATERIAL = "material"
     ANNOUNCEMENT = "announcement"
     QUESTION = "question"
-    ANSWER = "answer"  # for a class
+    ANSWER = "answer"  # an answer shared with the class
     PERSON = "person"
 
 
 @dataclass(frozen=True, slots=True)
 class SearchEntry:
-    """Something that can be found: `text` is searched beside its title, `number` names it in its kind."""
+    """A searchable record. `number` is its id, and `text` is matched in addition to its title."""
 
     kind: SearchKind
     number: int
@@ -48,161 +48,179 @@ class SearchEntry:
     course_title: str
     title: str
     text: str
-    staff: bool  # the person teaches that course, or assists a group of it
+    is_staff: bool  # The user is an instructor or teaching assistant in the course.
 
 
 @dataclass(frozen=True, slots=True)
-class Compared:
-    """An entry with its title, and with its text and course, as they are compared: `plain`."""
+class IndexedEntry:
+    """A search entry with its normalised title and body (its text plus the course title)."""
 
     entry: SearchEntry
     title: str
-    rest: str
+    body: str
 
 
 @dataclass(frozen=True, slots=True)
-class Found:
-    """An entry that has all the words; `excerpt` is where the text has one that the title lacks."""
+class SearchResult:
+    """A matching entry. `excerpt` shows the context of a term that is not in the title."""
 
     entry: SearchEntry
     excerpt: str
 
 
-async def gather(session: Session) -> tuple[Compared, ...]:
-    """Everything that the signed-in person may find, the newest questions first."""
-    me = session.person.number
-    student = session.person.role is Role.STUDENT
+async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
+    """Load, decrypt and index everything that the user may search, up to `MAX_INDEX_ENTRIES`."""
+    user_id = session.person.number
+    is_student = session.person.role is Role.STUDENT
     entries: list[SearchEntry] = []
-    for course in sorted(await courses(session, archived=True), key=lambda course: course.archived):
+    for course in sorted(await list_courses(session, archived=True), key=lambda course: course.archived):
         entries.append(
             _entry(SearchKind.COURSE, course.course, course, course.content.title, course.content.code)
         )
-        overseer = course.is_staff or not student
-        for work in await session.query(AssignmentRow, "assignments", course.course):
-            if overseer or not work.archived:
+        include_archived = course.is_staff or not is_student
+        for assignment in await session.query(AssignmentRow, "list_assignments", course.course):
+            if include_archived or not assignment.archived:
                 entries.append(
                     _entry(
-                        SearchKind.ASSIGNMENT, work.assignment, course, work.content.title, work.content.text
+                        SearchKind.ASSIGNMENT,
+                        assignment.assignment,
+                        course,
+                        assignment.content.title,
+                        assignment.content.text,
                     )
                 )
-        for material in await session.query(MaterialRow, "materials", course.course, me):
-            if overseer or not material.archived:
+        for material in await session.query(MaterialRow, "list_materials", course.course, user_id):
+            if include_archived or not material.archived:
                 content = material.content
                 names = [] if content.files is None else [file.name for file in content.files.files]
                 text = " ".join([*names, content.link, content.text])
                 entries.append(_entry(SearchKind.MATERIAL, material.material, course, content.title, text))
-        entries += await _asked(session, course)
-        entries += await _people(session, course)
+        entries += await _discussion_entries(session, course)
+        entries += await _people_entries(session, course)
     if session.person.role is Role.ADMINISTRATOR:
-        for person in await session.query(PersonRow, "people"):
+        for person in await session.query(PersonRow, "list_people"):
             entries.append(
-                SearchEntry(SearchKind.PERSON, person.person, 0, "", person.name, person.login, False)
+                SearchEntry(SearchKind.PERSON, person.person, 0, "", person.name, person.username, False)
             )
-    if student:
-        entries += await _own_questions(session)
-    for told in await for_me(session):
-        if not told.withdrawn:
+    if is_student:
+        entries += await _own_question_entries(session)
+    for announcement in await list_own_announcements(session):
+        if not announcement.withdrawn:
             entries.append(
                 SearchEntry(
                     SearchKind.ANNOUNCEMENT,
-                    told.announcement,
-                    told.course,
-                    told.course_title,
-                    told.content.title,
-                    told.content.text,
-                    told.mine,
+                    announcement.announcement,
+                    announcement.course,
+                    announcement.course_title,
+                    announcement.content.title,
+                    announcement.content.text,
+                    announcement.can_edit,
                 )
             )
-    return await asyncio.to_thread(compared, entries[:ENTRIES_AT_MOST])
+    return await asyncio.to_thread(index_entries, entries[:MAX_INDEX_ENTRIES])
 
 
-def compared(entries: Sequence[SearchEntry]) -> tuple[Compared, ...]:
-    """The entries made ready for `find`: far more work than finding."""
+def index_entries(entries: Sequence[SearchEntry]) -> tuple[IndexedEntry, ...]:
+    """Normalise entries once for `find_matches`. This is much slower than a search."""
     return tuple(
-        Compared(entry, plain(entry.title), plain(f"{entry.text} {entry.course_title}")) for entry in entries
+        IndexedEntry(entry, normalize_text(entry.title), normalize_text(f"{entry.text} {entry.course_title}"))
+        for entry in entries
     )
 
 
-def find(entries: Sequence[Compared], words: str, *, at_most: int = AT_MOST) -> tuple[Found, ...]:
-    """The entries that have all the words: those with them in the title, and there in front, come first."""
-    wanted = plain(words[:WORDS_AT_MOST]).split()
-    if not wanted:
+def find_matches(
+    entries: Sequence[IndexedEntry], query: str, *, limit: int = MAX_RESULTS
+) -> tuple[SearchResult, ...]:
+    """Return the entries that contain every term of `query`, ignoring case and accents.
+
+    Results are ranked by the number of terms in the title, then by whether the first term begins the title or
+    one of its words.
+    """
+    terms = normalize_text(query[:MAX_QUERY_CHARS]).split()
+    if not terms:
         return ()
     scored = []
-    for place, one in enumerate(entries):
-        lacking = [word for word in wanted if word not in one.title]
-        if any(word not in one.rest for word in lacking):
+    for index, indexed in enumerate(entries):
+        body_terms = [term for term in terms if term not in indexed.title]
+        if any(term not in indexed.body for term in body_terms):
             continue
-        later = 0 if one.title.startswith(wanted[0]) else 1 if f" {wanted[0]}" in one.title else 2
-        scored.append((len(lacking), later, place, lacking))
+        title_rank = 0 if indexed.title.startswith(terms[0]) else 1 if f" {terms[0]}" in indexed.title else 2
+        scored.append((len(body_terms), title_rank, index, body_terms))
     scored.sort(key=lambda item: item[:3])
-    best = [(entries[place].entry, lacking) for _lacking, _later, place, lacking in scored[:at_most]]
-    return tuple(Found(entry, _excerpt(entry.text, lacking[0]) if lacking else "") for entry, lacking in best)
+    best = [(entries[index].entry, body_terms) for _count, _rank, index, body_terms in scored[:limit]]
+    return tuple(
+        SearchResult(entry, _excerpt(entry.text, body_terms[0]) if body_terms else "")
+        for entry, body_terms in best
+    )
 
 
-def plain(text: str) -> str:
-    """A text without case, accents and ligatures, as it is compared."""
-    apart = unicodedata.normalize("NFKD", text.casefold())
-    return "".join(char for char in apart if not unicodedata.combining(char))
+def normalize_text(text: str) -> str:
+    """Casefold text, strip its accents and expand its ligatures (Unicode NFKD)."""
+    decomposed = unicodedata.normalize("NFKD", text.casefold())
+    return "".join(char for char in decomposed if not unicodedata.combining(char))
 
 
-def _excerpt(text: str, word: str) -> str:
-    """What stands around the word, in one line."""
+def _excerpt(text: str, term: str) -> str:
+    """Return one line of context around the first occurrence of `term`."""
     line = " ".join(text.split())
-    at = plain(line).find(word)
-    if at < 0:
+    index = normalize_text(line).find(term)
+    if index < 0:
         return ""
-    start = max(0, min(at, len(line)) - EXCERPT // 3)
-    cut = line[start : start + EXCERPT].strip()
-    return ("… " if start else "") + cut + (" …" if start + EXCERPT < len(line) else "")
+    start = max(0, min(index, len(line)) - EXCERPT_CHARS // 3)
+    snippet = line[start : start + EXCERPT_CHARS].strip()
+    return ("… " if start else "") + snippet + (" …" if start + EXCERPT_CHARS < len(line) else "")
 
 
 def _entry(kind: SearchKind, number: int, course: CourseRow, title: str, text: str) -> SearchEntry:
     return SearchEntry(kind, number, course.course, course.content.title, title, text, course.teaches)
 
 
-async def _people(session: Session, course: CourseRow) -> list[SearchEntry]:
-    """A student finds their teachers there, staff their students, an assistant those of the group;
-    administrators find everybody at once."""
+async def _people_entries(session: Session, course: CourseRow) -> list[SearchEntry]:
+    """Return a student's instructors, an instructor's students, or an assistant's group.
+
+    Administrators get none here, because their index lists the whole school.
+    """
     if session.person.role is Role.ADMINISTRATOR:
         return []
-    members = await session.query(MemberRow, "members", course.course)
+    members = await session.query(MemberRow, "list_members", course.course)
     if course.is_assistant:
-        groups = await session.query(GroupRow, "groups", course.course)
+        groups = await session.query(GroupRow, "list_groups", course.course)
         assisted = {group.group for group in groups if session.person.number in group.assistants}
-        found = [member for member in members if member.group in assisted]
+        visible = [member for member in members if member.group in assisted]
     else:
-        found = [member for member in members if member.staff != course.is_staff]
-    return [_entry(SearchKind.PERSON, one.person, course, one.name, one.login) for one in found]
+        visible = [member for member in members if member.staff != course.is_staff]
+    return [
+        _entry(SearchKind.PERSON, member.person, course, member.name, member.username) for member in visible
+    ]
 
 
-async def _asked(session: Session, course: CourseRow) -> list[SearchEntry]:
-    """A course's answers for the class, and for its staff the questions."""
-    found = [
+async def _discussion_entries(session: Session, course: CourseRow) -> list[SearchEntry]:
+    """Return a course's shared answers and, for its staff, the students' questions."""
+    entries = [
         _entry(SearchKind.ANSWER, row.answer, course, row.title, row.text)
-        for row in await session.query(ClassAnswerRow, "class_answers", course.course, session.person.number)
+        for row in await session.query(ClassAnswerRow, "list_class_answers", course.course, session.person.number)
     ]
     if course.teaches:
-        rows = await session.query(QuestionRow, "questions", course.course, session.person.number)
-        opened = await session.opener.open_all_as_staff(rows, QuestionContent)
-        found += _questions(rows, opened, staff=True)
-    return found
+        rows = await session.query(ThreadRow, "list_threads", course.course, session.person.number)
+        decrypted = await session.decryptor.decrypt_all_as_staff(rows, QuestionContent)
+        entries += _question_entries(rows, decrypted, is_staff=True)
+    return entries
 
 
-async def _own_questions(session: Session) -> list[SearchEntry]:
-    rows = await session.query(QuestionRow, "my_questions", session.person.number)
-    opened = await asyncio.to_thread(session.opener.open_all_as_student, rows, QuestionContent)
-    return _questions(rows, opened, staff=False)
+async def _own_question_entries(session: Session) -> list[SearchEntry]:
+    rows = await session.query(ThreadRow, "list_student_threads", session.person.number)
+    decrypted = await asyncio.to_thread(session.decryptor.decrypt_all_as_student, rows, QuestionContent)
+    return _question_entries(rows, decrypted, is_staff=False)
 
 
-def _questions(
-    rows: Sequence[QuestionRow], opened: Sequence[QuestionContent | CannotOpen], *, staff: bool
+def _question_entries(
+    rows: Sequence[ThreadRow], decrypted: Sequence[QuestionContent | CannotDecryptError], *, is_staff: bool
 ) -> list[SearchEntry]:
-    found = []
-    for row, question in zip(rows, opened, strict=True):
-        if not isinstance(question, CannotOpen):
-            title = " ".join(question.text.split())[:EXCERPT]
-            about = f"{question.text} {row.name} {row.assignment_title}"
-            place = (SearchKind.QUESTION, row.question, row.course, row.course_title)
-            found.append(SearchEntry(*place, title, about, staff))
-    return found
+    entries = []
+    for row, question in zip(rows, decrypted, strict=True):
+        if not isinstance(question, CannotDecryptError):
+            title = " ".join(question.text.split())[:EXCERPT_CHARS]
+            text = f"{question.text} {row.name} {row.assignment_title}"
+            location = (SearchKind.QUESTION, row.question, row.course, row.course_title)
+            entries.append(SearchEntry(*location, title, text, is_staff))
+    return entries

@@ -1,1 +1,1 @@
-"""The machines of the school: founding and joining, shutting down, backups, and coming back."""
+"""Cluster administration: setup, membership, backups, diagnostics and disaster recovery."""

@@ -1,67 +1,82 @@
-"""Backups of the school that this machine makes: where, when, how they went; an administrator orders them."""
+"""Configuring, starting and inspecting this machine's backups. Changes require an administrator."""
 
 import time
 from typing import Final
 
 from lms_desktop.client.machines.machines import DAY_MS
 from lms_desktop.client.session import Session
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import (
-    BackupFound,
+    BackupInfo,
     BackupState,
     CancelBackup,
-    CheckBackup,
+    ConfigureBackup,
     GetBackupState,
     ListBackups,
-    SetBackup,
     StartBackup,
+    VerifyBackup,
 )
-from lms_desktop.translation import _, ngettext
 
-LIST_S: Final = 60.0
-"""A share may have gone to sleep."""
+LIST_TIMEOUT_S: Final = 60.0
+"""Allows for a network share that has to wake up."""
 
 
-def warning(state: BackupState) -> str:
-    """What an administrator is told; empty where all is well."""
-    if not state.warns:
+def format_backup_warning(state: BackupState) -> str:
+    """Return a warning if backups are missing or overdue, and otherwise ""."""
+    if not state.overdue:
         return ""
     if state.last is None:
-        return _("Nothing is backed up yet. If this room burns or is robbed, the school is gone.")
-    days = (time.time_ns() // 1_000_000 - state.last.made_ms) // DAY_MS
+        return _(
+            "There are no backups yet. A fire or theft in this lab could destroy all of the school's data."
+        )
+    days = (time.time_ns() // 1_000_000 - state.last.created_ms) // DAY_MS
     return ngettext(
-        "The school's last backup is {n} day old; {machine} made it. See why, or let another computer "
-        "make them.",
-        "The school's last backup is {n} days old; {machine} made it. See why, or let another computer "
-        "make them.",
+        "The latest backup, made by {machine}, is {n} day old. Check that computer or set up backups on "
+        "another.",
+        "The latest backup, made by {machine}, is {n} days old. Check that computer or set up backups on "
+        "another.",
         days,
     ).format(n=days, machine=state.last.machine)
 
 
-async def backup_state(session: Session) -> BackupState:
-    """Settings, what is under way, and how the last one went."""
+async def get_backup_state(session: Session) -> BackupState:
+    """Return the backup settings, the running job's progress and the latest result."""
     return await session.link.call(GetBackupState())
 
 
-async def backups(session: Session) -> tuple[BackupFound, ...]:
-    """What lies in the folder, first what reaches furthest. Raises NodeRefused where it cannot be reached."""
-    return await session.link.call(ListBackups(), timeout_s=LIST_S)
+async def list_backups(session: Session) -> tuple[BackupInfo, ...]:
+    """Return the backups in the configured folder, most up-to-date first.
+
+    Raises:
+        NodeRequestError: The folder is unreachable.
+    """
+    return await session.link.call(ListBackups(), timeout_s=LIST_TIMEOUT_S)
 
 
-async def set_backup(session: Session, *, folder: str, hour: int, keep: int, elsewhere: bool = False) -> None:
-    """Set where this machine backs the school up each night (empty: it does not), when, and how many stay."""
-    await session.order(SetBackup(folder, hour, keep, elsewhere))
+async def configure_backup(
+    session: Session, *, folder: str, hour: int, keep: int, elsewhere: bool = False
+) -> None:
+    """Configure this machine's nightly backup.
+
+    Args:
+        folder: The destination, or "" to disable backups on this machine.
+        hour: The hour of the day at which to run, 0 to 23.
+        keep: The number of backups to retain.
+        elsewhere: Another machine is responsible for backups.
+    """
+    await session.send_admin_request(ConfigureBackup(folder, hour, keep, elsewhere))
 
 
-async def backup_now(session: Session) -> None:
-    """Begin a backup; `backup_state` tells how it goes."""
-    await session.order(StartBackup())
+async def start_backup(session: Session) -> None:
+    """Start a backup. Poll `get_backup_state` for progress."""
+    await session.send_admin_request(StartBackup())
 
 
-async def check_backup(session: Session, *, name: str) -> None:
-    """Begin to read a backup back; `BackupState.checked` then tells what was found."""
-    await session.order(CheckBackup(name))
+async def verify_backup(session: Session, *, name: str) -> None:
+    """Start reading back the named backup. Poll `get_backup_state` for the result."""
+    await session.send_admin_request(VerifyBackup(name))
 
 
 async def cancel_backup(session: Session) -> None:
-    """Stop what is under way; the next backup goes on where it was."""
-    await session.order(CancelBackup())
+    """Cancel the running job. The next backup reuses what was already written."""
+    await session.send_admin_request(CancelBackup())

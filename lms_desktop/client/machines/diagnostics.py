@@ -1,4 +1,4 @@
-"""This computer's check and the file for whoever helps: both by `lms-desktop doctor`, in a child process."""
+"""Health checks and the diagnostics bundle, by running `lms-desktop doctor` in a subprocess."""
 
 import asyncio
 import json
@@ -7,15 +7,15 @@ from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 
-from lms_desktop.client.errors import ClientError, DocumentFailed
-from lms_desktop.processes import NO_WINDOW, child_command, child_environment
-from lms_desktop.translation import _, current
+from lms_desktop.client.errors import ClientError, FileWriteError
+from lms_desktop.i18n import _, current_language
+from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
 
-MOST_S = 90.0
+DOCTOR_TIMEOUT_S = 90.0
 
 
 class Health(StrEnum):
-    """How something stands; `unknown`: it could not be looked at, mostly for want of permission."""
+    """The result of a check. UNKNOWN means that it could not run, usually for lack of permission."""
 
     OK = "ok"
     NOTE = "note"
@@ -25,9 +25,12 @@ class Health(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """One thing that was looked at.
+    """The result of one health check. The field names are the keys of `lms-desktop doctor --json`.
 
-    `area` is a short English word for programs, `what` a sentence, `fix` what to do, if anything.
+    Attributes:
+        area: A short, untranslated identifier of the check.
+        what: A sentence that describes the result.
+        fix: The suggested remedy, if any.
     """
 
     area: str
@@ -36,48 +39,56 @@ class Finding:
     fix: str = ""
 
 
-async def examine(data: Path, *, machine: str = "") -> tuple[Finding, ...]:
-    """Look at this machine, or at why `machine` is not seen. Raises ClientError."""
-    arguments = ["--json", "--data", str(data), *(["--", machine] if machine else [])]
-    done = await asyncio.to_thread(_run, arguments)
+async def run_health_checks(data_dir: Path, *, machine: str = "") -> tuple[Finding, ...]:
+    """Check the local machine, or diagnose why the one named `machine` is unreachable.
+
+    Raises:
+        ClientError: The subprocess failed or timed out.
+    """
+    arguments = ["--json", "--data", str(data_dir), *(["--", machine] if machine else [])]
+    result = await asyncio.to_thread(_run_doctor, arguments)
     try:
-        found = json.loads(done.stdout)["findings"]
+        findings = json.loads(result.stdout)["findings"]
         return tuple(
-            Finding(each["area"], Health(each["state"]), each["what"], each["fix"]) for each in found
+            Finding(entry["area"], Health(entry["state"]), entry["what"], entry["fix"]) for entry in findings
         )
     except (ValueError, KeyError, TypeError) as error:
         raise ClientError(
             _("This computer could not be checked."),
-            next_step=_("Run “lms-desktop doctor” in a terminal: it says why."),
+            hint=_("Run “lms-desktop doctor” in a terminal for details."),
         ) from error
 
 
-async def export(data: Path, *, destination: Path) -> Path:
-    """Write logs, findings and versions as a zip file, without personal data. Raises DocumentFailed,
-    ClientError."""
-    done = await asyncio.to_thread(_run, ["--export", str(destination), "--data", str(data)])
-    if done.returncode:
-        raise DocumentFailed(
-            _("The file could not be written: {reason}").format(reason=done.stderr.strip()[-300:]),
-            where=destination.name,
-            next_step=_("Choose another folder."),
+async def export_diagnostics(data_dir: Path, *, destination: Path) -> Path:
+    """Write logs, findings and versions to a ZIP file, without personal data, and return its path.
+
+    Raises:
+        FileWriteError: The file could not be written.
+        ClientError: The subprocess did not start or timed out.
+    """
+    result = await asyncio.to_thread(_run_doctor, ["--export", str(destination), "--data", str(data_dir)])
+    if result.returncode:
+        raise FileWriteError(
+            _("The file could not be written: {reason}").format(reason=result.stderr.strip()[-300:]),
+            location=destination.name,
+            hint=_("Choose another folder."),
         )
     return destination
 
 
-def _run(arguments: list[str]) -> "subprocess.CompletedProcess[str]":
+def _run_doctor(arguments: list[str]) -> "subprocess.CompletedProcess[str]":
     try:
         return subprocess.run(
-            child_command("doctor", *arguments),
-            env={**child_environment(), "LANGUAGE": current(), "PYTHONIOENCODING": "utf-8"},
+            subprocess_command("doctor", *arguments),
+            env={**subprocess_environment(), "LANGUAGE": current_language(), "PYTHONIOENCODING": "utf-8"},
             capture_output=True,
             encoding="utf-8",
-            timeout=MOST_S,
+            timeout=DOCTOR_TIMEOUT_S,
             creationflags=NO_WINDOW,
             check=False,
         )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise ClientError(
-            _("This computer could not be checked in time."),
-            next_step=_("Run “lms-desktop doctor” in a terminal: it says why."),
+            _("The check timed out."),
+            hint=_("Run “lms-desktop doctor” in a terminal for details."),
         ) from error

@@ -1,8 +1,4 @@
-"""Machines: which are on, what they hold, who tried to join, and the files with which they join.
-
-Whether they may be shut down is worked out here from what they tell of themselves; so is what is told of the
-school's clock.
-"""
+"""Machine administration: status, roles, provisioning files, shutdown safety and clock warnings."""
 
 import asyncio
 import contextlib
@@ -10,38 +6,43 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from msgspec.structs import replace
-
-from lms_desktop.client.errors import BadInput, NodeRefused, NodeUnreachable
-from lms_desktop.client.files import documents
-from lms_desktop.client.link import Link
-from lms_desktop.client.session import Sent, Session
+from lms_desktop.client.errors import InvalidInputError, NodeRequestError, NodeUnreachableError
+from lms_desktop.client.files import printouts
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.config import MAX_SEEDS, Provisioning, Seed
+from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.protocol.local import (
     AskTutor,
     ListMachines,
     ListTutors,
-    MachineSeen,
+    MachineInfo,
     NodeStatus,
     ReadAnswer,
     Rebuild,
     StopNode,
     TutorState,
 )
-from lms_desktop.protocol.peers import Attempt
-from lms_desktop.protocol.tutor import SAMPLE_COURSE, Answered, Busy, Failed, Token
+from lms_desktop.protocol.peers import RejectedConnection
+from lms_desktop.protocol.tutor import SAMPLE_COURSE, AnswerFailed, AnswerSigned, TextDelta, WorkerBusy
 from lms_desktop.school import limits
-from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, clock_text, span
-from lms_desktop.school.machines import MachineRow, MachineSet, RoomTokenAdd, TokenAdd, TokenRevoke, TokenRow
+from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, format_interval, format_time_with_zone
+from lms_desktop.school.lifecycle import ClockCorrectionRow, RulesUpgrade, SchoolRow
+from lms_desktop.school.machines import (
+    GuestTokenAdd,
+    MachineRow,
+    MachineUpdate,
+    TokenAdd,
+    TokenRevoke,
+    TokenRow,
+)
 from lms_desktop.school.schema import Command
-from lms_desktop.school.school import ClockRow, RulesRaise, SchoolRow
-from lms_desktop.translation import N_, _, ngettext, overheard
-from lms_desktop.trust.asks import ID_BYTES, Answer, Ask
-from lms_desktop.trust.keyring import new_token, token_keys
+from lms_desktop.trust.keyring import derive_join_keys, generate_join_token
 from lms_desktop.trust.primitives import random_bytes
+from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, TutorAnswer, TutorQuestion
 
-TUTOR_S = 5.0
-VOTERS = ("leader", "voter")
+TUTOR_STATE_TIMEOUT_S = 5.0
+VOTER_ROLES = ("leader", "voter")
 DAY_MS = 24 * 60 * 60 * 1000
 SAMPLE_QUESTION = N_("Where does a river begin?")
 SAMPLE_WAIT_MS = 2_000
@@ -49,60 +50,66 @@ SAMPLE_WAIT_MS = 2_000
 
 @dataclass(frozen=True, slots=True)
 class MachinesOverview:
-    """The school's machines by name, who else tried to connect, and where the machine stands that was asked.
+    """The cluster as the local node sees it.
 
-    `tutors` are those of the machines that answer for all. `clock` says where the school's time is, or was,
-    ahead. `outdated` names the machines that lack rules of the school which this one knows: they hold once
-    all know them.
+    Attributes:
+        machines: Sorted by name, including removed ones.
+        attempts: Rejected connection attempts.
+        status: The local node's status.
+        tutors: The state of the tutor on each GPU host.
+        clock_warning: Non-empty if cluster time is, or recently was, ahead.
+        outdated: The names of machines whose older software holds back a new rules version.
     """
 
-    machines: tuple[MachineSeen, ...]
-    attempts: tuple[Attempt, ...]
+    machines: tuple[MachineInfo, ...]
+    attempts: tuple[RejectedConnection, ...]
     status: NodeStatus
     tutors: tuple[TutorState, ...] = ()
-    clock: str = ""
+    clock_warning: str = ""
     outdated: tuple[str, ...] = ()
 
     @property
-    def members(self) -> tuple[MachineSeen, ...]:
-        """The machines that are in the school still."""
+    def members(self) -> tuple[MachineInfo, ...]:
+        """The machines that have not been removed."""
         return tuple(row for row in self.machines if row.active)
 
-    def tutor_on(self, machine: MachineSeen) -> TutorState | None:
-        """How the tutor is that this machine runs for all; None where it runs none."""
+    def tutor_on(self, machine: MachineInfo) -> TutorState | None:
+        """Return the state of the tutor that a machine hosts, or None if it is not a GPU host."""
         return next((tutor for tutor in self.tutors if tutor.number == machine.machine), None)
 
 
-async def machines_page(session: Session, *, ask_tutor: bool = True) -> MachinesOverview:
-    """How this machine's node sees the school's machines now. `ask_tutor`: how the tutors are too, which may
-    take seconds."""
-    status, found = await session.status(), await session.link.call(ListMachines())
-    machines = tuple(sorted(found.machines, key=lambda row: row.name.casefold()))
-    (school,), node = await session.query(SchoolRow, "school"), session.link.node
+async def load_overview(session: Session, *, include_tutors: bool = True) -> MachinesOverview:
+    """Return the local node's view of all machines. Querying the tutors can take several seconds."""
+    status, response = await session.status(), await session.link.call(ListMachines())
+    machines = tuple(sorted(response.machines, key=lambda row: row.name.casefold()))
+    (school,), node = await session.query(SchoolRow, "get_school"), session.link.node
     is_newer = node is not None and node.rules_version > school.rules_version
     tutors: tuple[TutorState, ...] = ()
-    if ask_tutor and any(row.gpu_host for row in machines):
-        with contextlib.suppress(NodeUnreachable, NodeRefused):
-            told = await session.link.call(ListTutors(), timeout_s=TUTOR_S)
-            tutors = tuple(replace(each, words=overheard(each.words)) for each in told)
+    if include_tutors and any(row.gpu_host for row in machines):
+        with contextlib.suppress(NodeUnreachableError, NodeRequestError):
+            tutors = await session.link.call(ListTutors(), timeout_s=TUTOR_STATE_TIMEOUT_S)
     return MachinesOverview(
         machines,
-        found.refused,
+        response.rejected,
         status,
         tutors,
-        (await school_clock(session.link, status)).words,
-        tuple(row.name for row in machines if is_newer and row.active and row.rules <= school.rules_version),
+        (await get_clock_notice(session.link, status)).message,
+        tuple(
+            row.name
+            for row in machines
+            if is_newer and row.active and row.rules_version <= school.rules_version
+        ),
     )
 
 
-def can_spare(page: MachinesOverview, machine: MachineSeen) -> bool:
-    """Whether enough of the machines that decide are on for the class to write without this one."""
-    voters = [row for row in page.machines if row.role in VOTERS]
-    left = sum(row.online and row.machine != machine.machine for row in voters)
-    return machine.role not in VOTERS or left > len(voters) // 2
+def has_quorum_without(overview: MachinesOverview, machine: MachineInfo) -> bool:
+    """Return whether a majority of voters is online without this machine. True for a non-voter."""
+    voters = [row for row in overview.machines if row.role in VOTER_ROLES]
+    remaining = sum(row.online and row.machine != machine.machine for row in voters)
+    return machine.role not in VOTER_ROLES or remaining > len(voters) // 2
 
 
-async def make_provisioning(
+async def create_provisioning_file(
     session: Session,
     *,
     destination: Path,
@@ -111,32 +118,37 @@ async def make_provisioning(
     days: int = 7,
     guests: bool = False,
 ) -> Path:
-    """Write a provisioning file: cluster id, seed addresses with their keys, an expiring token, which lets
-    a number of machines join, or with `guests` all seats of a room that is reset at boot, each for a day.
+    """Register a join token and write it to a file with the cluster ID and seed addresses and keys.
 
-    Raises Refused, and NodeRefused while the class cannot list the token.
+    Args:
+        uses: How many machines may join. Not applied to guests.
+        days: How long the token is valid.
+        guests: Admit any number of guest machines, which are reset at boot, each for one day.
+
+    Raises:
+        InvalidInputError: `uses` or `days` is out of range.
+        CommandRejectedError: The cluster rejected the token.
+        NodeRequestError: There is no quorum to commit the token.
     """
-    machines = [row for row in await session.query(MachineRow, "machines") if row.active and not row.guest]
-    seeds = sorted(machines, key=lambda row: (not row.keeper, row.machine))[:MAX_SEEDS]
-    if not 1 <= uses <= limits.TOKEN_USES or days < 1:
-        raise BadInput(
-            _("A file lets 1 to {TOKEN_USES} machines join, for at least a day.").format(
-                TOKEN_USES=limits.TOKEN_USES
-            ),
-            where="uses",
+    machines = [row for row in await session.query(MachineRow, "list_machines") if row.active and not row.is_guest]
+    seeds = sorted(machines, key=lambda row: (not row.storage_node, row.machine))[:MAX_SEEDS]
+    if not 1 <= uses <= limits.MAX_TOKEN_USES or days < 1:
+        raise InvalidInputError(
+            _("Choose 1 to {limit} computers and at least one day.").format(limit=limits.MAX_TOKEN_USES),
+            location="uses",
         )
-    token = new_token()
-    signing, curve = token_keys(token)
+    token = generate_join_token()
+    signing, curve = derive_join_keys(token)
     expires = await session.now_ms() + days * DAY_MS
-    command: Command = TokenAdd(label or _("Lab machines"), signing.public, curve.public, uses, expires)
+    command: Command = TokenAdd(label or _("Lab computers"), signing.public, curve.public, uses, expires)
     if guests:
-        command = RoomTokenAdd(label or _("Guest seats"), signing.public, curve.public, expires)
+        command = GuestTokenAdd(label or _("Guest computers"), signing.public, curve.public, expires)
     sent = await session.send(command, label=_("Provisioning file"))
-    if sent.waiting:
-        raise NodeRefused(
+    if sent.is_pending:
+        raise NodeRequestError(
             "no_quorum",
-            _("The school's computers cannot list the new token at present, so the file would not work yet."),
-            next_step=_("Switch on more machines and make the file again."),
+            _("The file cannot be created because too few storage computers are online."),
+            hint=_("Turn on more storage computers and try again."),
         )
     file = Provisioning(
         session.cluster_id,
@@ -145,246 +157,268 @@ async def make_provisioning(
         guests,
         expires=expires,
     )
-    return await asyncio.to_thread(documents.write_file, destination, file.to_json())
+    return await asyncio.to_thread(printouts.write_file, destination, file.to_json())
 
 
-async def provisioning_files(session: Session) -> tuple[TokenRow, ...]:
-    """The files that may still let a machine in, the newest first."""
+async def list_provisioning_tokens(session: Session) -> tuple[TokenRow, ...]:
+    """Return the join tokens that are not revoked, expired or used up, newest first."""
     now = await session.now_ms()
     return tuple(
         row
-        for row in await session.query(TokenRow, "tokens")
+        for row in await session.query(TokenRow, "list_tokens")
         if row.active and row.expires > now and (row.uses is None or row.used < row.uses)
     )
 
 
-async def revoke_provisioning(session: Session, *, token: int) -> Sent:
-    """End a provisioning file: it lets nobody in any more. Machines that joined with it stay; guest seats of
-    its room go within a day, and cannot come back."""
-    return await session.send(TokenRevoke(token), label=_("End of a provisioning file"))
+async def revoke_provisioning_token(session: Session, *, token: int) -> WriteResult:
+    """Revoke a join token. Members stay; its guests expire within a day and cannot rejoin."""
+    return await session.send(TokenRevoke(token), label=_("Provisioning file revoked"))
 
 
-async def rename_machine(session: Session, *, machine: int, name: str) -> Sent:
-    """Give a machine another name. Raises BadInput for one that no replica would take, Refused."""
+async def rename_machine(session: Session, *, machine: int, name: str) -> WriteResult:
+    """Change a machine's display name.
+
+    Raises:
+        InvalidInputError: The name is invalid.
+        CommandRejectedError: The cluster rejected the command.
+    """
     return await session.send(
-        MachineSet(machine, name.strip(), None, None, False), label=_("Name of a machine")
+        MachineUpdate(machine, name.strip(), None, None, False), label=_("Computer renamed")
     )
 
 
-async def set_keeper(session: Session, *, machine: int, keeper: bool) -> Sent:
-    """Tag or untag a machine that stays on and keeps its disk."""
-    return await session.send(MachineSet(machine, None, keeper, None, False), label=_("Keeper tag"))
+async def set_storage_node(session: Session, *, machine: int, storage_node: bool) -> WriteResult:
+    """Set whether a machine is a storage node, which stores every file and may become a voter."""
+    return await session.send(
+        MachineUpdate(machine, None, storage_node, None, False), label=_("Storage role changed")
+    )
 
 
-async def set_gpu_host(session: Session, *, machine: int, on: bool) -> Sent:
-    """Tag or untag a machine that runs the tutor for all the others: its worker starts, or stops."""
-    return await session.send(MachineSet(machine, None, None, on, False), label=_("GPU host tag"))
+async def set_gpu_host(session: Session, *, machine: int, enabled: bool) -> WriteResult:
+    """Set whether a machine runs the tutor for all others. This starts or stops its worker."""
+    return await session.send(MachineUpdate(machine, None, None, enabled, False), label=_("GPU host changed"))
 
 
-async def remove_machine(session: Session, *, machine: int) -> Sent:
-    """Take a machine out of the school, for good: to come back it joins anew.
+async def remove_machine(session: Session, *, machine: int) -> WriteResult:
+    """Remove a machine from the cluster permanently. It can only return by joining again.
 
-    Raises Refused, and NodeRefused for one without which the class could never write again: the machines
-    that are left could not agree to go on without it.
+    Raises:
+        NodeRequestError: The removal would lose quorum, or entries that most voters no longer have.
+        CommandRejectedError: The cluster rejected the command.
     """
-    page = await machines_page(session, ask_tutor=False)
-    found = next((row for row in page.machines if row.machine == machine), None)
-    if found is not None and _has_more(found, page):
-        raise NodeRefused(
-            "forgotten",
-            _("{name} has records that most other keepers lost.").format(name=found.name),
-            next_step=_("Restart the school from that computer: then all have them again."),
+    overview = await load_overview(session, include_tutors=False)
+    target = next((row for row in overview.machines if row.machine == machine), None)
+    if target is not None and _holds_lost_entries(target, overview):
+        raise NodeRequestError(
+            "majority_rollback",
+            _("{name} has records that most other storage computers have lost.").format(name=target.name),
+            hint=_("Recover the school from that computer first."),
         )
-    if found is not None and page.status.quorum and not can_spare(page, found):
-        raise NodeRefused(
+    if target is not None and overview.status.quorum and not has_quorum_without(overview, target):
+        raise NodeRequestError(
             "needed",
-            _("Without {name} too few keepers are on, and the school could take no more changes.").format(
-                name=found.name
+            _("Without {name}, too few storage computers would be online to save changes.").format(
+                name=target.name
             ),
-            next_step=_(
-                "Make it no longer a keeper, wait until it is shown as a workstation, then remove it."
-            ),
+            hint=_("Stop using it for storage, wait until it is listed as a workstation, then remove it."),
         )
-    return await session.send(MachineSet(machine, None, None, None, True), label=_("Removal of a machine"))
+    return await session.send(MachineUpdate(machine, None, None, None, True), label=_("Computer removed"))
 
 
-async def rebuild(session: Session) -> None:
-    """Let this machine's node fetch the school's records anew from the others, by an order that the
-    administrator signs; what it holds is kept beside. Raises NodeRefused where too few others are on."""
-    await session.order(Rebuild())
+async def rebuild_ledger(session: Session) -> None:
+    """Make the local node set its ledger aside and download it from its peers. Administrators only.
 
-
-async def raise_rules(session: Session) -> Sent:
-    """Let the next version of the school's rules hold now: machines that lack it stop until they are updated.
-
-    Raises Refused.
+    Raises:
+        NodeRequestError: Too few peers are online.
     """
-    (school,) = await session.query(SchoolRow, "school")
-    return await session.send(RulesRaise(school.rules_version + 1), label=_("New functions for the school"))
+    await session.send_admin_request(Rebuild())
+
+
+async def upgrade_rules_version(session: Session) -> WriteResult:
+    """Activate the next rules version now. Machines that lack it stall until they are updated.
+
+    Raises:
+        CommandRejectedError: The cluster rejected the command.
+    """
+    (school,) = await session.query(SchoolRow, "get_school")
+    return await session.send(RulesUpgrade(school.rules_version + 1), label=_("New features enabled"))
 
 
 async def stop_node(session: Session) -> None:
-    """Stop this machine's node, by an order that the administrator signs."""
-    await session.order(StopNode())
+    """Stop the local node. Administrators only."""
+    await session.send_admin_request(StopNode())
 
 
 @dataclass(frozen=True, slots=True)
-class MayShutDown:
-    """One sentence; `safe` None where there is nothing to shut down."""
+class MachineShutdownCheck:
+    """Whether one machine can be shut down, with a short explanation. `safe` is None if it is offline."""
 
     safe: bool | None
     text: str
 
 
 @dataclass(frozen=True, slots=True)
-class RoomAnswer:
-    """`text` says yes or not yet, and why; `awaited` names the machines to switch on or to leave on,
-    `unheard` those that may hold work too."""
+class LabShutdownCheck:
+    """Whether all machines can be shut down.
+
+    Attributes:
+        text: The answer and its reason, for display.
+        needed: The names of offline machines to turn on first.
+        unknown: The names of machines not seen since the node started, which may also hold unsynced work.
+    """
 
     safe: bool
     text: str
-    awaited: tuple[str, ...]
-    unheard: tuple[str, ...]
+    needed: tuple[str, ...]
+    unknown: tuple[str, ...]
 
 
-def of_machine(machine: MachineSeen, page: MachinesOverview) -> MayShutDown:
-    """Whether nothing is lost, and nobody has to wait, without this machine."""
+def check_machine_shutdown(machine: MachineInfo, overview: MachinesOverview) -> MachineShutdownCheck:
+    """Check whether shutting a machine down would strand work or lose quorum."""
     if not machine.online:
-        return MayShutDown(None, "")
-    if machine.unsafe:
-        return MayShutDown(False, _("No: {held}").format(held=_held(machine.unsafe)))
-    if _has_more(machine, page):
-        return MayShutDown(False, _("No: others need it"))
-    if can_spare(page, machine):
-        return MayShutDown(True, _("Yes"))
-    return MayShutDown(False, _("No: work would wait"))
+        return MachineShutdownCheck(None, "")
+    if machine.unsynced:
+        return MachineShutdownCheck(
+            False, _("No: {items}").format(items=_describe_unsynced(machine.unsynced))
+        )
+    if _holds_lost_entries(machine, overview):
+        return MachineShutdownCheck(False, _("No: needed for recovery"))
+    if has_quorum_without(overview, machine):
+        return MachineShutdownCheck(True, _("Yes"))
+    return MachineShutdownCheck(False, _("No: syncing would stop"))
 
 
-def _has_more(machine: MachineSeen, page: MachinesOverview) -> bool:
-    """Whether the machine has records that most other keepers lost."""
-    lost = page.status.forgotten
+def _holds_lost_entries(machine: MachineInfo, overview: MachinesOverview) -> bool:
+    """Return whether the machine has entries that most voters lost in a rollback."""
+    lost = overview.status.majority_rollback
     return lost is not None and lost.machine == machine.name
 
 
-def before_removal(machine: MachineSeen) -> str:
-    """What would be cut off with this machine, as far as known; empty where nothing is."""
-    if not machine.unsafe:
+def format_removal_warning(machine: MachineInfo) -> str:
+    """Return a warning if the machine is known to hold unsynced work, and otherwise ""."""
+    if not machine.unsynced:
         return ""
     return _(
-        "{name} holds {held} that may be nowhere else. Leave it on until it is safe to shut down: else that "
-        "goes in only if the machine joins again."
-    ).format(name=machine.name, held=_count(machine.unsafe))
+        "{name} has {items} that may exist nowhere else. Wait until it is safe to shut down, or that work "
+        "will only sync if the computer rejoins."
+    ).format(name=machine.name, items=_format_item_count(machine.unsynced))
 
 
-def of_room(page: MachinesOverview) -> RoomAnswer:
-    """Whether every machine of the school may be shut down now, all together."""
-    holding = [item for item in page.members if item.unsafe]
+def check_lab_shutdown(overview: MachinesOverview) -> LabShutdownCheck:
+    """Check whether all machines can be shut down together without stranding work."""
+    unsynced = [item for item in overview.members if item.unsynced]
     lines = tuple(
-        _("{name} holds {held}").format(name=item.name, held=_count(item.unsafe))
+        _("{name} has {items}").format(name=item.name, items=_format_item_count(item.unsynced))
         if item.online
-        else _("{name} is off and held {held} when it was last heard: switch it on").format(
-            name=item.name, held=_count(item.unsafe)
+        else _("{name} is offline and had {items} when last seen, so turn it on").format(
+            name=item.name, items=_format_item_count(item.unsynced)
         )
-        for item in holding
+        for item in unsynced
     )
-    unheard = tuple(item.name for item in page.members if not item.online and item.last_seen_ms is None)
-    unknown = ""
-    if unheard:
-        names = ", ".join(unheard)
-        unknown = " " + _("Not heard since this computer was started: {names}.").format(names=names)
+    unseen = tuple(item.name for item in overview.members if not item.online and item.last_seen_ms is None)
+    unseen_note = ""
+    if unseen:
+        names = ", ".join(unseen)
+        unseen_note = " " + _("Not seen since this computer started: {names}.").format(names=names)
     if not lines:
-        text = _("Yes, for the computers that were heard.") if unheard else _("Yes, all work is safe.")
-        return RoomAnswer(True, text + unknown, (), unheard)
-    keepers = tuple(item.name for item in page.machines if item.keeper and not item.online)
-    off = tuple(item.name for item in holding if not item.online and item.name not in keepers)
+        text = _("Yes, for the computers that could be checked.") if unseen else _("Yes, all work is synced.")
+        return LabShutdownCheck(True, text + unseen_note, (), unseen)
+    storage_nodes = tuple(item.name for item in overview.machines if item.storage_node and not item.online)
+    offline = tuple(item.name for item in unsynced if not item.online and item.name not in storage_nodes)
     text = _("Not yet: {what}.").format(what="; ".join(lines))
-    return RoomAnswer(False, text + unknown, (*off, *keepers), unheard)
+    return LabShutdownCheck(False, text + unseen_note, (*offline, *storage_nodes), unseen)
 
 
-def _held(number: int) -> str:
-    return _("holds {held}").format(held=_count(number))
+def _describe_unsynced(number: int) -> str:
+    return _("has {items}").format(items=_format_item_count(number))
 
 
-def _count(number: int) -> str:
-    return ngettext("{n} piece of work", "{n} pieces of work", number).format(n=number)
+def _format_item_count(number: int) -> str:
+    return ngettext("{n} unsynced item", "{n} unsynced items", number).format(n=number)
 
 
-TOLD_MS = 14 * DAY
-"""For so long it is told that the clock was set right."""
+CLOCK_NOTICE_MS = 14 * DAY
+"""How long a clock correction is reported afterwards."""
 
 
 @dataclass(frozen=True, slots=True)
-class SchoolClock:
-    """`words` are empty where there is nothing to tell; `ahead`: it still is."""
+class ClockNotice:
+    """A notice about cluster time. `message` is empty if all is well; `is_ahead` until it is corrected."""
 
-    words: str = ""
-    ahead: bool = False
+    message: str = ""
+    is_ahead: bool = False
 
 
-async def school_clock(link: Link, status: NodeStatus) -> SchoolClock:
-    """Ask the node, whose `status` is known. Raises ClientError."""
-    found = await link.query(SchoolRow, "school")
-    if not found:
-        return SchoolClock()
-    zone, now = found[0].zone, int(time.time() * 1000) + status.ahead_ms
-    if status.stamp_ms > now + 3 * MINUTE:
-        return SchoolClock(
+async def get_clock_notice(link: NodeClient, status: NodeStatus) -> ClockNotice:
+    """Return a notice if cluster time is ahead of the real time or was recently corrected.
+
+    Raises:
+        ClientError: The node could not be queried.
+    """
+    rows = await link.query(SchoolRow, "get_school")
+    if not rows:
+        return ClockNotice()
+    zone, now = rows[0].zone, int(time.time() * 1000) + status.ahead_ms
+    if status.timestamp_ms > now + 3 * MINUTE:
+        return ClockNotice(
             _(
-                "The school's time is ahead, because its computers' clocks were: it stands at {time}. Work "
-                "that is handed in before then may show as late."
-            ).format(time=clock_text(status.stamp_ms, zone)),
-            ahead=True,
+                "The school's clock is ahead at {time} because the computers' clocks were wrong. Work "
+                "submitted before then may be marked late."
+            ).format(time=format_time_with_zone(status.timestamp_ms, zone)),
+            is_ahead=True,
         )
-    corrections = await link.query(ClockRow, "clocks")
-    if not corrections or corrections[0].stamp < now - TOLD_MS:
-        return SchoolClock()
+    corrections = await link.query(ClockCorrectionRow, "list_clock_corrections")
+    if not corrections or corrections[0].timestamp < now - CLOCK_NOTICE_MS:
+        return ClockNotice()
     last = corrections[0]
     unit = HOUR if last.ahead >= HOUR else MINUTE
-    return SchoolClock(
+    return ClockNotice(
         _(
-            "The computers' clocks were ahead by {span}, and the school's time with them. It was set right "
-            "on {time}, and so were the times noted meanwhile."
+            "The school's clock was ahead by {span}. It was corrected on {time}, along with the affected "
+            "timestamps."
         ).format(
-            span=span(0, round(last.ahead / unit) * unit, "UTC"),
-            time=clock_text(last.stamp, zone),
+            span=format_interval(0, round(last.ahead / unit) * unit, "UTC"),
+            time=format_time_with_zone(last.timestamp, zone),
         )
     )
 
 
 @dataclass(frozen=True, slots=True)
 class SampleAnswer:
-    """What the tutor wrote or quoted; the seconds until its first words, and until the end."""
+    """The tutor's answer to the sample question, with its time to first token and total latency."""
 
     text: str
-    first_s: float
-    whole_s: float
+    first_token_s: float
+    total_s: float
 
 
-async def ask_sample(session: Session, *, machine: int) -> SampleAnswer:
-    """Ask that machine's tutor about a text that every tutor brings along; nothing is kept.
+async def ask_sample_question(session: Session, *, machine: int) -> SampleAnswer:
+    """Test a machine's tutor with a question about its built-in sample text. Nothing is stored.
 
-    Raises NodeRefused where it does not answer, NodeUnreachable.
+    Raises:
+        NodeRequestError: The tutor failed or is busy.
+        NodeUnreachableError: The local node did not respond.
     """
-    ask = Ask(
+    question = TutorQuestion(
         author=session.person.number,
         course=SAMPLE_COURSE,
         assignment=0,
-        ask_id=random_bytes(ID_BYTES),
+        question_id=random_bytes(QUESTION_ID_BYTES),
         time_ms=await session.now_ms(),
         text=_(SAMPLE_QUESTION),
     ).sign(session.cluster_id, session.keys.signing)
-    began = time.monotonic()
-    await session.link.call(AskTutor(ask.raw, machine))
-    first_s, after = 0.0, 0
+    started_at = time.monotonic()
+    await session.link.call(AskTutor(question.raw, machine))
+    first_token_s, after = 0.0, 0
     while True:
-        for update in await session.link.call(ReadAnswer(ask.ask_id, after, SAMPLE_WAIT_MS)):
-            after, now = after + 1, time.monotonic() - began
+        for update in await session.link.call(ReadAnswer(question.question_id, after, SAMPLE_WAIT_MS)):
+            after, elapsed_s = after + 1, time.monotonic() - started_at
             match update:
-                case Token():
-                    first_s = first_s or now
-                case Answered(answer=raw):
-                    return SampleAnswer(Answer.parse(raw).text, first_s or now, now)
-                case Failed(words=words):
-                    raise NodeRefused("no_tutor", overheard(words))
-                case Busy():
-                    raise NodeRefused("busy", _("Too many questions wait for the tutor"))
+                case TextDelta():
+                    first_token_s = first_token_s or elapsed_s
+                case AnswerSigned(answer=raw):
+                    return SampleAnswer(TutorAnswer.parse(raw).text, first_token_s or elapsed_s, elapsed_s)
+                case AnswerFailed(message=message):
+                    raise NodeRequestError("no_tutor", str(message))
+                case WorkerBusy():
+                    raise NodeRequestError("busy", _("The tutor is busy."))

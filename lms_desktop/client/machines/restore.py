@@ -1,7 +1,7 @@
-"""Bring a school back on this machine from a backup: read, opened with the recovery key, and fed to its node.
+"""Restores a school from a backup: decrypts it with the recovery key and streams it to the local node.
 
-The recovery key and the administrator's keys stay in this process; the node is given what any machine of the
-school may hold, and judges every signature and rule of it again.
+The recovery key and the administrator's keys never leave this process. The node receives only what any member
+may hold, and validates every signature and rule again.
 """
 
 import asyncio
@@ -14,224 +14,251 @@ from typing import Final
 from lms_desktop.backup import folder as folders
 from lms_desktop.backup import format as layout
 from lms_desktop.backup.errors import BackupError
-from lms_desktop.backup.format import BackupHeader, BackupList, BackupPart, PartKind
-from lms_desktop.client.errors import BadFile, BadInput, SignInFailed
-from lms_desktop.client.link import Link
-from lms_desktop.client.machines.restarting import restart_command
-from lms_desktop.client.passphrase import unwrap_keys, whose_passphrase
-from lms_desktop.client.session import LanePlace, sign_command
+from lms_desktop.backup.format import BackupHeader, BackupIndex, BackupPart, PartKind
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError, SignInError
+from lms_desktop.client.machines.disaster_recovery import build_recovery_command
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.passphrase import select_account, unwrap_keys
+from lms_desktop.client.session import CommandRef, sign_command
+from lms_desktop.i18n import _
 from lms_desktop.protocol.local import (
-    BeginRestore,
+    BackupContents,
     CancelRestore,
-    Covers,
     FinishRestore,
-    GetRestoredFacts,
-    Identify,
+    GetIdentity,
+    GetRestoredState,
     RestoreChunk,
-    RestoredFacts,
+    RestoredState,
     RestoreEntries,
     RestoreManifest,
+    StartRestore,
 )
-from lms_desktop.school.people import KeysRow, Role
-from lms_desktop.translation import _, overheard
-from lms_desktop.trust.envelope import LANE_BYTES
+from lms_desktop.school.people import PersonKeysRow, Role
+from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.keyring import PersonKeys, RecoveryKey
 from lms_desktop.trust.manifest import chunk_hash
-from lms_desktop.trust.primitives import SealingKey, random_bytes
+from lms_desktop.trust.primitives import EncryptionKey, random_bytes
 from lms_desktop.trust.wire import decode
 
-STEP_S: Final = 120.0
-"""For a node to apply a part of the ledger, about 1 MiB of it."""
+STEP_TIMEOUT_S: Final = 120.0
+"""The time allowed for the node to apply one backup part of about 1 MiB."""
 
-Progress = Callable[[int, int], None]
+ProgressCallback = Callable[[int, int], None]
 
 
 @dataclass(frozen=True, slots=True)
-class Backup:
-    """A backup that can be restored: of which school, when it was made (ms UTC), what it covers; `problem`
-    where it cannot be used."""
+class AvailableBackup:
+    """A backup found in a folder. If `error` is set, it is unusable and only `path` is meaningful."""
 
     path: Path
     school: str
-    made_ms: int
-    covers: Covers
-    problem: str
+    created_ms: int
+    contents: BackupContents
+    error: str
 
 
 @dataclass(frozen=True, slots=True)
-class Restored:
-    """A school that is back: sign in. `epoch` counts how often it began anew, the founding included."""
+class RestoreResult:
+    """A restored school. `epoch` is the new epoch; creating the school started the first."""
 
     school: str
     epoch: int
-    covers: Covers
+    contents: BackupContents
 
 
-async def backups_in(folder: Path) -> tuple[Backup, ...]:
-    """The backups in a folder, first what reaches furthest. Raises BadFile."""
-    with _for_people():
-        found = await asyncio.to_thread(folders.find, folder)
-    return tuple(_shown(each) for each in found)
+async def find_backups(folder: Path) -> tuple[AvailableBackup, ...]:
+    """Return the backups in a folder, most up-to-date first.
+
+    Raises:
+        InvalidFileError: The folder cannot be read.
+    """
+    with _convert_backup_errors():
+        backups = await asyncio.to_thread(folders.list_backups, folder)
+    return tuple(_to_listing(backup) for backup in backups)
 
 
-async def restore(
-    link: Link, *, backup: Path, recovery_key: str, login: str, passphrase: str, progress: Progress
-) -> Restored:
-    """Make this machine, which has no school, the first of the restored one. `backup` is its list's path;
-    `progress` is called with bytes done and in all.
+async def restore_school(
+    link: NodeClient,
+    *,
+    backup: Path,
+    recovery_key: str,
+    username: str,
+    passphrase: str,
+    on_progress: ProgressCallback,
+) -> RestoreResult:
+    """Restore a school onto this unconfigured machine, which becomes its only member.
 
-    Raises BadInput (the recovery key), BadFile (the backup), SignInFailed (the administrator), NodeRefused.
-    The machine is then as before.
+    On failure the machine is left without a school.
+
+    Args:
+        backup: The `path` of a result of `find_backups`.
+        username: An administrator at the time of the backup.
+        on_progress: Called with the processed and total bytes.
+
+    Raises:
+        InvalidInputError: The recovery key is malformed or belongs to another school.
+        InvalidFileError: The backup is damaged or forged.
+        SignInError: The administrator's credentials are wrong.
+        NodeRequestError: The node rejected a step.
     """
     try:
         recovery = RecoveryKey.parse(recovery_key)
     except TrustError as error:
-        raise BadInput(overheard(str(error)), next_step=_("Compare each group with the paper.")) from error
-    with _for_people():
-        chosen = await asyncio.to_thread(folders.read_list, backup)
-    if chosen.header.recovery_public != recovery.sealing.public:
-        raise BadInput(
-            _("This recovery key belongs to another school than the backup."),
-            next_step=_("Use the recovery kit of {school}.").format(school=chosen.header.school),
+        raise InvalidInputError(
+            str(error), hint=_("Check each group of characters against the recovery kit.")
+        ) from error
+    with _convert_backup_errors():
+        backup_index = await asyncio.to_thread(folders.read_index, backup)
+    if backup_index.header.recovery_public != recovery.encryption.public:
+        raise InvalidInputError(
+            _("This recovery key is for a different school."),
+            hint=_("Use the recovery kit for {school}.").format(school=backup_index.header.school),
         )
-    await link.call(BeginRestore(), timeout_s=STEP_S)  # the node may just have been started
+    await link.call(StartRestore(), timeout_s=STEP_TIMEOUT_S)  # the node may still be starting
     try:
-        return await _Restore(link, backup.parent, chosen, recovery.sealing, progress).run(
-            login.strip().lower(), passphrase
+        return await _RestoreJob(link, backup.parent, backup_index, recovery.encryption, on_progress).run(
+            username.strip().lower(), passphrase
         )
     except BaseException:
-        with contextlib.suppress(Exception):  # the first error is the one to tell
-            await link.call(CancelRestore(), timeout_s=STEP_S)
+        with contextlib.suppress(Exception):  # do not mask the original error
+            await link.call(CancelRestore(), timeout_s=STEP_TIMEOUT_S)
         raise
 
 
-class _Restore:
-    """One attempt."""
+class _RestoreJob:
+    """The state of one restore attempt."""
 
     def __init__(
-        self, link: Link, school: Path, backup: BackupList, key: SealingKey, progress: Progress
+        self,
+        link: NodeClient,
+        folder: Path,
+        backup: BackupIndex,
+        key: EncryptionKey,
+        on_progress: ProgressCallback,
     ) -> None:
         self._link = link
-        self._school = school
+        self._folder = folder
         self._backup = backup
         self._key = key
-        self._progress = progress
+        self._on_progress = on_progress
         self._genesis = b""
         self._done = 0
         self._total = sum(part.size for part in backup.parts)
 
-    async def run(self, login: str, passphrase: str) -> Restored:
+    async def run(self, username: str, passphrase: str) -> RestoreResult:
         header = self._backup.header
         for part in self._parts(PartKind.ENTRIES):
-            await self._entries(part)
-        facts = await self._link.call(GetRestoredFacts(login, header.machine))
-        _check(facts, header)
-        row, proof = await _administrator(facts, login, passphrase)
+            await self._restore_entries(part)
+        state = await self._link.call(GetRestoredState(username, header.machine))
+        _verify_state(state, header)
+        row, proof = await _authenticate_administrator(state, username, passphrase)
         keys = await unwrap_keys(header.cluster_id, row, passphrase)
-        await self._files()
-        await self._restart(row.person, keys, facts, proof)
-        return Restored(header.school, facts.epoch + 1, covers_of(header))
+        await self._restore_blobs()
+        await self._start_epoch(row.person, keys, state, proof)
+        return RestoreResult(header.school, state.epoch + 1, summarize_contents(header))
 
     def _parts(self, kind: PartKind) -> list[BackupPart]:
         return [part for part in self._backup.parts if part.kind is kind]
 
-    async def _open(self, part: BackupPart) -> bytes:
-        with _for_people():
+    async def _decrypt(self, part: BackupPart) -> bytes:
+        with _convert_backup_errors():
             return await asyncio.to_thread(
-                folders.open_part, self._school, self._backup.header, part, self._key
+                folders.read_decrypted_part, self._folder, self._backup.header, part, self._key
             )
 
-    def _step(self, part: BackupPart) -> None:
+    def _report_progress(self, part: BackupPart) -> None:
         self._done += part.size
-        self._progress(self._done, self._total)
+        self._on_progress(self._done, self._total)
 
-    async def _entries(self, part: BackupPart) -> None:
-        content = await self._open(part)
+    async def _restore_entries(self, part: BackupPart) -> None:
+        content = await self._decrypt(part)
         if not self._genesis:
-            with _for_people():
+            with _convert_backup_errors():
                 entries = layout.decode_entries(content).entries
             self._genesis = entries[0].payload if entries else b""
-        await self._link.call(RestoreEntries(content), timeout_s=STEP_S)
-        self._step(part)
+        await self._link.call(RestoreEntries(content), timeout_s=STEP_TIMEOUT_S)
+        self._report_progress(part)
 
-    async def _files(self) -> None:
-        """Bring the manifests, then the chunks that the node lacks: those of an earlier attempt are there."""
-        names = layout.names_key(self._genesis)
-        lacking: set[bytes] = set()
+    async def _restore_blobs(self) -> None:
+        """Send the manifests, then only the chunks that the node lacks after any earlier attempt."""
+        names = layout.derive_names_key(self._genesis)
+        missing: set[bytes] = set()
         for part in self._parts(PartKind.MANIFESTS):
-            content = await self._open(part)
-            with _for_people():
-                layout.check_name(names, part, content)
+            content = await self._decrypt(part)
+            with _convert_backup_errors():
+                layout.verify_part_name(names, part, content)
                 manifests = layout.decode_manifests(content)
             for raw in manifests:
                 for chunk in await self._link.call(RestoreManifest(raw)):
-                    lacking.add(layout.part_name(names, PartKind.CHUNK, chunk))
-            self._step(part)
+                    missing.add(layout.part_name(names, PartKind.CHUNK, chunk))
+            self._report_progress(part)
         for part in self._parts(PartKind.CHUNK):
-            if part.name in lacking:
-                chunk = await self._open(part)
-                with _for_people():
-                    layout.check_name(names, part, chunk)
-                await self._link.call(RestoreChunk(chunk_hash(chunk), chunk), timeout_s=STEP_S)
-            self._step(part)
+            if part.name in missing:
+                chunk = await self._decrypt(part)
+                with _convert_backup_errors():
+                    layout.verify_part_name(names, part, chunk)
+                await self._link.call(RestoreChunk(chunk_hash(chunk), chunk), timeout_s=STEP_TIMEOUT_S)
+            self._report_progress(part)
 
-    async def _restart(self, person: int, keys: PersonKeys, facts: RestoredFacts, proof: bytes) -> None:
-        """Order the school's new epoch, with this machine alone."""
-        here = await self._link.call(Identify())
-        command = restart_command(facts.epoch + 1, facts.next_number, here, proof)
-        place = LanePlace(person, random_bytes(LANE_BYTES), 0)
-        envelope = sign_command(facts.cluster_id, keys, place, command)
-        await self._link.call(FinishRestore(envelope.raw), timeout_s=STEP_S)
+    async def _start_epoch(self, person: int, keys: PersonKeys, state: RestoredState, proof: bytes) -> None:
+        """Start a new epoch with this machine as the only member."""
+        identity = await self._link.call(GetIdentity())
+        command = build_recovery_command(state.epoch + 1, state.next_number, identity, proof)
+        command_id = CommandRef(person, random_bytes(CLIENT_SESSION_BYTES), 0)
+        envelope = sign_command(state.cluster_id, keys, command_id, command)
+        await self._link.call(FinishRestore(envelope.raw), timeout_s=STEP_TIMEOUT_S)
         await self._link.hello()
 
 
-def _check(facts: RestoredFacts, header: BackupHeader) -> None:
-    """Raise BadFile unless the entries that came are those that the backup's machine signed for."""
-    wrong = ""
-    if (facts.cluster_id, facts.index, facts.head) != (header.cluster_id, header.index, header.head):
-        wrong = _("Its entries are not those that its list names.")
-    elif facts.digest != header.digest:
-        wrong = _("Its entries lead to another result here than on the machine that made it.")
-    elif facts.machine_key != header.machine_public:
-        wrong = _("It was not made by a machine of the school.")
-    if wrong:
-        raise BadFile(
-            wrong, where=folders.list_name(header), next_step=_("Choose another backup of the folder.")
+def _verify_state(state: RestoredState, header: BackupHeader) -> None:
+    """Raise `InvalidFileError` unless the replayed log matches the backup's signed header."""
+    message = ""
+    if (state.cluster_id, state.index, state.head) != (header.cluster_id, header.index, header.head):
+        message = _("The backup's contents do not match its index.")
+    elif state.digest != header.digest:
+        message = _("The restored data does not match the backup's checksum.")
+    elif state.machine_key != header.machine_public:
+        message = _("The backup was not made by one of the school's computers.")
+    if message:
+        raise InvalidFileError(
+            message, location=folders.index_file_name(header), hint=_("Choose another backup.")
         )
 
 
-async def _administrator(facts: RestoredFacts, login: str, passphrase: str) -> tuple[KeysRow, bytes]:
-    """The administrator of this login, with the machine's proof for them."""
-    people = decode(tuple[KeysRow, ...], bytes(facts.people))
+async def _authenticate_administrator(
+    state: RestoredState, username: str, passphrase: str
+) -> tuple[PersonKeysRow, bytes]:
+    """Return the administrator's keys row and the node's proof for them."""
+    people = decode(tuple[PersonKeysRow, ...], bytes(state.people))
     proofs = {
         row: proof
-        for row, proof in zip(people, facts.proofs, strict=True)
+        for row, proof in zip(people, state.proofs, strict=True)
         if row.role == Role.ADMINISTRATOR and row.active
     }
     if not proofs:
-        raise SignInFailed(
-            _("This is not the login of an administrator of the school, as the backup has it."),
-            where=login,
-            next_step=_("Use the login of an administrator at the time of the backup."),
+        raise SignInError(
+            _("The backup has no administrator with this username."),
+            location=username,
+            hint=_("Use an account that was an administrator when the backup was made."),
         )
-    row = await whose_passphrase(facts.cluster_id, tuple(proofs), passphrase)
+    row = await select_account(state.cluster_id, tuple(proofs), passphrase)
     return row, proofs[row]
 
 
-def _shown(found: folders.FoundBackup) -> Backup:
-    header = found.header
+def _to_listing(backup: folders.BackupListing) -> AvailableBackup:
+    header = backup.header
     if header is None:
-        return Backup(found.path, "", 0, Covers(*[0] * 9), found.problem)
-    return Backup(found.path, header.school, header.created, covers_of(header), "")
+        return AvailableBackup(backup.path, "", 0, BackupContents(*[0] * 9), str(backup.problem))
+    return AvailableBackup(backup.path, header.school, header.created, summarize_contents(header), "")
 
 
-def covers_of(header: BackupHeader) -> Covers:
-    """What a backup has in it."""
+def summarize_contents(header: BackupHeader) -> BackupContents:
+    """Return the log position and the counts recorded in a backup's header."""
     counts = header.counts
-    return Covers(
+    return BackupContents(
         header.index,
-        header.stamp,
+        header.timestamp,
         counts.people,
         counts.courses,
         counts.assignments,
@@ -243,9 +270,9 @@ def covers_of(header: BackupHeader) -> Covers:
 
 
 @contextlib.contextmanager
-def _for_people() -> Iterator[None]:
-    """Errors of the backup's files as the app tells them."""
+def _convert_backup_errors() -> Iterator[None]:
+    """Re-raise `BackupError` as the client's `InvalidFileError`."""
     try:
         yield
     except BackupError as error:
-        raise BadFile(f"{error.what}.", where=error.where, next_step=error.next_step) from error
+        raise InvalidFileError(f"{error.message}.", location=error.location, hint=error.hint) from error

@@ -1,4 +1,4 @@
-"""Before anyone is signed in: does this machine belong to a school; create one, or join one."""
+"""Setup before anyone signs in: find out whether this machine has a school, create one, or join one."""
 
 import asyncio
 import time
@@ -7,170 +7,199 @@ from datetime import UTC, datetime
 from enum import StrEnum
 from pathlib import Path
 
-from lms_desktop.client.errors import BadFile, BadInput, NodeRefused, unreadable
-from lms_desktop.client.files import documents
-from lms_desktop.client.link import Link
-from lms_desktop.client.session import LanePlace, Person, Role, School, Session, sign_command
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError, NodeRequestError, file_read_error
+from lms_desktop.client.files import printouts
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.session import CommandRef, Person, Role, School, Session, sign_command
 from lms_desktop.config import ConfigError, Provisioning
-from lms_desktop.protocol.local import FoundSchool, Identify, JoinSchool, Status
+from lms_desktop.i18n import _
+from lms_desktop.protocol.local import CreateSchool, GetIdentity, GetStatus, JoinSchool
 from lms_desktop.school import deadlines
+from lms_desktop.school.lifecycle import SchoolRow
 from lms_desktop.school.people import PersonRename, WrappedKeysSet
 from lms_desktop.school.schema import CommandError
-from lms_desktop.school.school import SchoolRow
-from lms_desktop.translation import _, overheard
-from lms_desktop.trust.envelope import LANE_BYTES
-from lms_desktop.trust.genesis import ADMINISTRATOR, FirstAdministrator, Genesis, GenesisError
-from lms_desktop.trust.keyring import STAFF_WORDS, PersonKeys, RecoveryKey, new_passphrase, wrap
+from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
+from lms_desktop.trust.genesis import FIRST_ADMINISTRATOR, FirstAdministrator, Genesis, GenesisError
+from lms_desktop.trust.keyring import (
+    STAFF_PASSPHRASE_WORDS,
+    PersonKeys,
+    RecoveryKey,
+    generate_passphrase,
+    wrap_person_keys,
+)
 from lms_desktop.trust.primitives import random_bytes
 
-_FOUND_S = 30.0
-_POLL_S = 0.1
-_NOT_YET = ("not_ready", "unknown_verb")  # a node without a ledger answers no questions about it
+_CREATE_TIMEOUT_S = 30.0
+_POLL_INTERVAL_S = 0.1
+_NO_LEDGER_CODES = ("not_ready", "unknown_request")  # a node without a ledger rejects queries
 
 
-class Stage(StrEnum):
-    """What the app should show first."""
+class SetupStage(StrEnum):
+    """How far this machine's setup has got, which determines the first screen."""
 
-    NO_SCHOOL = "no_school"  # offer: join, create
-    JOINING = "joining"  # waits for the ledger
+    NO_SCHOOL = "no_school"  # offer to join, create or restore
+    JOINING = "joining"  # downloading the ledger
     READY = "ready"  # sign in
 
 
 @dataclass(frozen=True, slots=True)
-class MachineStage:
-    """Where this machine stands before sign-in; `words`, from the node, say why joining takes long."""
+class SetupStatus:
+    """This machine's setup stage. `message` is the node's explanation if joining is delayed."""
 
-    stage: Stage
+    stage: SetupStage
     school: str
     machine_name: str
-    words: str = ""
+    message: str = ""
 
 
 @dataclass(frozen=True, slots=True)
-class Founded:
-    """A school just made: show the passphrase, print the kit."""
+class CreatedSchool:
+    """A new school: the administrator's session and generated passphrase, and the recovery kit's path."""
 
     session: Session
     passphrase: str = field(repr=False)
     kit: Path
 
 
-async def stage(link: Link) -> MachineStage:
-    """Ask this machine's node where it stands. Raises NodeUnreachable."""
+async def get_setup_status(link: NodeClient) -> SetupStatus:
+    """Ask the local node whether this machine belongs to a school.
+
+    Raises:
+        NodeUnreachableError: The node did not respond.
+    """
     node = await link.hello()
-    status = await link.call(Status())
-    words = status.alarm
+    status = await link.call(GetStatus())
+    message = status.alarm_text
     if node.cluster_id is None:
-        stands = Stage.JOINING if status.role == "joining" else Stage.NO_SCHOOL
-        return MachineStage(stands, "", node.machine_name, words)
+        stage = SetupStage.JOINING if status.role == "joining" else SetupStage.NO_SCHOOL
+        return SetupStatus(stage, "", node.machine_name, message)
     try:
-        school = await link.query(SchoolRow, "school")
-    except NodeRefused as error:
-        if error.code not in _NOT_YET:
+        school = await link.query(SchoolRow, "get_school")
+    except NodeRequestError as error:
+        if error.code not in _NO_LEDGER_CODES:
             raise
         school = []
     if not school or node.machine is None:
-        return MachineStage(Stage.JOINING, node.school or "", node.machine_name, words)
-    return MachineStage(Stage.READY, school[0].name, node.machine_name)
+        return SetupStatus(SetupStage.JOINING, node.school or "", node.machine_name, message)
+    return SetupStatus(SetupStage.READY, school[0].name, node.machine_name)
 
 
 async def create_school(
-    link: Link,
+    link: NodeClient,
     *,
     school: str,
     zone: str,
     administrator_name: str,
-    administrator_login: str,
+    administrator_username: str,
     kit: Path,
     user_data: Path,
-) -> Founded:
-    """Found a school on this machine and write its recovery kit (PDF) to `kit`.
+) -> CreatedSchool:
+    """Create a school with this machine as its first member, and sign its administrator in.
 
-    Nothing is founded if the kit cannot be written. Raises BadInput, DocumentFailed, NodeRefused.
+    Args:
+        zone: An IANA time zone name.
+        kit: Where to write the recovery kit PDF.
+
+    Raises:
+        InvalidInputError: A name or the time zone is invalid.
+        FileWriteError: The kit could not be written, so no school was created.
+        NodeRequestError: This machine already has a school.
     """
-    school, name, login = school.strip(), administrator_name.strip(), administrator_login.strip().lower()
-    _check_names(school, zone, name, login)
+    school, name, username = (
+        school.strip(),
+        administrator_name.strip(),
+        administrator_username.strip().lower(),
+    )
+    _check_names(school, zone, name, username)
     node = await link.hello()
     if node.cluster_id is not None:
-        raise NodeRefused("has_ledger", _("This computer belongs to a school already."))
-    keys, recovery, passphrase = PersonKeys.generate(), RecoveryKey.generate(), new_passphrase(STAFF_WORDS)
+        raise NodeRequestError("has_ledger", _("This computer already belongs to a school."))
+    keys, recovery, passphrase = (
+        PersonKeys.generate(),
+        RecoveryKey.generate(),
+        generate_passphrase(STAFF_PASSPHRASE_WORDS),
+    )
     try:
         genesis = Genesis.create(
             keys.signing,
             rules_version=node.rules_version,
             school=school,
             zone=zone,
-            administrator=FirstAdministrator(keys.signing.public, keys.sealing.public),
-            machine=await link.call(Identify()),
-            recovery_public=recovery.sealing.public,
+            administrator=FirstAdministrator(keys.signing.public, keys.encryption.public),
+            machine=await link.call(GetIdentity()),
+            recovery_public=recovery.encryption.public,
         )
     except GenesisError as error:
-        raise BadInput(overheard(str(error)), next_step=_("Shorten the names and try again.")) from error
+        raise InvalidInputError(str(error), hint=_("Shorten the names and try again.")) from error
     cluster_id = genesis.cluster_id
-    text = documents.KitText(
+    text = printouts.RecoveryKitText(
         school,
         cluster_id.hex()[:16],
         name,
-        login,
+        username,
         _("{now:%Y-%m-%d %H:%M} UTC").format(now=datetime.now(UTC)),
         recovery.text,
     )
     wrapped, _written = await asyncio.gather(
-        asyncio.to_thread(wrap, keys, passphrase, cluster_id=cluster_id, person=ADMINISTRATOR),
-        asyncio.to_thread(lambda: documents.write_file(kit, documents.recovery_kit(text))),
+        asyncio.to_thread(
+            wrap_person_keys, keys, passphrase, cluster_id=cluster_id, person=FIRST_ADMINISTRATOR
+        ),
+        asyncio.to_thread(lambda: printouts.write_file(kit, printouts.render_recovery_kit(text))),
     )
-    lane = random_bytes(LANE_BYTES)
-    commands = (PersonRename(ADMINISTRATOR, name, login), WrappedKeysSet(wrapped))
+    client_session = random_bytes(CLIENT_SESSION_BYTES)
+    commands = (PersonRename(FIRST_ADMINISTRATOR, name, username), WrappedKeysSet(wrapped))
     envelopes = tuple(
-        sign_command(cluster_id, keys, LanePlace(ADMINISTRATOR, lane, seq), command).raw
+        sign_command(cluster_id, keys, CommandRef(FIRST_ADMINISTRATOR, client_session, seq), command).raw
         for seq, command in enumerate(commands)
     )
-    await link.call(FoundSchool(genesis.raw, envelopes), timeout_s=_FOUND_S)
+    await link.call(CreateSchool(genesis.raw, envelopes), timeout_s=_CREATE_TIMEOUT_S)
     await link.hello()
-    person = Person(ADMINISTRATOR, login, name, Role.ADMINISTRATOR, 1)
+    person = Person(FIRST_ADMINISTRATOR, username, name, Role.ADMINISTRATOR, 1)
     session = Session(link, School(cluster_id, school, zone), person, keys, user_data)
-    return Founded(session, passphrase, kit)
+    return CreatedSchool(session, passphrase, kit)
 
 
-async def join_school(link: Link, *, provisioning: Path, timeout_s: float = 60.0) -> MachineStage:
-    """Join with a provisioning file, and wait until this machine has the ledger.
+async def join_school(link: NodeClient, *, provisioning: Path, timeout_s: float = 60.0) -> SetupStatus:
+    """Join a school with a provisioning file, and wait until this machine has the ledger.
 
-    Raises BadFile, and NodeRefused with what the school answered or when it did not in time.
+    Raises:
+        InvalidFileError: The file is unreadable or malformed.
+        NodeRequestError: The cluster rejected the machine, or did not admit it within `timeout_s`.
     """
     try:
         data = await asyncio.to_thread(provisioning.read_bytes)
         Provisioning.from_json(data)
     except OSError as error:
-        raise unreadable(provisioning.name, error) from error
+        raise file_read_error(provisioning.name, error) from error
     except ConfigError as error:
-        raise BadFile(str(error), where=provisioning.name) from error
+        raise InvalidFileError(str(error), location=provisioning.name) from error
     deadline = time.monotonic() + timeout_s
     await link.call(JoinSchool(data), timeout_s=timeout_s)
     while True:
-        now = await stage(link)
-        if now.stage is Stage.READY:
-            return now
+        status = await get_setup_status(link)
+        if status.stage is SetupStage.READY:
+            return status
         if time.monotonic() > deadline:
-            raise NodeRefused(
+            raise NodeRequestError(
                 "not_joined",
-                _("The school's computers have not let this one in yet."),
-                next_step=_(
-                    "Check that one of them is on; joining goes on by itself. A file that is too "
-                    "old or used up lets nobody in: then choose a new one."
+                _("This computer has not been able to join the school yet."),
+                hint=_(
+                    "It will keep trying. Check that the school's computers are on. If the provisioning "
+                    "file has expired or is used up, choose a new one."
                 ),
             )
-        await asyncio.sleep(_POLL_S)
+        await asyncio.sleep(_POLL_INTERVAL_S)
 
 
-def _check_names(school: str, zone: str, name: str, login: str) -> None:
+def _check_names(school: str, zone: str, name: str, username: str) -> None:
     try:
-        PersonRename(ADMINISTRATOR, name, login).body()
-        deadlines.zone(zone)
+        PersonRename(FIRST_ADMINISTRATOR, name, username).body()
+        deadlines.load_zone(zone)
     except CommandError as error:
-        raise BadInput(
+        raise InvalidInputError(
             _("Your {field} {problem}.").format(field=error.field, problem=error.problem)
         ) from error
-    except deadlines.UnknownZone as error:
-        raise BadInput(overheard(str(error))) from error
+    except deadlines.UnknownTimeZoneError as error:
+        raise InvalidInputError(str(error)) from error
     if not school:
-        raise BadInput(_("The school has no name."), next_step=_("Type its name."))
+        raise InvalidInputError(_("The school name is required."), hint=_("Enter a name."))

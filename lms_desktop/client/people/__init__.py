@@ -1,1 +1,1 @@
-"""The people of the school, what they did, and what is erased of them."""
+"""Client API for user accounts, the audit log and data erasure."""

@@ -1,4 +1,4 @@
-"""The audit: who did what, and who tried what they may not, a page at a time, filtered, as a file."""
+"""Page through and export the audit log of accepted and rejected commands."""
 
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
@@ -6,87 +6,92 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from lms_desktop.client.files import sheets
+from lms_desktop.client.files import csv_export
 from lms_desktop.client.session import Session
+from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.local import GetCommand
-from lms_desktop.school import areas  # noqa: F401  # each has its own sentences
-from lms_desktop.school.ledger import AuditRow, Filter, form_of
-from lms_desktop.school.limits import NUMBER
-from lms_desktop.school.machines import MachineSet
-from lms_desktop.translation import N_, _
+from lms_desktop.school import registry  # noqa: F401  # registers the audit descriptions
+from lms_desktop.school.audit import AuditFilter, AuditRow, machine_audit_variant
+from lms_desktop.school.limits import MAX_NUMBER
+from lms_desktop.school.machines import MachineUpdate
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.wire import decode
 
-PAGE_ROWS = 200
-EXPORT_ROWS = 200_000
+PAGE_SIZE = 200
+MAX_EXPORT_ROWS = 200_000
 DAY_MS = 86_400_000
 
 
-GROUPS = {
-    N_("Everything"): (0, NUMBER),
+CATEGORIES = {
+    N_("All activity"): (0, MAX_NUMBER),
     N_("People"): (1, 19),
-    N_("Machines"): (20, 39),
+    N_("Computers"): (20, 39),
     N_("Courses"): (40, 59),
     N_("Materials"): (60, 79),
     N_("Assignments"): (80, 99),
-    N_("Work handed in"): (100, 119),
+    N_("Submissions"): (100, 119),
     N_("Grades"): (120, 139),
-    N_("What was read"): (140, 159),
-    N_("The school"): (160, 179),
-    N_("The tutor"): (180, 199),
-    N_("Questions"): (200, 219),
+    N_("Reading activity"): (140, 159),
+    N_("School"): (160, 179),
+    N_("Tutor"): (180, 199),
+    N_("Discussions"): (200, 219),
     N_("Announcements"): (220, 239),
 }
-"""Groups of what can be done, and their first and last kind of command."""
+"""The inclusive range of command kinds for each filter category."""
 
 
 @dataclass(frozen=True, slots=True)
-class AuditRows:
-    """The newest first; `older` is where the next page begins, None on the last."""
+class AuditLogPage:
+    """One page of entries, newest first. `next_cursor` fetches the next page, and is None on the last."""
 
     entries: tuple[AuditRow, ...]
-    older: int | None
+    next_cursor: int | None
 
 
-async def page(session: Session, chosen: Filter, *, before: int = NUMBER, rows: int = PAGE_ROWS) -> AuditRows:
-    """At most `rows` entries of before `before`."""
-    found = await session.query(AuditRow, "audit", chosen, before, rows + 1)
-    entries = tuple([await _with_command(session, row) for row in found[:rows]])
-    return AuditRows(entries, entries[-1].position if len(found) > rows else None)
+async def fetch_page(
+    session: Session, criteria: AuditFilter, *, before: int = MAX_NUMBER, limit: int = PAGE_SIZE
+) -> AuditLogPage:
+    """Return up to `limit` matching entries whose log index is less than `before`."""
+    rows = await session.query(AuditRow, "list_audit_entries", criteria, before, limit + 1)
+    entries = tuple([await _add_command_details(session, row) for row in rows[:limit]])
+    return AuditLogPage(entries, entries[-1].position if len(rows) > limit else None)
 
 
-async def export(session: Session, chosen: Filter, *, destination: Path) -> Path:
-    """Write everything that the filter lets through, at most 200,000 entries, as a CSV. Raises
-    DocumentFailed."""
-    lines = [
+async def export_csv(session: Session, criteria: AuditFilter, *, destination: Path) -> Path:
+    """Write up to `MAX_EXPORT_ROWS` matching entries to a CSV file and return its path.
+
+    Raises:
+        FileWriteError: The file cannot be written.
+    """
+    rows = [
         (
             entry.position,
-            sheets.moment(entry.stamp, session.zone),
-            entry.who,
-            entry.sentence,
-            _("refused") if entry.refused else "",
+            csv_export.format_iso_time(entry.timestamp, session.zone),
+            entry.author_label,
+            entry.message,
+            _("rejected") if entry.is_rejected else "",
         )
-        async for entry in _all(session, chosen)
+        async for entry in _iter_entries(session, criteria)
     ]
-    headings = (_("Entry"), _("Time"), _("Who"), _("What"), _("Refused"))
-    return await sheets.save_sheet(destination, headings, lines)
+    headings = (_("Entry"), _("Time"), _("User"), _("Activity"), _("Rejected"))
+    return await csv_export.save_csv(destination, headings, rows)
 
 
-async def _all(session: Session, chosen: Filter) -> AsyncIterator[AuditRow]:
-    before: int | None = NUMBER
-    left = EXPORT_ROWS
-    while before is not None and left > 0:
-        part = await page(session, chosen, before=before, rows=min(999, left))
-        for entry in part.entries:
+async def _iter_entries(session: Session, criteria: AuditFilter) -> AsyncIterator[AuditRow]:
+    before: int | None = MAX_NUMBER
+    remaining = MAX_EXPORT_ROWS
+    while before is not None and remaining > 0:
+        page = await fetch_page(session, criteria, before=before, limit=min(999, remaining))
+        for entry in page.entries:
             yield entry
-        before, left = part.older, left - len(part.entries)
+        before, remaining = page.next_cursor, remaining - len(page.entries)
 
 
-async def _with_command(session: Session, row: AuditRow) -> AuditRow:
-    """The row, with what the log knows and the tables do not: what was changed of a machine."""
-    if row.kind != MachineSet.KIND or row.refused:
+async def _add_command_details(session: Session, row: AuditRow) -> AuditRow:
+    """Fill in which machine setting an entry changed. Only the log has this, not the ledger tables."""
+    if row.kind != MachineUpdate.KIND or row.is_rejected:
         return row
     raw = await session.link.call(GetCommand(row.position))
     if raw is None:
         return row
-    return replace(row, count=form_of(decode(MachineSet, Envelope.parse(raw).body)))
+    return replace(row, count=machine_audit_variant(decode(MachineUpdate, Envelope.parse(raw).body)))

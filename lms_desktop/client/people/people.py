@@ -1,37 +1,37 @@
-"""People: accounts, CSV rosters, invitations and their slips; and what administrators set for the school."""
+"""Manage user accounts, roster imports, invitations and school settings."""
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from lms_desktop.client.concurrency import for_each
-from lms_desktop.client.errors import BadFile, BadInput, unreadable
-from lms_desktop.client.files import documents
-from lms_desktop.client.files.documents import Slip
-from lms_desktop.client.files.roster import NewPerson, Roster, read_roster
-from lms_desktop.client.session import Role, Sent, Session
-from lms_desktop.csvfile import MAX_BYTES, BadTable
-from lms_desktop.protocol.local import GetDecision
+from lms_desktop.client.concurrency import run_concurrently
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_read_error
+from lms_desktop.client.files import printouts
+from lms_desktop.client.files.printouts import PrintableInvitation
+from lms_desktop.client.files.roster_import import NewPerson, RosterPreview, read_roster
+from lms_desktop.client.session import Role, Session, WriteResult
+from lms_desktop.formats.csv_table import MAX_BYTES, CsvFormatError
+from lms_desktop.i18n import N_, _
+from lms_desktop.protocol.local import GetCommandResult
 from lms_desktop.school import deadlines, outcomes
+from lms_desktop.school.lifecycle import SchoolEdit
 from lms_desktop.school.people import (
     AccountRow,
-    KeysRow,
     PersonAdd,
     PersonInvite,
+    PersonKeysRow,
     PersonRename,
     PersonSetActive,
     PersonSetRole,
 )
-from lms_desktop.school.school import SchoolEdit
-from lms_desktop.translation import N_, _
 from lms_desktop.trust.envelope import Envelope
-from lms_desktop.trust.keyring import invitation_key, new_invitation
+from lms_desktop.trust.keyring import derive_invitation_key, generate_invitation_code
 
-HANDED_OVER_AT_ONCE = 64
-LOOK_AGAIN_S = 0.2
-LOGIN_TAKEN = N_("Another person already has this login. Choose another.")
-ROLES = {
+MAX_CONCURRENT_REQUESTS = 64
+POLL_INTERVAL_S = 0.2
+USERNAME_TAKEN = N_("This username is already in use. Choose another.")
+ROLE_LABELS = {
     Role.STUDENT: N_("Student"),
     Role.INSTRUCTOR: N_("Instructor"),
     Role.ADMINISTRATOR: N_("Administrator"),
@@ -39,201 +39,251 @@ ROLES = {
 
 
 @dataclass(frozen=True, slots=True)
-class RosterPreview:
-    """What importing a roster would do. `awaited` are those of its people whom the school has already, and
-    who have never signed in."""
+class RosterImportPlan:
+    """A parsed roster file, before import.
+
+    Attributes:
+        already_invited: People in the file who have an account but have never signed in.
+    """
 
     file_name: str
-    roster: Roster
-    awaited: tuple[AccountRow, ...]
+    roster: RosterPreview
+    already_invited: tuple[AccountRow, ...]
 
 
 @dataclass(frozen=True, slots=True)
-class Invited:
-    """What became of many invitations: the slips, and whose the class refused, with why."""
+class InvitationResult:
+    """The result of a bulk invitation.
 
-    slips: tuple[Slip, ...]
-    refused: tuple[tuple[Slip, str], ...]
-    waiting: int  # of the slips: how many take effect only once enough machines are on
+    Attributes:
+        invitations: Those that were accepted or are still pending.
+        rejected: The others, each with an error message.
+        pending: How many of `invitations` have not committed, and so cannot be used yet.
+    """
 
-
-async def people(session: Session) -> list[AccountRow]:
-    """Everyone, by name."""
-    return await session.query(AccountRow, "accounts")
-
-
-async def add_person(session: Session, *, person: NewPerson) -> Slip:
-    """Add one person and make their invitation. Raises BadInput, Refused."""
-    slip, command = _invite(session, person)
-    await _refuse_taken(session, slip.login)
-    await session.send(command, label=_("New person {name}").format(name=slip.name))
-    return slip
+    invitations: tuple[PrintableInvitation, ...]
+    rejected: tuple[tuple[PrintableInvitation, str], ...]
+    pending: int
 
 
-async def preview_roster(session: Session, *, path: Path) -> RosterPreview:
-    """Read a CSV (comma or semicolon, with or without BOM) and say what importing it would do.
+async def list_accounts(session: Session) -> list[AccountRow]:
+    """Return every account in the school, sorted by name."""
+    return await session.query(AccountRow, "list_accounts")
 
-    Raises BadFile where the file cannot be read or has no usable header.
+
+async def add_person(session: Session, *, person: NewPerson) -> PrintableInvitation:
+    """Create an account and return its invitation.
+
+    Raises:
+        InvalidInputError: The name or username is invalid, or the username is taken.
+        CommandRejectedError: The command was rejected.
+    """
+    invitation, command = _prepare_new_account(session, person)
+    await _check_username_available(session, invitation.username)
+    await session.send(command, label=_("Add {name}").format(name=invitation.name))
+    return invitation
+
+
+async def preview_roster(session: Session, *, path: Path) -> RosterImportPlan:
+    """Parse a roster CSV (comma or semicolon separated, optional BOM) without importing it.
+
+    Raises:
+        InvalidFileError: The file cannot be read or has no usable header.
     """
     try:
         data = await asyncio.to_thread(_read, path)
     except OSError as error:
-        raise unreadable(path.name, error) from error
-    school = {row.login: row for row in await people(session)}
+        raise file_read_error(path.name, error) from error
+    accounts = {row.username: row for row in await list_accounts(session)}
     try:
-        roster = await asyncio.to_thread(read_roster, data, school.keys())
-    except BadTable as error:
-        raise BadFile(str(error), where=path.name) from error
-    known = (school[row.known] for row in roster.bad if row.known)
-    return RosterPreview(path.name, roster, never_signed_in(known))
+        roster = await asyncio.to_thread(read_roster, data, accounts.keys())
+    except CsvFormatError as error:
+        raise InvalidFileError(str(error), location=path.name) from error
+    existing = (accounts[row.existing_username] for row in roster.invalid if row.existing_username)
+    return RosterImportPlan(path.name, roster, filter_never_signed_in(existing))
 
 
-def never_signed_in(everyone: Iterable[AccountRow]) -> tuple[AccountRow, ...]:
-    """Those of them who could and never did, each once."""
-    return tuple(dict.fromkeys(row for row in everyone if row.active and not row.signed_in_before))
+def filter_never_signed_in(accounts: Iterable[AccountRow]) -> tuple[AccountRow, ...]:
+    """Return the active accounts that have never signed in, without duplicates."""
+    return tuple(dict.fromkeys(row for row in accounts if row.active and not row.has_signed_in))
 
 
 async def import_roster(
-    session: Session, *, preview: RosterPreview, on_progress: Callable[[int], None] = lambda done: None
-) -> Invited:
-    """Add the people of a preview, many at a time; `on_progress` is told how many the class has decided.
-    Who took a login since the preview keeps it.
+    session: Session, *, preview: RosterImportPlan, on_progress: Callable[[int], None] = lambda done: None
+) -> InvitationResult:
+    """Create accounts for a previewed roster, skipping usernames taken since the preview.
 
-    Each goes in a lane of its own, so that no one waits for another. Raises NodeRefused, NodeUnreachable:
-    then some may have been added, whose slips are lost: `invite_many` makes new ones.
+    Each command has its own client session, so none waits for another.
+
+    Args:
+        on_progress: Called with the number of people processed so far.
+
+    Raises:
+        NodeRequestError, NodeUnreachableError: Some accounts may have been created and their
+            invitations lost. Use `reinvite_all` to issue new ones.
     """
-    taken = {row.login for row in await people(session)}
-    made = await asyncio.to_thread(lambda: [_invite(session, one) for one in preview.roster.people])
-    new = [(slip, command) for slip, command in made if slip.login not in taken]
-    late = tuple((slip, _(LOGIN_TAKEN)) for slip, _command in made if slip.login in taken)
-    done = await _invite_all(session, new, lambda decided: on_progress(len(late) + decided))
-    return replace(done, refused=late + done.refused)
+    taken = {row.username for row in await list_accounts(session)}
+    prepared = await asyncio.to_thread(
+        lambda: [_prepare_new_account(session, person) for person in preview.roster.people]
+    )
+    new = [(invitation, command) for invitation, command in prepared if invitation.username not in taken]
+    conflicts = tuple(
+        (invitation, _(USERNAME_TAKEN)) for invitation, _command in prepared if invitation.username in taken
+    )
+    result = await _send_invitations(session, new, lambda committed: on_progress(len(conflicts) + committed))
+    return replace(result, rejected=conflicts + result.rejected)
 
 
-async def invite_many(
+async def reinvite_all(
     session: Session,
     *,
     people: Sequence[AccountRow],
     on_progress: Callable[[int], None] = lambda done: None,
-) -> Invited:
-    """New invitations for all of these, as `import_roster`; unused ones that they have die."""
-    made = await asyncio.to_thread(lambda: [_renew(session, one) for one in people])
-    return await _invite_all(session, made, on_progress)
+) -> InvitationResult:
+    """Issue new invitations in bulk, revoking unused ones. Progress and errors are as in `import_roster`."""
+    prepared = await asyncio.to_thread(lambda: [_prepare_reinvitation(session, person) for person in people])
+    return await _send_invitations(session, prepared, on_progress)
 
 
-_Invitation = tuple[Slip, PersonAdd | PersonInvite]
+_PreparedInvitation = tuple[PrintableInvitation, PersonAdd | PersonInvite]
 
 
-async def _invite_all(
-    session: Session, invitations: Sequence[_Invitation], on_progress: Callable[[int], None]
-) -> Invited:
+async def _send_invitations(
+    session: Session, prepared: Sequence[_PreparedInvitation], on_progress: Callable[[int], None]
+) -> InvitationResult:
     keys = session.keys
 
-    def sign() -> list[tuple[Slip, Envelope]]:
-        return [(slip, session.sign(keys, session.new_place(), command)) for slip, command in invitations]
+    def sign() -> list[tuple[PrintableInvitation, Envelope]]:
+        return [
+            (invitation, session.sign(keys, session.new_command_id(), command))
+            for invitation, command in prepared
+        ]
 
-    made = await asyncio.to_thread(sign)
+    signed = await asyncio.to_thread(sign)
 
-    async def hand_over(one: tuple[Slip, Envelope]) -> None:
-        slip, envelope = one
-        await session.hand_over(envelope, None, _("Invitation for {name}").format(name=slip.name))
+    async def enqueue(pair: tuple[PrintableInvitation, Envelope]) -> None:
+        invitation, envelope = pair
+        await session.enqueue(envelope, None, _("Invitation for {name}").format(name=invitation.name))
 
-    await for_each(made, hand_over, at_once=HANDED_OVER_AT_ONCE)
-    codes = await _decisions(session, [_key(envelope) for _slip, envelope in made], on_progress)
-    refused = tuple(
-        (slip, outcomes.sentence(code)) for slip, envelope in made if (code := codes.get(_key(envelope)))
+    await run_concurrently(signed, enqueue, limit=MAX_CONCURRENT_REQUESTS)
+    codes = await _wait_for_outcomes(
+        session, [_command_key(envelope) for _invitation, envelope in signed], on_progress
     )
-    slips = tuple(slip for slip, envelope in made if not codes.get(_key(envelope)))
-    return Invited(slips, refused, len(made) - len(codes))
+    rejected = tuple(
+        (invitation, outcomes.outcome_message(code))
+        for invitation, envelope in signed
+        if (code := codes.get(_command_key(envelope)))
+    )
+    accepted = tuple(invitation for invitation, envelope in signed if not codes.get(_command_key(envelope)))
+    return InvitationResult(accepted, rejected, len(signed) - len(codes))
 
 
-def _key(envelope: Envelope) -> tuple[int, bytes, int]:
-    return envelope.author, envelope.lane, envelope.seq
+def _command_key(envelope: Envelope) -> tuple[int, bytes, int]:
+    return envelope.author, envelope.client_session, envelope.seq
 
 
-async def _decisions(
-    session: Session, made: Sequence[tuple[int, bytes, int]], on_progress: Callable[[int], None]
+async def _wait_for_outcomes(
+    session: Session, keys: Sequence[tuple[int, bytes, int]], on_progress: Callable[[int], None]
 ) -> dict[tuple[int, bytes, int], int]:
-    """Outcome codes by key, of all that are decided by the time that nothing was for `commit_s`."""
+    """Return outcome codes by command key, giving up after one commit timeout without progress."""
     codes: dict[tuple[int, bytes, int], int] = {}
     loop = asyncio.get_running_loop()
-    give_up = loop.time() + session.link.timeouts.commit_s
-    while len(codes) < len(made) and loop.time() < give_up:
-        waiting = {item.key for item in await session.outbox() if not item.state.settled}
-        news = [key for key in made if key not in codes and key not in waiting]
-        for start in range(0, len(news), HANDED_OVER_AT_ONCE):
-            part = news[start : start + HANDED_OVER_AT_ONCE]
-            found = await asyncio.gather(*(session.link.call(GetDecision(*key)) for key in part))
+    deadline = loop.time() + session.link.timeouts.commit_s
+    while len(codes) < len(keys) and loop.time() < deadline:
+        pending = {item.key for item in await session.outbox() if not item.state.is_settled}
+        settled = [key for key in keys if key not in codes and key not in pending]
+        for start in range(0, len(settled), MAX_CONCURRENT_REQUESTS):
+            batch = settled[start : start + MAX_CONCURRENT_REQUESTS]
+            results = await asyncio.gather(*(session.link.call(GetCommandResult(*key)) for key in batch))
             codes |= {
-                key: decided.code for key, decided in zip(part, found, strict=True) if decided is not None
+                key: outcome.code for key, outcome in zip(batch, results, strict=True) if outcome is not None
             }
-        if news:
-            give_up = loop.time() + session.link.timeouts.commit_s
+        if settled:
+            deadline = loop.time() + session.link.timeouts.commit_s
             on_progress(len(codes))
         else:
-            await asyncio.sleep(LOOK_AGAIN_S)
+            await asyncio.sleep(POLL_INTERVAL_S)
     return codes
 
 
-async def invite_again(session: Session, *, person: AccountRow) -> Slip:
-    """A new invitation for someone who lost slip or passphrase; an unused one dies. Raises Refused."""
-    slip, command = _renew(session, person)
+async def reinvite(session: Session, *, person: AccountRow) -> PrintableInvitation:
+    """Issue a new invitation to someone who lost theirs or forgot their passphrase.
+
+    Any unused invitation is revoked.
+
+    Raises:
+        CommandRejectedError: The user may not invite this person.
+    """
+    invitation, command = _prepare_reinvitation(session, person)
     await session.send(command, label=_("New invitation for {name}").format(name=person.name))
-    return slip
+    return invitation
 
 
-async def set_active(session: Session, *, person: int, active: bool) -> Sent:
-    """Close an account, or open it again."""
+async def set_active(session: Session, *, person: int, active: bool) -> WriteResult:
+    """Deactivate or reactivate an account."""
     return await session.send(
-        PersonSetActive(person, active), label=_("Account on") if active else _("Account off")
+        PersonSetActive(person, active), label=_("Reactivate account") if active else _("Deactivate account")
     )
 
 
-async def set_role(session: Session, *, person: int, role: Role) -> Sent:
-    """Give a person another role. Raises Refused: for the last administrator, and for who is on the staff of
-    a course, or enrolled in one, that the role could not be in."""
-    return await session.send(PersonSetRole(person, role), label=_("Role of a person"))
+async def set_role(session: Session, *, person: int, role: Role) -> WriteResult:
+    """Change a person's role.
+
+    Raises:
+        CommandRejectedError: They are the last administrator, or the new role conflicts with a course
+            that they teach or attend.
+    """
+    return await session.send(PersonSetRole(person, role), label=_("Change role"))
 
 
-async def rename(session: Session, *, person: int, name: str, login: str) -> Sent:
-    """Give a person this name and login. Raises BadInput, Refused."""
-    command = PersonRename(person, " ".join(name.split()), login.strip().lower())
-    await _refuse_taken(session, command.login, person)
-    return await session.send(command, label=_("Name and login of a person"))
+async def rename(session: Session, *, person: int, name: str, username: str) -> WriteResult:
+    """Change a person's name and username.
+
+    Raises:
+        InvalidInputError: Either is invalid, or the username is taken.
+        CommandRejectedError: The command was rejected.
+    """
+    command = PersonRename(person, " ".join(name.split()), username.strip().lower())
+    await _check_username_available(session, command.username, person)
+    return await session.send(command, label=_("Change name and username"))
 
 
-async def _refuse_taken(session: Session, login: str, person: int = 0) -> None:
-    """Raise BadInput where somebody else than this person has the login."""
-    if any(row.person != person for row in await session.query(KeysRow, "sign_in", login)):
-        raise BadInput(_(LOGIN_TAKEN), where=_("Login"))
+async def _check_username_available(session: Session, username: str, person: int = 0) -> None:
+    """Raise `InvalidInputError` if anyone other than `person` has the username."""
+    if any(row.person != person for row in await session.query(PersonKeysRow, "list_keys_by_username", username)):
+        raise InvalidInputError(_(USERNAME_TAKEN), location=_("Username"))
 
 
-async def save_slips(
-    session: Session, *, slips: tuple[Slip, ...], destination: Path, per_page: int = 1
+async def save_invitations(
+    session: Session, *, invitations: tuple[PrintableInvitation, ...], destination: Path, per_page: int = 1
 ) -> Path:
-    """Write slips as a PDF, one to three a page. Raises DocumentFailed."""
-    data = await slips_pdf(slips=slips, per_page=per_page)
-    return await asyncio.to_thread(documents.write_file, destination, data)
+    """Write invitations to a PDF file, one to three per page, and return its path.
+
+    Raises:
+        FileWriteError: The file cannot be written.
+    """
+    data = await render_invitations_pdf(invitations=invitations, per_page=per_page)
+    return await asyncio.to_thread(printouts.write_file, destination, data)
 
 
-async def slips_pdf(*, slips: tuple[Slip, ...], per_page: int = 1) -> bytes:
-    """Slips as a PDF for printing, one to three a page."""
-    return await asyncio.to_thread(documents.slips, slips, per_page=per_page)
+async def render_invitations_pdf(*, invitations: tuple[PrintableInvitation, ...], per_page: int = 1) -> bytes:
+    """Render invitations as a printable PDF, one to three per page."""
+    return await asyncio.to_thread(printouts.render_invitations, invitations, per_page=per_page)
 
 
-def _invite(session: Session, person: NewPerson) -> tuple[Slip, PersonAdd]:
-    words = new_invitation()
-    name, login = person.name.strip(), person.login.strip().lower()
-    key = invitation_key(session.cluster_id, words)
-    command = PersonAdd(name, login, person.role, key.public)
-    return Slip(name, login, person.role, words, session.school), command
+def _prepare_new_account(session: Session, person: NewPerson) -> tuple[PrintableInvitation, PersonAdd]:
+    code = generate_invitation_code()
+    name, username = person.name.strip(), person.username.strip().lower()
+    key = derive_invitation_key(session.cluster_id, code)
+    command = PersonAdd(name, username, person.role, key.public)
+    return PrintableInvitation(name, username, person.role, code, session.school), command
 
 
-def _renew(session: Session, person: AccountRow) -> tuple[Slip, PersonInvite]:
-    words = new_invitation()
-    key = invitation_key(session.cluster_id, words)
-    slip = Slip(person.name, person.login, person.role, words, session.school)
-    return slip, PersonInvite(person.person, key.public)
+def _prepare_reinvitation(session: Session, person: AccountRow) -> tuple[PrintableInvitation, PersonInvite]:
+    code = generate_invitation_code()
+    key = derive_invitation_key(session.cluster_id, code)
+    invitation = PrintableInvitation(person.name, person.username, person.role, code, session.school)
+    return invitation, PersonInvite(person.person, key.public)
 
 
 def _read(path: Path) -> bytes:
@@ -241,17 +291,25 @@ def _read(path: Path) -> bytes:
         return file.read(MAX_BYTES + 1)
 
 
-async def edit_school(session: Session, *, name: str, zone: str, student_pins: bool, care: str) -> Sent:
-    """Change the school's settings, see `SchoolEdit`. No due time moves: each is a moment, and is told in the
-    new zone from then on. Raises BadInput, Refused."""
-    if zone not in deadlines.zones():
-        raise BadInput(
-            _("“{zone}” is not a time zone.").format(zone=zone),
-            next_step=_("Choose one of the list, such as Europe/Paris."),
+async def edit_school(
+    session: Session, *, name: str, zone: str, student_pins: bool, safety_message: str
+) -> WriteResult:
+    """Update the school's settings. See `SchoolEdit` for the fields.
+
+    Due dates are absolute instants, so a new time zone changes only how they are displayed.
+
+    Raises:
+        InvalidInputError: A field is invalid.
+        CommandRejectedError: The user is not an administrator.
+    """
+    if zone not in deadlines.zone_names():
+        raise InvalidInputError(
+            _("“{zone}” is not a valid time zone.").format(zone=zone),
+            hint=_("Choose one from the list, such as Europe/Paris."),
         )
     sent = await session.send(
-        SchoolEdit(" ".join(name.split()), zone, student_pins, care.strip()),
-        label=_("Settings of the school"),
+        SchoolEdit(" ".join(name.split()), zone, student_pins, safety_message.strip()),
+        label=_("School settings"),
     )
-    await session.look_at_school()
+    await session.refresh_settings()
     return sent

@@ -1,1 +1,1 @@
-"""Questions: to the tutor, with what it may do, and to the instructor."""
+"""Asking for help: tutor conversations and settings, and discussions with course staff."""

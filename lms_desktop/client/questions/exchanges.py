@@ -1,89 +1,89 @@
-"""Exchanges: one ask of the tutor with its signed answer, as sealed in the ledger, read and judged."""
+"""Tutor exchanges (one signed question and its signed answer) and their verification."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 
 from msgspec.structs import astuple
 
-from lms_desktop.client.courses.sources import Source, documents, source_of
-from lms_desktop.client.errors import CannotOpen, ClientError
-from lms_desktop.client.questions.records import FromRecords, from_records
-from lms_desktop.client.sealed import AskedAndAnswered
+from lms_desktop.client.courses.sources import Source, build_source, list_documents
+from lms_desktop.client.encryption import ExchangeContent
+from lms_desktop.client.errors import CannotDecryptError, ClientError
+from lms_desktop.client.questions.record_answers import RecordAnswer, answer_from_records
 from lms_desktop.client.session import Session
-from lms_desktop.protocol.tutor import RECORDS, RelevanceReason
+from lms_desktop.i18n import N_, _
+from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, RelevanceReason
 from lms_desktop.school.machines import MachineRow
 from lms_desktop.school.people import SigningKeyRow
 from lms_desktop.school.tutor import DocumentRow
-from lms_desktop.translation import N_, _, overheard
-from lms_desktop.trust.asks import Answer, Ask
-from lms_desktop.trust.asks import Verdict as Verdict
 from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.tutor_messages import AnswerStatus as AnswerStatus
+from lms_desktop.trust.tutor_messages import TutorAnswer, TutorQuestion
 
-PARTIAL = 8_000
-EXTRACTIVE = "extractive"
+MAX_PARTIAL_CHARS = 8_000
+EXTRACTIVE_ENGINE = "extractive"
 
-_ENDS = {
+_FAILURE_MESSAGES = {
     "cancelled": N_("You stopped this answer."),
     "deadline": N_("The answer took too long."),
     "too_long": N_("The question is too long for the tutor."),
     "interrupted": N_("The tutor stopped while it was answering."),
-    "out_of_memory": N_("The tutor had too little memory for this answer."),
-    "crashed": N_("The tutor stopped at this question."),
-    "no_text": N_("None of the course's pages has text that can be quoted."),
-    "unreachable": N_("The machine that was answering could not be reached any more."),
-    "false_answer": N_("The answer was not signed by a machine of this school, so it is not shown."),
+    "out_of_memory": N_("The tutor ran out of memory."),
+    "crashed": N_("The tutor stopped unexpectedly on this question."),
+    "no_text": N_("The course materials contain no text to quote."),
+    "unreachable": N_("The connection to the tutor was lost."),
+    "false_answer": N_("The answer could not be verified, so it is not shown."),
 }
-_REASONS = {
+_REASON_MESSAGES = {
     "on_topic": "",
     "follow_up": "",
     "confirmed": "",
     "task": "",
     "hint": N_(
-        "I do not write it for you, but I help you to begin. Read the first text below, then open the page "
-        "under it. What does your task want to know? Write it here in your own words."
+        "I won't write it for you, but I can help you get started. Read the first passage below, then open "
+        "its page. What is the task asking? Write it here in your own words."
     ),
     "bigger_hint": N_(
-        "I do not write it for you, but this part of the course helps. Which words or numbers in it do you "
-        "need? Write your first step here."
+        "I won't write it for you, but this part of the course should help. Which words or numbers do you "
+        "need from it? Write your first step here."
     ),
     "draft": N_(
-        "I read your text, and did not find an answer to these tasks in it yet. Which one do you do next?"
+        "I read your draft and could not find answers to these tasks yet. Which one will you do next?"
     ),
     "worked_example": N_(
-        "I do not write it for you, but here is an example from the course. Do the same with your task, one "
-        "step after the other. Where do you get stuck?"
+        "I won't write it for you, but here is an example from the course. Follow the same steps for your "
+        "task. Where do you get stuck?"
     ),
-    "unsure": N_("The course's pages may not be about this."),
-    "off_topic": N_("This does not look like a question on this course."),
-    "not_in_material": N_("This is near the subject, but the course's pages say nothing about it."),
-    "to_the_tutor": N_("This is about the tutor and not about the course."),
-    "no_words": N_("There are no words in this that could be looked up."),
-    "no_text": N_("None of the course's pages has text that the tutor can read."),
-    "closed": N_("This is about an assignment for which your instructor has switched the tutor off for now."),
-    "due": N_("Their own computer told them, from the school's records, when the work is due."),
-    "late": N_("Their own computer told them, from the school's records, whether late work is taken."),
-    "points": N_("Their own computer told them, from the school's records, how many points there are."),
-    "hand_in": N_("Their own computer told them, from the school's records, what to hand in."),
-    "missing": N_("Their own computer told them, from the school's records, what is still missing."),
-    "arrived": N_("Their own computer told them, from the school's records, whether their work has arrived."),
-    "grade": N_("Their own computer told them, from the school's records, what grade they have."),
-    "feedback": N_("Their own computer told them, from the school's records, what feedback they have."),
+    "unsure": N_("The course materials may not cover this."),
+    "off_topic": N_("This does not look like a question about this course."),
+    "not_in_material": N_("This is related to the subject, but the course materials do not cover it."),
+    "to_the_tutor": N_("This is about the tutor rather than the course."),
+    "no_words": N_("This message has no words to search for."),
+    "no_text": N_("The course materials contain no text that the tutor can read."),
+    "closed": N_("This is about an assignment for which your instructor has turned off the tutor for now."),
+    "due": N_("The student was shown the due date from the school's records."),
+    "late": N_("The student was shown the late work policy from the school's records."),
+    "points": N_("The student was shown the points possible from the school's records."),
+    "hand_in": N_("The student was shown the submission requirements from the school's records."),
+    "missing": N_("The student was shown their outstanding work from the school's records."),
+    "arrived": N_("The student was shown their submission status from the school's records."),
+    "grade": N_("The student was shown their grade from the school's records."),
+    "feedback": N_("The student was shown their feedback from the school's records."),
 }
 
 
-def reason_text(reason: str) -> str:
-    """Why the tutor judged as it did, for people; a reason of a newer tutor stays as it is."""
-    return _(_REASONS.get(reason, reason))
+def describe_reason(reason: str) -> str:
+    """Return the translated message for a relevance reason code. Unknown codes are returned as is."""
+    return _(_REASON_MESSAGES.get(reason, reason))
 
 
-def end_text(code: str) -> str:
-    """Why an ask ended without an answer; one of a newer tutor counts as interrupted."""
-    return _(_ENDS.get(code, _ENDS["interrupted"]))
+def describe_failure(code: str) -> str:
+    """Return the translated reason why a question got no answer. Unknown codes count as "interrupted"."""
+    return _(_FAILURE_MESSAGES.get(code, _FAILURE_MESSAGES["interrupted"]))
 
 
 @dataclass(frozen=True, slots=True)
-class Facts:
-    """What the signed envelope of an exchange says in clear."""
+class ExchangeHeader:
+    """The unencrypted metadata in an exchange's signed envelope."""
 
     conversation: bytes
     course: int
@@ -92,22 +92,29 @@ class Facts:
     name: str
     asked_ms: int  # UTC
     machine: int
-    verdict: Verdict
+    status: AnswerStatus
 
 
 @dataclass(frozen=True, slots=True)
-class Exchange(Facts):
-    """One ask and its answer. Scores in thousandths; `unsupported` are spans of `text`.
+class Exchange(ExchangeHeader):
+    """A question to the tutor and its answer, decrypted and verified.
 
-    `text` is the answer (of an UNFINISHED one: what had been streamed), empty where there is none; `reason`
-    says why the tutor declined, asked back, or did not finish. `answered_by` names the machine that signed.
-    `problem` says why this exchange cannot be opened or must not be believed; it then shows nothing else.
-    `kind` is the tutor's `RelevanceReason`; what the school's records answer has no text, and for its asker
-    alone the answer of now, `records`, which is never kept. `shown` is what they showed of their own work.
+    Attributes:
+        attached_text: The student's own work, as sent with the question.
+        confirmed: The student confirmed that the question is about the course.
+        score: Relevance, in thousandths.
+        reason: Why the tutor declined, asked for confirmation or did not finish; translated.
+        text: The answer, or the part that was streamed if it is unfinished. May be empty.
+        unsupported: Spans of `text` that the cited sources do not support.
+        answered_by: The name of the machine that signed the answer.
+        error: Why decryption or verification failed. If set, only the header fields are filled in.
+        reason_code: The tutor's `RelevanceReason`.
+        records: The current answer from the school's records, in place of `text`. It is computed only for the
+            author and never stored.
     """
 
     question: str = ""
-    shown: str = ""
+    attached_text: str = ""
     confirmed: bool = False
     score: int = 0
     reason: str = ""
@@ -116,31 +123,31 @@ class Exchange(Facts):
     sources: tuple[Source, ...] = ()
     unsupported: tuple[tuple[int, int], ...] = ()
     answered_by: str = ""
-    problem: str = ""
-    kind: str = ""
-    records: FromRecords | None = None
+    error: str = ""
+    reason_code: str = ""
+    records: RecordAnswer | None = None
 
     @property
-    def by_records(self) -> bool:
-        """The asker's own app answers it, from the school's records."""
-        return self.verdict is Verdict.ANSWERED and self.kind in RECORDS
+    def is_records_lookup(self) -> bool:
+        """Whether the author's app answers this question from the school's records."""
+        return self.status is AnswerStatus.ANSWERED and self.reason_code in RECORD_LOOKUP_REASONS
 
     @property
-    def extractive(self) -> bool:
-        """No language model wrote the answer: it is the quoted passages."""
-        return self.engine == EXTRACTIVE
+    def is_extractive(self) -> bool:
+        """Whether the answer consists of quoted passages rather than generated text."""
+        return self.engine == EXTRACTIVE_ENGINE
 
 
-class FalseAnswer(CannotOpen):
-    """An ask or an answer that nobody of this school signed, or that do not belong together."""
+class InvalidExchangeError(CannotDecryptError):
+    """A question or answer has an invalid signature, or the two do not match."""
 
-    def __init__(self, what: str) -> None:
-        super().__init__(what, next_step=_("Ask again, and tell your instructor if it happens again."))
+    def __init__(self, message: str) -> None:
+        super().__init__(message, hint=_("Ask again, and tell your instructor if it happens again."))
 
 
 @dataclass(frozen=True, slots=True)
-class Judge:
-    """Knows whose signatures count: those of the school's machines, and of the persons who asked."""
+class ExchangeVerifier:
+    """Verifies exchanges against the signing keys of the school's machines and of the authors."""
 
     cluster_id: bytes
     machines: Mapping[int, MachineRow]
@@ -148,117 +155,143 @@ class Judge:
     documents: Mapping[int, DocumentRow]
 
     @classmethod
-    async def of(cls, session: Session, courses: Iterable[int], authors: Iterable[int]) -> "Judge":
-        """What is needed for exchanges of these courses and authors. Raises NodeUnreachable."""
+    async def load(
+        cls, session: Session, courses: Iterable[int], authors: Iterable[int]
+    ) -> "ExchangeVerifier":
+        """Load the keys and documents needed for exchanges of these courses and authors.
+
+        Raises:
+            NodeUnreachableError: The local node did not respond.
+        """
         keys = {}
         for author in set(authors):
-            rows = await session.query(SigningKeyRow, "signing_keys", author)
+            rows = await session.query(SigningKeyRow, "list_signing_keys", author)
             keys[author] = tuple(row.public for row in rows)
         return cls(
             session.cluster_id,
-            {row.machine: row for row in await session.query(MachineRow, "machines")},
+            {row.machine: row for row in await session.query(MachineRow, "list_machines")},
             keys,
-            {one.document: one for course in set(courses) for one in await documents(session, course=course)},
+            {
+                document.document: document
+                for course in set(courses)
+                for document in await list_documents(session, course=course)
+            },
         )
 
-    def answer(self, ask: Ask, raw: bytes, *, live: bool) -> Answer:
-        """A machine's signed answer to this very ask; `live`: one given now, so by a machine not taken out.
+    def verify_answer(self, question: TutorQuestion, raw: bytes, *, live: bool) -> TutorAnswer:
+        """Parse an encoded answer and check that a school machine signed it for this question.
 
-        Raises FalseAnswer.
+        Args:
+            live: The answer has just arrived, so its machine must still be a member.
+
+        Raises:
+            InvalidExchangeError: The answer is malformed, forged or for another question.
         """
         try:
-            answer = Answer.parse(raw)
+            answer = TutorAnswer.parse(raw)
         except TrustError as error:
-            raise FalseAnswer(_("The answer cannot be read. {error}").format(error=error)) from error
+            raise InvalidExchangeError(_("The answer cannot be read. {error}").format(error=error)) from error
         machine = self.machines.get(answer.machine)
         if machine is None or (live and not machine.active):
-            raise FalseAnswer(_("The answer comes from a machine that is not of this school."))
+            raise InvalidExchangeError(_("The answer came from a computer outside this school."))
         if not answer.verify(self.cluster_id, machine.signing_public):
-            raise FalseAnswer(_("The answer was altered: {name} did not sign it.").format(name=machine.name))
-        if answer.ask_digest != ask.digest(self.cluster_id):
-            raise FalseAnswer(_("The answer belongs to another question."))
+            raise InvalidExchangeError(
+                _("The answer was altered: {name} did not sign it.").format(name=machine.name)
+            )
+        if answer.question_digest != question.digest(self.cluster_id):
+            raise InvalidExchangeError(_("The answer belongs to another question."))
         return answer
 
-    def exchange(self, facts: Facts, opened: AskedAndAnswered | CannotOpen) -> Exchange:
-        """The opened exchange of an envelope; one that must not be believed says so as its `problem`."""
+    def verify_exchange(
+        self, header: ExchangeHeader, decrypted: ExchangeContent | CannotDecryptError
+    ) -> Exchange:
+        """Verify a stored exchange. A decryption or verification failure is returned in its `error` field."""
         try:
-            if isinstance(opened, CannotOpen):
-                raise opened
-            return self._exchange(facts, opened)
-        except CannotOpen as error:
-            return Exchange(**asdict(facts), problem=overheard(str(error)))
+            if isinstance(decrypted, CannotDecryptError):
+                raise decrypted
+            return self._verify_exchange(header, decrypted)
+        except CannotDecryptError as error:
+            return Exchange(**asdict(header), error=str(error))
 
-    def _exchange(self, facts: Facts, opened: AskedAndAnswered) -> Exchange:
-        ask = self._ask(facts, opened.ask)
-        if not opened.answer:
-            if facts.verdict is not Verdict.UNFINISHED:
-                raise FalseAnswer(_("The answer is missing."))
-            return self.unfinished(facts, ask, opened.partial[:PARTIAL], end_text(opened.code))
-        judged = self.answer(ask, opened.answer, live=False)
-        if (judged.machine, judged.verdict) != (facts.machine, facts.verdict):
-            raise FalseAnswer(_("The exchange says something else than its answer."))
-        return self.answered(facts, ask, judged)
+    def _verify_exchange(self, header: ExchangeHeader, decrypted: ExchangeContent) -> Exchange:
+        question = self._verify_question(header, decrypted.ask)
+        if not decrypted.answer:
+            if header.status is not AnswerStatus.UNFINISHED:
+                raise InvalidExchangeError(_("The answer is missing."))
+            return self.build_unfinished(
+                header, question, decrypted.partial[:MAX_PARTIAL_CHARS], describe_failure(decrypted.code)
+            )
+        answer = self.verify_answer(question, decrypted.answer, live=False)
+        if (answer.machine, answer.status) != (header.machine, header.status):
+            raise InvalidExchangeError(_("The saved record does not match the signed answer."))
+        return self.build_answered(header, question, answer)
 
-    def _ask(self, facts: Facts, raw: bytes) -> Ask:
+    def _verify_question(self, header: ExchangeHeader, raw: bytes) -> TutorQuestion:
         try:
-            ask = Ask.parse(raw)
+            question = TutorQuestion.parse(raw)
         except TrustError as error:
-            raise FalseAnswer(_("The question cannot be read. {error}").format(error=error)) from error
-        place = (ask.author, ask.course, ask.assignment or None, ask.time_ms)
-        if place != (facts.author, facts.course, facts.assignment, facts.asked_ms):
-            raise FalseAnswer(_("The question was asked elsewhere, or at another time."))
-        if not any(ask.verify(self.cluster_id, key) for key in self.keys.get(ask.author, ())):
-            raise FalseAnswer(_("The question is not signed by who is said to have asked it."))
-        return ask
+            raise InvalidExchangeError(
+                _("The question cannot be read. {error}").format(error=error)
+            ) from error
+        signed_fields = (question.author, question.course, question.assignment or None, question.time_ms)
+        if signed_fields != (header.author, header.course, header.assignment, header.asked_ms):
+            raise InvalidExchangeError(_("The saved record does not match the signed question."))
+        if not any(question.verify(self.cluster_id, key) for key in self.keys.get(question.author, ())):
+            raise InvalidExchangeError(_("The question was not signed by its stated author."))
+        return question
 
-    def answered(self, facts: Facts, ask: Ask, answer: Answer) -> Exchange:
-        """The exchange of an ask and the answer that `answer` has judged."""
+    def build_answered(
+        self, header: ExchangeHeader, question: TutorQuestion, answer: TutorAnswer
+    ) -> Exchange:
+        """Build an exchange from a question and an answer that passed `verify_answer`."""
         return Exchange(
-            **asdict(facts),
-            question=ask.text,
-            shown=ask.shown,
-            confirmed=ask.confirmed,
+            **asdict(header),
+            question=question.text,
+            attached_text=question.attached_text,
+            confirmed=question.confirmed,
             score=answer.score,
-            reason=reason_text(answer.reason),
+            reason=describe_reason(answer.reason),
             engine=answer.engine,
             text=answer.text,
-            sources=tuple(source_of(self.documents, *astuple(one)) for one in answer.sources),
+            sources=tuple(build_source(self.documents, *astuple(source)) for source in answer.sources),
             unsupported=answer.unsupported,
             answered_by=self.machines[answer.machine].name,
-            kind=answer.reason,
+            reason_code=answer.reason,
         )
 
-    def unfinished(self, facts: Facts, ask: Ask, partial: str, words: str) -> Exchange:
-        """The exchange of an ask that ended without an answer; `words` say why."""
+    def build_unfinished(
+        self, header: ExchangeHeader, question: TutorQuestion, partial: str, reason: str
+    ) -> Exchange:
+        """Build an exchange for a question that got no complete answer; `partial` is the streamed text."""
         return Exchange(
-            **asdict(facts),
-            question=ask.text,
-            shown=ask.shown,
-            confirmed=ask.confirmed,
-            reason=words,
+            **asdict(header),
+            question=question.text,
+            attached_text=question.attached_text,
+            confirmed=question.confirmed,
+            reason=reason,
             text=partial,
         )
 
 
-async def with_records(session: Session, exchanges: Sequence[Exchange]) -> tuple[Exchange, ...]:
-    """The same exchanges, with what the school's records say now to what the signed-in person asked them."""
-    answers: dict[tuple[int, int | None, str], FromRecords] = {}
-    found = []
+async def attach_record_answers(session: Session, exchanges: Sequence[Exchange]) -> tuple[Exchange, ...]:
+    """Fill in current answers to the user's own questions about due dates, grades and other records."""
+    answers: dict[tuple[int, int | None, str], RecordAnswer] = {}
+    results = []
     for exchange in exchanges:
-        if exchange.by_records and exchange.author == session.person.number:
-            place = exchange.course, exchange.assignment, exchange.kind
-            if place not in answers:
-                answers[place] = await _answer_of_now(session, exchange)
-            exchange = replace(exchange, records=answers[place])
-        found.append(exchange)
-    return tuple(found)
+        if exchange.is_records_lookup and exchange.author == session.person.number:
+            key = exchange.course, exchange.assignment, exchange.reason_code
+            if key not in answers:
+                answers[key] = await _look_up_answer(session, exchange)
+            exchange = replace(exchange, records=answers[key])
+        results.append(exchange)
+    return tuple(results)
 
 
-async def _answer_of_now(session: Session, exchange: Exchange) -> FromRecords:
-    reason = RelevanceReason(exchange.kind)
+async def _look_up_answer(session: Session, exchange: Exchange) -> RecordAnswer:
+    reason = RelevanceReason(exchange.reason_code)
     try:
-        return await from_records(
+        return await answer_from_records(
             session, course=exchange.course, assignment=exchange.assignment, reason=reason
         )
     except ClientError as error:
-        return FromRecords((overheard(str(error)),))
+        return RecordAnswer((str(error),))

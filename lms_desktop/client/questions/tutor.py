@@ -1,5 +1,4 @@
-"""The tutor: which one answers here now, and one ask of it, signed, streamed, its answer judged, and handed
-in as one exchange."""
+"""The tutor client: signs a question, streams the answer, verifies it and stores the exchange."""
 
 import asyncio
 import contextlib
@@ -7,53 +6,56 @@ import time
 from collections.abc import AsyncGenerator
 from dataclasses import dataclass
 
-from msgspec.structs import astuple, replace
+from msgspec.structs import astuple
 
-from lms_desktop.client.courses.sources import Source, documents, source_of
-from lms_desktop.client.errors import BadInput, ClientError, NodeRefused, NodeUnreachable
+from lms_desktop.client.courses.sources import Source, build_source, list_documents
+from lms_desktop.client.encryption import EXCHANGE, ExchangeContent, encrypt_item
+from lms_desktop.client.errors import ClientError, InvalidInputError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.questions import tutor_settings
-from lms_desktop.client.questions.conversations import read_own, waiting
+from lms_desktop.client.questions.conversations import decrypt_own_exchanges, list_pending_exchanges
 from lms_desktop.client.questions.exchanges import (
-    PARTIAL,
+    MAX_PARTIAL_CHARS,
     Exchange,
-    Facts,
-    FalseAnswer,
-    Judge,
-    end_text,
-    reason_text,
-    with_records,
+    ExchangeHeader,
+    ExchangeVerifier,
+    InvalidExchangeError,
+    attach_record_answers,
+    describe_failure,
+    describe_reason,
 )
-from lms_desktop.client.sealed import EXCHANGE, AskedAndAnswered, seal_item
-from lms_desktop.client.session import Sent, Session
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.i18n import _, format_integer
 from lms_desktop.protocol import tutor as tutor_protocol
-from lms_desktop.protocol.calls import MAX_WAIT_MS
-from lms_desktop.protocol.local import AskTutor, CancelAsk, GetTutorState, ReadAnswer
+from lms_desktop.protocol.local import AskTutor, CancelQuestion, GetTutorState, ReadAnswer
 from lms_desktop.protocol.local import TutorState as TutorState
-from lms_desktop.protocol.tutor import Accepted as Accepted
-from lms_desktop.protocol.tutor import Busy as Busy
-from lms_desktop.protocol.tutor import Restarted as Restarted
-from lms_desktop.protocol.tutor import Token as Token
+from lms_desktop.protocol.rpc import MAX_WAIT_MS
+from lms_desktop.protocol.tutor import AnswerRestarted as AnswerRestarted
+from lms_desktop.protocol.tutor import QuestionQueued as QuestionQueued
+from lms_desktop.protocol.tutor import TextDelta as TextDelta
+from lms_desktop.protocol.tutor import WorkerBusy as WorkerBusy
 from lms_desktop.school import limits
 from lms_desktop.school.tutor import DocumentRow, ExchangeRow, TutorExchange, TutorMode
-from lms_desktop.translation import _, overheard, whole
-from lms_desktop.trust import asks
-from lms_desktop.trust.asks import ID_BYTES, Ask, Verdict, fitting
-from lms_desktop.trust.asks import QUESTION_LENGTH as QUESTION_LENGTH
-from lms_desktop.trust.asks import SHOWN_LENGTH as SHOWN_LENGTH
+from lms_desktop.trust import tutor_messages
 from lms_desktop.trust.primitives import random_bytes
+from lms_desktop.trust.tutor_messages import MAX_ATTACHED_TEXT_LENGTH as MAX_ATTACHED_TEXT_LENGTH
+from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH as MAX_QUESTION_LENGTH
+from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, AnswerStatus, TutorQuestion, truncate_history
 from lms_desktop.trust.wire import WireError
 
-HISTORY = 6  # exchanges that go along with a question
-CANCEL_S = 5.0
-RESTARTS = 3
+MAX_HISTORY_EXCHANGES = 6  # earlier exchanges sent as context
+CANCEL_TIMEOUT_S = 5.0
+MAX_RESTARTS = 3
 
 
 @dataclass(frozen=True, slots=True)
-class Gate:
-    """The relevance check: scores in thousandths; `reason` for people, empty where there is nothing to say;
-    `nearest` is the passage of the course that is nearest."""
+class TutorRelevance:
+    """The result of the relevance check.
 
-    verdict: Verdict
+    `score` and `threshold` are in thousandths. `reason` is a translated explanation and may be empty.
+    `nearest` is the most similar passage in the course.
+    """
+
+    status: AnswerStatus
     score: int
     threshold: int
     reason: str
@@ -61,50 +63,66 @@ class Gate:
 
 
 @dataclass(frozen=True, slots=True)
-class Sources:
-    """The best passages, quoted: they come before any generated word."""
+class TutorSources:
+    """The best-matching passages. Always precedes any generated text."""
 
     sources: tuple[Source, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class TutorAnswered:
-    """The end: the signed answer, checked. `sent` is the exchange as handed in: it may wait in the outbox.
+    """Final update: the verified answer.
 
-    `problem` says why it could not be handed in, with `sent` None; the answer holds all the same.
+    `sent` tracks the stored exchange, which may still be in the outbox. If storing failed, `sent` is None and
+    `save_error` says why; the answer is valid regardless.
     """
 
     exchange: Exchange
-    sent: Sent | None
-    problem: str = ""
+    sent: WriteResult | None
+    save_error: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class TutorFailed:
-    """The end without an answer: `exchange` is what is kept, with what was streamed, handed in as `sent`.
+    """Final update: there is no complete answer. `exchange` holds the streamed text, stored as `sent`.
 
     Codes: cancelled, deadline, too_long, interrupted, out_of_memory, crashed, no_text, unreachable,
-    false_answer (not signed by a machine of the school, or altered: nothing of it is kept), locked (the keys
-    went in mid-answer: nothing is handed in).
+    false_answer (verification failed, so the text is discarded), locked (the session was locked, so nothing
+    is stored).
     """
 
     code: str
-    words: str
+    message: str
     retryable: bool
     exchange: Exchange | None = None
-    sent: Sent | None = None
+    sent: WriteResult | None = None
 
 
-Update = Accepted | Gate | Sources | Token | Restarted | TutorAnswered | TutorFailed | Busy
-"""What one ask tells as it goes: any number of updates, the last of them one of three ends."""
+TutorUpdate = (
+    QuestionQueued
+    | TutorRelevance
+    | TutorSources
+    | TextDelta
+    | AnswerRestarted
+    | TutorAnswered
+    | TutorFailed
+    | WorkerBusy
+)
+"""One event of a request. The last is always `TutorAnswered`, `TutorFailed` or `WorkerBusy`."""
 
 
-class Asking:
-    """One ask. To be iterated over once, to its end: updates, the last of them Answered, Failed or Busy.
+class TutorRequest:
+    """One question to the tutor, as a single-use async iterable of updates.
 
-    Before the first update it raises TutorOff, BadInput (no question, or one that is too long), NodeRefused
-    (too many asks, not of this course, no tutor), NodeUnreachable or SignedOut; after it, nothing.
-    Exactly one exchange is handed in, unless the ask was not taken or the keys went before its end.
+    Exactly one exchange is stored, unless the question is not accepted or the session locks first. Errors are
+    raised only before the first update; later failures arrive as `TutorFailed`.
+
+    Raises:
+        TutorDisabledError: The tutor is disabled for the course or assignment.
+        InvalidInputError: The question is empty or too long.
+        NodeRequestError: The user is rate-limited or not enrolled, or there is no tutor.
+        NodeUnreachableError: The local node did not respond.
+        SignedOutError: The session has no keys.
     """
 
     def __init__(
@@ -116,186 +134,200 @@ class Asking:
         text: str,
         confirmed: bool,
     ) -> None:
-        self.id = random_bytes(ID_BYTES)
+        self.id = random_bytes(QUESTION_ID_BYTES)
         self._session = session
         self._course = course
         self._assignment = assignment
         self._conversation = conversation
         self._text = text
         self._confirmed = confirmed
-        self.shown = ""
-        """A draft or an error message of theirs that goes along."""
-        self._begun = self._handed_in = self._locked = False
+        self.attached_text = ""
+        """The student's draft or error message, sent with the question."""
+        self._started = self._stored = self._locked = False
         self._machine = 0
-        self._known: dict[int, DocumentRow] = {}
+        self._documents: dict[int, DocumentRow] = {}
         self._streamed = ""
         self._stop = asyncio.Event()
 
     async def cancel(self) -> None:
-        """Stop: the iteration ends with Failed("cancelled"), or as it had already ended."""
+        """End the iteration with the code "cancelled", unless it has already ended."""
         self._stop.set()
-        await self._tell_cancelled()
+        await self._send_cancel()
 
-    async def __aiter__(self) -> AsyncGenerator[Update, None]:
-        if self._begun:
-            raise RuntimeError("An ask is iterated over once.")
-        self._begun = True
-        question = await self._prepare()
-        await self._hand_over(question)
-        unwatch = self._session.on_lock(self._lock)
-        if self._session.locked:  # meanwhile
-            self._lock()
+    async def __aiter__(self) -> AsyncGenerator[TutorUpdate, None]:
+        if self._started:
+            raise RuntimeError("a tutor request can only be iterated once")
+        self._started = True
+        question = await self._build_question()
+        await self._send_question(question)
+        unsubscribe = self._session.on_lock(self._on_locked)
+        if self._session.locked:  # locked while the question was being sent
+            self._on_locked()
         ended = False
         try:
             async with contextlib.aclosing(self._updates(question)) as updates:
                 async for update in updates:
-                    ended = isinstance(update, TutorAnswered | TutorFailed | Busy)
+                    ended = isinstance(update, TutorAnswered | TutorFailed | WorkerBusy)
                     yield update
         finally:
-            unwatch()
-            if not ended:  # whoever listened went away
-                await self._tell_cancelled()
-                await self._unfinished(question, "cancelled")
+            unsubscribe()
+            if not ended:  # the consumer stopped iterating
+                await self._send_cancel()
+                await self._store_unfinished(question, "cancelled")
 
-    async def _prepare(self) -> Ask:
-        """The signed ask, with the conversation before it."""
+    async def _build_question(self) -> TutorQuestion:
+        """Validate the input and return the signed question with its history."""
         session = self._session
         keys = session.keys
-        force = await tutor_settings.in_force(session, course=self._course, assignment=self._assignment)
-        if force.mode is TutorMode.OFF:
-            raise tutor_settings.off(session, force)
+        setting = await tutor_settings.get_effective_setting(
+            session, course=self._course, assignment=self._assignment
+        )
+        if setting.mode is TutorMode.OFF:
+            raise tutor_settings.build_disabled_error(session, setting)
         if not self._text.strip():
-            raise BadInput(
-                _("There is no text."), where="question", next_step=_("Write what you want to say.")
+            raise InvalidInputError(
+                _("The message is empty."), location="question", hint=_("Enter a message.")
             )
-        if len(self._text) > QUESTION_LENGTH:
-            raise BadInput(
-                _("The text is longer than {POST} characters.").format(POST=whole(QUESTION_LENGTH)),
-                where="question",
-                next_step=_("Shorten it."),
+        if len(self._text) > MAX_QUESTION_LENGTH:
+            raise InvalidInputError(
+                _("The text is longer than {limit} characters.").format(
+                    limit=format_integer(MAX_QUESTION_LENGTH)
+                ),
+                location="question",
+                hint=_("Shorten it and try again."),
             )
-        self._known = {one.document: one for one in await documents(session, course=self._course)}
+        self._documents = {
+            document.document: document for document in await list_documents(session, course=self._course)
+        }
         self._machine = (
             await session.link.call(GetTutorState(self._course))
         ).number or await self._own_machine()
         try:
-            return Ask(
+            return TutorQuestion(
                 author=session.person.number,
                 course=self._course,
                 assignment=self._assignment or 0,
-                ask_id=self.id,
+                question_id=self.id,
                 time_ms=await session.now_ms(),
                 text=self._text,
-                history=fitting(await self._history(), self.shown),
+                history=truncate_history(await self._load_history(), self.attached_text),
                 confirmed=self._confirmed,
-                shown=self.shown,
+                attached_text=self.attached_text,
             ).sign(session.cluster_id, keys.signing)
         except WireError as error:
-            raise BadInput(overheard(str(error)), where="question") from error
+            raise InvalidInputError(str(error), location="question") from error
 
     async def _own_machine(self) -> int:
         return (await self._session.link.hello()).machine or 0
 
-    async def _history(self) -> list[tuple[str, str]]:
-        """What was answered before in this conversation, the newest last."""
-        rows = await self._session.query(ExchangeRow, "conversation", self._conversation)
-        mine = [row for row in rows if row.author == self._session.person.number]
-        later = await waiting(self._session, course=self._course)
-        mine += [row for row in reversed(later) if row.conversation == self._conversation]
-        exchanges = await read_own(self._session, mine[-HISTORY:])
+    async def _load_history(self) -> list[tuple[str, str]]:
+        """Return the conversation's recent (question, answer) pairs, oldest first."""
+        rows = await self._session.query(ExchangeRow, "list_conversation_exchanges", self._conversation)
+        own_rows = [row for row in rows if row.author == self._session.person.number]
+        pending = await list_pending_exchanges(self._session, course=self._course)
+        own_rows += [row for row in reversed(pending) if row.conversation == self._conversation]
+        exchanges = await decrypt_own_exchanges(self._session, own_rows[-MAX_HISTORY_EXCHANGES:])
         return [(exchange.question, exchange.text) for exchange in exchanges if exchange.text]
 
-    async def _hand_over(self, question: Ask) -> None:
+    async def _send_question(self, question: TutorQuestion) -> None:
         try:
             await self._session.link.call(AskTutor(question.raw))
-        except NodeRefused as error:
+        except NodeRequestError as error:
             if error.code != "tutor_off":
                 raise
-            force = await tutor_settings.in_force(
+            setting = await tutor_settings.get_effective_setting(
                 self._session, course=self._course, assignment=self._assignment
             )
-            raise tutor_settings.off(self._session, force) from error
+            raise tutor_settings.build_disabled_error(self._session, setting) from error
 
-    async def _updates(self, question: Ask) -> AsyncGenerator[Update, None]:
+    async def _updates(self, question: TutorQuestion) -> AsyncGenerator[TutorUpdate, None]:
         async for update in self._node_updates(question):
             match update:
-                case Accepted():
+                case QuestionQueued():
                     yield update
-                case tutor_protocol.Judged(reason=reason) if reason in tutor_protocol.RECORDS:
-                    pass  # this app answers it, once the tutor's word on what it is about is signed
-                case tutor_protocol.Judged():
-                    nearest = None if update.nearest is None else self._source(update.nearest)
-                    verdict, reason = Verdict(update.verdict), reason_text(update.reason)
-                    yield Gate(verdict, update.score, update.threshold, reason, nearest)
-                case tutor_protocol.Quoted(sources=sources):
-                    yield Sources(tuple(map(self._source, sources)))
-                case Token(text=text):
+                case tutor_protocol.RelevanceChecked(reason=reason) if (
+                    reason in tutor_protocol.RECORD_LOOKUP_REASONS
+                ):
+                    pass  # answered locally once the tutor has signed its classification
+                case tutor_protocol.RelevanceChecked():
+                    nearest = None if update.nearest is None else self._resolve_source(update.nearest)
+                    status, reason = AnswerStatus(update.verdict), describe_reason(update.reason)
+                    yield TutorRelevance(status, update.score, update.threshold, reason, nearest)
+                case tutor_protocol.SourcesRetrieved(sources=sources):
+                    yield TutorSources(tuple(map(self._resolve_source, sources)))
+                case TextDelta(text=text):
                     self._streamed += text
                     yield update
-                case Restarted(words=words):
+                case AnswerRestarted(message=message):
                     self._streamed = ""
-                    yield Restarted(overheard(words))
-                case tutor_protocol.Answered(answer=raw):
-                    yield await self._answered(question, raw)
-                case tutor_protocol.Failed(code=code, words=words, retryable=retryable):
-                    yield await self._failed(question, code, overheard(words), retryable)
-                case Busy():
+                    yield AnswerRestarted(str(message))
+                case tutor_protocol.AnswerSigned(answer=raw):
+                    yield await self._on_answered(question, raw)
+                case tutor_protocol.AnswerFailed(code=code, message=message, retryable=retryable):
+                    yield await self._on_failed(question, code, str(message), retryable)
+                case WorkerBusy():
                     yield update
 
-    def _source(self, source: asks.QuotedPassage) -> Source:
-        return source_of(self._known, *astuple(source))
+    def _resolve_source(self, source: tutor_messages.QuotedPassage) -> Source:
+        return build_source(self._documents, *astuple(source))
 
-    async def _node_updates(self, question: Ask) -> AsyncGenerator[tutor_protocol.Update, None]:
-        """The node's updates as they come, to the last; where the node gives none, an end of our own."""
+    async def _node_updates(
+        self, question: TutorQuestion
+    ) -> AsyncGenerator[tutor_protocol.AnswerUpdate, None]:
+        """Yield the node's updates, and synthesise a failure if it never sends a final one."""
         after, restarts, stopping = 0, 0, False
         silence_s = self._session.link.timeouts.tutor_silence_s
-        patience = time.monotonic() + silence_s
-        while time.monotonic() < patience:
+        deadline = time.monotonic() + silence_s
+        while time.monotonic() < deadline:
             if self._locked:
-                await self._tell_cancelled()
-                yield tutor_protocol.Failed(
-                    "locked", _("This seat was locked before the answer was complete."), True
+                await self._send_cancel()
+                yield tutor_protocol.AnswerFailed(
+                    "locked", _("The screen was locked before the answer was complete."), True
                 )
                 return
             if self._stop.is_set() and not stopping:
-                stopping, patience = True, time.monotonic() + CANCEL_S
-                await self._tell_cancelled()
+                stopping, deadline = True, time.monotonic() + CANCEL_TIMEOUT_S
+                await self._send_cancel()
             try:
-                updates = await self._next(after, stopping)
-            except NodeRefused as error:
+                updates = await self._poll(after, stopping)
+            except NodeRequestError as error:
                 restarts += 1
-                if error.code != "unknown_ask" or restarts > RESTARTS or stopping:
-                    yield tutor_protocol.Failed("cancelled" if stopping else "interrupted", error.what, True)
+                if error.code != "unknown_question" or restarts > MAX_RESTARTS or stopping:
+                    yield tutor_protocol.AnswerFailed(
+                        "cancelled" if stopping else "interrupted", error.message, True
+                    )
                     return
-                # The node was restarted. The same bytes are the same ask, wherever it is answered.
+                # The node restarted. Resending the same signed bytes is idempotent on any host.
                 try:
-                    await self._hand_over(question)
-                except ClientError as refused:
-                    yield tutor_protocol.Failed("interrupted", refused.what, True)
+                    await self._send_question(question)
+                except ClientError as resend_error:
+                    yield tutor_protocol.AnswerFailed("interrupted", resend_error.message, True)
                     return
                 after = 0
-                yield Restarted(_("The answer begins again: this computer's node was restarted."))
+                yield AnswerRestarted(_("The background service restarted, so the answer is starting again."))
                 continue
-            except NodeUnreachable:
-                yield tutor_protocol.Failed("unreachable", end_text("unreachable"), True)
+            except NodeUnreachableError:
+                yield tutor_protocol.AnswerFailed("unreachable", describe_failure("unreachable"), True)
                 return
             if updates and not stopping:
-                patience = time.monotonic() + silence_s
+                deadline = time.monotonic() + silence_s
             after += len(updates)
             for update in updates:
                 yield update
-                if isinstance(update, tutor_protocol.Answered | tutor_protocol.Failed | Busy):
+                if isinstance(update, tutor_protocol.AnswerSigned | tutor_protocol.AnswerFailed | WorkerBusy):
                     return
         code = "cancelled" if stopping else "deadline"
-        await self._tell_cancelled()
-        yield tutor_protocol.Failed(code, end_text(code), True)
+        await self._send_cancel()
+        yield tutor_protocol.AnswerFailed(code, describe_failure(code), True)
 
-    async def _next(self, after: int, stopping: bool) -> tuple[tutor_protocol.Update, ...]:
-        """The updates after so many, waited for; none at once when the ask is to be stopped."""
+    async def _poll(self, after: int, stopping: bool) -> tuple[tutor_protocol.AnswerUpdate, ...]:
+        """Long-poll for the updates that follow the first `after`. Cancellation returns () immediately."""
         link = self._session.link
-        wait_ms = min(int(1000 * (CANCEL_S if stopping else link.timeouts.tutor_silence_s)), MAX_WAIT_MS)
-        asked = ReadAnswer(self.id, after, wait_ms)
-        call = asyncio.ensure_future(link.call(asked, timeout_s=wait_ms / 1000 + link.timeouts.call_s))
+        wait_ms = min(
+            int(1000 * (CANCEL_TIMEOUT_S if stopping else link.timeouts.tutor_silence_s)), MAX_WAIT_MS
+        )
+        request = ReadAnswer(self.id, after, wait_ms)
+        call = asyncio.ensure_future(link.call(request, timeout_s=wait_ms / 1000 + link.timeouts.call_s))
         stop = asyncio.ensure_future(self._stop.wait())
         try:
             await asyncio.wait({call} if stopping else {call, stop}, return_when=asyncio.FIRST_COMPLETED)
@@ -305,87 +337,99 @@ class Asking:
                 waiter.cancel()
             await asyncio.gather(call, stop, return_exceptions=True)
 
-    def _lock(self) -> None:
+    def _on_locked(self) -> None:
         self._locked = True
         self._stop.set()
 
-    async def _tell_cancelled(self) -> None:
-        with contextlib.suppress(ClientError):  # then there is nothing to stop any more
-            await self._session.link.call(CancelAsk(self.id), timeout_s=CANCEL_S)
+    async def _send_cancel(self) -> None:
+        with contextlib.suppress(ClientError):  # nothing is left to cancel
+            await self._session.link.call(CancelQuestion(self.id), timeout_s=CANCEL_TIMEOUT_S)
 
-    # -- the end ---------------------------------------------------------------------------------------------
+    # Completion
 
-    async def _answered(self, question: Ask, raw: bytes) -> TutorAnswered | TutorFailed:
+    async def _on_answered(self, question: TutorQuestion, raw: bytes) -> TutorAnswered | TutorFailed:
         try:
-            judge = await Judge.of(self._session, (self._course,), ())
-            answer = judge.answer(question, raw, live=True)
-        except FalseAnswer as error:
+            verifier = await ExchangeVerifier.load(self._session, (self._course,), ())
+            answer = verifier.verify_answer(question, raw, live=True)
+        except InvalidExchangeError as error:
             self._streamed = ""
-            return await self._failed(question, "false_answer", error.what, True)
-        except (NodeRefused, NodeUnreachable) as error:
-            return await self._failed(question, "unreachable", error.what, True)
-        facts = self._facts(question, answer.machine, Verdict(answer.verdict))
-        sent, problem = await self._keep(facts, question, AskedAndAnswered(question.raw, raw, "", ""))
-        (exchange,) = await with_records(self._session, (judge.answered(facts, question, answer),))
-        return TutorAnswered(exchange, sent, problem)
+            return await self._on_failed(question, "false_answer", error.message, True)
+        except (NodeRequestError, NodeUnreachableError) as error:
+            return await self._on_failed(question, "unreachable", error.message, True)
+        header = self._build_header(question, answer.machine, AnswerStatus(answer.status))
+        sent, save_error = await self._store(header, question, ExchangeContent(question.raw, raw, "", ""))
+        (exchange,) = await attach_record_answers(
+            self._session, (verifier.build_answered(header, question, answer),)
+        )
+        return TutorAnswered(exchange, sent, save_error)
 
-    async def _failed(self, question: Ask, code: str, words: str, retryable: bool) -> TutorFailed:
+    async def _on_failed(
+        self, question: TutorQuestion, code: str, message: str, retryable: bool
+    ) -> TutorFailed:
         if self._locked:
-            return TutorFailed("locked", words, retryable)
-        exchange, sent = await self._unfinished(question, code)
-        return TutorFailed(code, words, retryable, exchange, sent)
+            return TutorFailed("locked", message, retryable)
+        exchange, sent = await self._store_unfinished(question, code)
+        return TutorFailed(code, message, retryable, exchange, sent)
 
-    async def _unfinished(self, question: Ask, code: str) -> tuple[Exchange, Sent | None]:
-        facts = self._facts(question, self._machine, Verdict.UNFINISHED)
-        partial = self._streamed[:PARTIAL]
-        sent, _ = await self._keep(facts, question, AskedAndAnswered(question.raw, b"", partial, code))
-        judge = Judge(self._session.cluster_id, {}, {}, {})
-        return judge.unfinished(facts, question, partial, end_text(code)), sent
+    async def _store_unfinished(
+        self, question: TutorQuestion, code: str
+    ) -> tuple[Exchange, WriteResult | None]:
+        header = self._build_header(question, self._machine, AnswerStatus.UNFINISHED)
+        partial = self._streamed[:MAX_PARTIAL_CHARS]
+        sent, _ = await self._store(header, question, ExchangeContent(question.raw, b"", partial, code))
+        verifier = ExchangeVerifier(self._session.cluster_id, {}, {}, {})
+        return verifier.build_unfinished(header, question, partial, describe_failure(code)), sent
 
-    async def _keep(self, facts: Facts, question: Ask, content: AskedAndAnswered) -> tuple[Sent | None, str]:
-        """Hand the exchange in, once, sealed to the person and the course's staff; or say why it was not."""
+    async def _store(
+        self, header: ExchangeHeader, question: TutorQuestion, content: ExchangeContent
+    ) -> tuple[WriteResult | None, str]:
+        """Store the exchange once, encrypted for the user and course staff. Return (result, error text)."""
         session = self._session
-        if self._handed_in:
-            return None, _("This exchange was handed in before.")
-        self._handed_in = True
+        if self._stored:
+            return None, _("This exchange has already been saved.")
+        self._stored = True
         try:
-            staff = await session.opener.staff_reader(self._course, session.person.number)
+            staff = await session.decryptor.staff_recipient(self._course, session.person.number)
             return await session.send(
-                lambda place: TutorExchange(
+                lambda command_id: TutorExchange(
                     self._course,
                     self._assignment,
                     self._conversation,
                     question.time_ms,
-                    facts.machine,
-                    facts.verdict,
-                    seal_item(
+                    header.machine,
+                    header.status,
+                    encrypt_item(
                         content,
-                        place.context(EXCHANGE, self._course, self._assignment or 0),
+                        command_id.context(EXCHANGE, self._course, self._assignment or 0),
                         staff=staff,
-                        student=session.opener.own_reader(),
+                        student=session.decryptor.own_recipient(),
                     ),
                 ),
-                label=_("A question to the tutor"),
+                label=_("Question to the tutor"),
                 wait_s=session.link.timeouts.tutor_commit_s,
             ), ""
         except ClientError as error:
-            return None, overheard(str(error))
+            return None, str(error)
 
-    def _facts(self, question: Ask, machine: int, verdict: Verdict) -> Facts:
+    def _build_header(self, question: TutorQuestion, machine: int, status: AnswerStatus) -> ExchangeHeader:
         person = self._session.person
-        place = (self._conversation, self._course, self._assignment)
-        return Facts(*place, person.number, person.name, question.time_ms, machine, verdict)
+        scope = (self._conversation, self._course, self._assignment)
+        return ExchangeHeader(*scope, person.number, person.name, question.time_ms, machine, status)
 
 
-def new_conversation() -> bytes:
-    """The name of a new conversation, which its exchanges share."""
-    return random_bytes(limits.CONVERSATION_BYTES)
+def new_conversation_id() -> bytes:
+    """Return a random ID for the exchanges of a new conversation to share."""
+    return random_bytes(limits.CONVERSATION_ID_BYTES)
 
 
-async def state(session: Session, *, course: int) -> TutorState:
-    """Which tutor would answer a question on the course now. Raises NodeUnreachable, NodeRefused."""
-    found = await session.link.call(GetTutorState(course))
-    return replace(found, words=overheard(found.words))
+async def get_tutor_state(session: Session, *, course: int) -> TutorState:
+    """Return which machine would answer a question about the course now, and whether it is ready.
+
+    Raises:
+        NodeUnreachableError: The local node did not respond.
+        NodeRequestError: The node rejected the request.
+    """
+    return await session.link.call(GetTutorState(course))
 
 
 def ask(
@@ -395,14 +439,15 @@ def ask(
     assignment: int | None = None,
     conversation: bytes,
     text: str,
-    shown: str = "",
+    attached_text: str = "",
     confirmed: bool = False,
-) -> Asking:
-    """Put a question to the tutor, as the next one of a conversation; see `Asking`.
+) -> TutorRequest:
+    """Create the request for a conversation's next question. It is sent when iteration starts.
 
-    `shown` is a draft or an error message that it is about, at most `SHOWN_LENGTH` characters.
-    `confirmed`: the tutor asked "is this about ...?" about the same question, and the person said yes.
+    Args:
+        attached_text: A draft or error message of at most `MAX_ATTACHED_TEXT_LENGTH` characters.
+        confirmed: The tutor found this question borderline, and the user confirmed that it is on topic.
     """
-    asking = Asking(session, course, assignment, conversation, text.strip(), confirmed)
-    asking.shown = shown
-    return asking
+    request = TutorRequest(session, course, assignment, conversation, text.strip(), confirmed)
+    request.attached_text = attached_text
+    return request

@@ -1,25 +1,27 @@
-"""What an instructor sets for the tutor, of a course or of one assignment, now or for a time."""
+"""Tutor settings for a course or an assignment, optionally limited to a time window."""
 
-from lms_desktop.client.errors import BadInput, TutorOff
-from lms_desktop.client.session import Sent, Session
+from lms_desktop.client.errors import InvalidInputError, TutorDisabledError
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
-from lms_desktop.school.tutor import TutorMode, TutorSet, TutorSettingRow, TutorStateRow
-from lms_desktop.translation import _
+from lms_desktop.school.tutor import TutorConfigure, TutorMode, TutorPolicyRow, TutorSettingRow
 
 
-async def settings(session: Session, *, course: int) -> list[TutorSettingRow]:
-    """The course's setting first, then one of each of its assignments, set or never set."""
-    return await session.query(TutorSettingRow, "tutor_settings", course)
+async def list_settings(session: Session, *, course: int) -> list[TutorSettingRow]:
+    """Return the course's setting, followed by one per assignment, including those never configured."""
+    return await session.query(TutorSettingRow, "list_tutor_settings", course)
 
 
-async def in_force(session: Session, *, course: int, assignment: int | None = None) -> TutorStateRow:
-    """What holds now: of the course's setting and the assignment's the stricter one."""
+async def get_effective_setting(
+    session: Session, *, course: int, assignment: int | None = None
+) -> TutorPolicyRow:
+    """Return the setting that applies now: the stricter of the course's and the assignment's."""
     now = await session.now_ms()
-    (row,) = await session.query(TutorStateRow, "tutor_setting", course, assignment or 0, now)
+    (row,) = await session.query(TutorPolicyRow, "get_tutor_policy", course, assignment or 0, now)
     return row
 
 
-async def set_tutor(
+async def update_setting(
     session: Session,
     *,
     setting: TutorSettingRow,
@@ -28,38 +30,55 @@ async def set_tutor(
     ends_ms: int | None = None,
     per_hour: int | None = None,
     reason: str = "",
-) -> Sent:
-    """Put a new setting in place of the one that the person saw, whose `steps` it keeps. Raises BadInput,
-    Refused."""
+) -> WriteResult:
+    """Replace a tutor setting.
+
+    Args:
+        setting: The revision that the user edited. Its `steps` are carried over.
+        starts_ms: The start of the window in Unix milliseconds, or None for now.
+        ends_ms: The end of the window, or None for no end.
+        per_hour: The limit on questions per student per hour.
+        reason: An explanation shown to students.
+
+    Raises:
+        InvalidInputError: The window ends before it starts, or has already ended.
+        CommandRejectedError: The cluster rejected the command.
+    """
     if starts_ms is not None and ends_ms is not None and ends_ms <= starts_ms:
-        raise BadInput(_("The end lies before the start."), where="until", next_step=_("Choose a later end."))
+        raise InvalidInputError(
+            _("The end time must be after the start time."),
+            location="until",
+            hint=_("Choose a later end time."),
+        )
     if ends_ms is not None and ends_ms <= await session.now_ms():
-        raise BadInput(_("The end has passed already."), where="until", next_step=_("Choose a later end."))
-    place = (setting.course, setting.assignment or None, setting.revision)
-    command = TutorSet(*place, mode, starts_ms, ends_ms, per_hour, reason.strip(), setting.steps)
-    about = f"“{setting.title}”" if setting.title else _("the course")
-    return await session.send(command, label=_("The tutor's setting of {about}").format(about=about))
+        raise InvalidInputError(
+            _("The end time is in the past."), location="until", hint=_("Choose a later end time.")
+        )
+    scope = (setting.course, setting.assignment or None, setting.revision)
+    command = TutorConfigure(*scope, mode, starts_ms, ends_ms, per_hour, reason.strip(), setting.steps)
+    subject = f"“{setting.title}”" if setting.title else _("the course")
+    return await session.send(command, label=_("Tutor settings for {about}").format(about=subject))
 
 
-def off(session: Session, found: TutorStateRow) -> TutorOff:
-    """The error of an ask while the tutor is switched off."""
-    until = "" if found.ends is None else deadlines.clock_text(found.ends, session.zone)
-    return TutorOff(found.reason, found.ends, until)
+def build_disabled_error(session: Session, setting: TutorPolicyRow) -> TutorDisabledError:
+    """Return the error to raise for a question asked while the tutor is disabled."""
+    until = "" if setting.ends is None else deadlines.format_time_with_zone(setting.ends, session.zone)
+    return TutorDisabledError(setting.reason, setting.ends, until)
 
 
-def sentence(found: TutorStateRow, zone: str) -> str:
-    """What holds, for people; empty where the tutor is on."""
-    if found.mode is TutorMode.ON:
+def describe_restriction(setting: TutorPolicyRow, zone: str) -> str:
+    """Return a notice that tells students how the tutor is restricted, or "" if it is fully on."""
+    if setting.mode is TutorMode.ON:
         return ""
-    is_off = found.mode is TutorMode.OFF
-    if found.ends is None:
-        what = _("The tutor is switched off.") if is_off else _("The tutor only quotes pages.")
+    is_off = setting.mode is TutorMode.OFF
+    if setting.ends is None:
+        summary = _("The tutor is turned off.") if is_off else _("The tutor only quotes course materials.")
     else:
-        what = (
-            _("The tutor is switched off until {clock}.")
+        summary = (
+            _("The tutor is turned off until {time}.")
             if is_off
-            else _("The tutor only quotes pages until {clock}.")
-        ).format(clock=deadlines.clock_text(found.ends, zone))
-    if not found.reason:
-        return what
-    return _("{what} Your instructor says: {reason}").format(what=what, reason=found.reason)
+            else _("The tutor only quotes course materials until {time}.")
+        ).format(time=deadlines.format_time_with_zone(setting.ends, zone))
+    if not setting.reason:
+        return summary
+    return _("{what} Note from your instructor: {reason}").format(what=summary, reason=setting.reason)

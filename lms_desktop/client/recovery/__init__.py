@@ -1,1 +1,1 @@
-"""Reviewing and restoring the changes that a restart of the school orphaned."""
+"""Reviewing and restoring the changes that disaster recovery orphaned."""

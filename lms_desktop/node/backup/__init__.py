@@ -1,1 +1,1 @@
-"""A machine's part in backups: what it reads for one, the child that writes it, and when it does."""
+"""The node's side of backups: the schedule, the backup subprocess, and the snapshot that it reads."""

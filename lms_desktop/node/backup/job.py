@@ -1,11 +1,11 @@
-"""A child process that writes, checks or lists backups, so that a slow disk or a share that hangs never holds
-the node up.
+"""Runs backup operations in a subprocess, so that a slow disk or hung share cannot block the node.
 
-    lms-desktop admin VERB FOLDER ... --lines        one JSON object a line on its standard output:
-      {"done": bytes, "total": bytes}                now and then
-      {"result": ...} or {"error": [code, words]}    at the end
+`lms-desktop admin SUBCOMMAND FOLDER ... --lines` prints one JSON object per line:
 
-It runs at low priority and ends with this node: when its standard input ends.
+    {"done": bytes, "total": bytes}                  periodically
+    {"result": ...} or {"error": [code, Text]}       at the end
+
+The subprocess runs at low priority and exits when its stdin closes, so it never outlives the node.
 """
 
 import asyncio
@@ -17,71 +17,89 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
+import msgspec
+
+from lms_desktop.errors import Text, translatable
 from lms_desktop.node.errors import NodeError
-from lms_desktop.processes import NO_WINDOW, child_command, child_environment
+from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
 
-STALL_S = 120.0
-"""A child that has said nothing for so long waits for a disk or share that does not answer."""
-POLL_S = 0.1
+STALL_TIMEOUT_S = 120.0
+"""A subprocess that is silent for this long is assumed to be stuck on the disk or share."""
+POLL_INTERVAL_S = 0.1
 
 
-class JobFailed(NodeError):
-    """The child said why, or did not come to say anything."""
+class BackupJobError(NodeError):
+    """The backup subprocess reported an error, stalled, crashed or was cancelled."""
 
-    def __init__(self, code: str, what: str, *, next_step: str = "") -> None:
-        super().__init__(what, next_step=next_step)
+    def __init__(self, code: str, message: Text, *, hint: Text = "") -> None:
+        super().__init__(message, hint=hint)
         self.code = code
 
 
-class Job:
-    """Started when made. `done` and `total` are bytes; `run` gives what the child found out."""
+class BackupJob:
+    """A backup subprocess, started on construction. `done` and `total` are its progress in bytes."""
 
-    def __init__(self, verb: str, arguments: Sequence[str]) -> None:
-        self.verb = verb
+    def __init__(self, subcommand: str, arguments: Sequence[str]) -> None:
+        self.subcommand = subcommand
         self.done = self.total = 0
-        self._heard = time.monotonic()
+        self._last_output_at = time.monotonic()
         self._result: Any = None
-        self._error: tuple[str, str] | None = None
+        self._error: tuple[str, Text] | None = None
         self._cancelled = False
         self._process = subprocess.Popen(
-            child_command("admin", verb, *arguments, "--lines"),
+            subprocess_command("admin", subcommand, *arguments, "--lines"),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
-            env=child_environment(),
+            env=subprocess_environment(),
             creationflags=NO_WINDOW,
         )
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
-    async def run(self, stall_timeout_s: float = STALL_S) -> Any:
-        """The child's result. Raises JobFailed: with the child's own words, `backup_stalled`, or
-        `backup_cancelled`."""
+    async def run(self, stall_timeout_s: float = STALL_TIMEOUT_S) -> Any:
+        """Wait for the subprocess and return its decoded JSON result.
+
+        Raises:
+            BackupJobError: With the subprocess's own code, `backup_stalled` or `backup_cancelled`.
+        """
         try:
             while self._reader.is_alive():
                 if self._cancelled:
-                    raise JobFailed("backup_cancelled", "It was stopped")
-                if time.monotonic() - self._heard > stall_timeout_s:
-                    raise JobFailed(
+                    raise BackupJobError("backup_cancelled", translatable("The operation was cancelled"))
+                if time.monotonic() - self._last_output_at > stall_timeout_s:
+                    raise BackupJobError(
                         "backup_stalled",
-                        f"The backup folder has not answered for {stall_timeout_s:.0f} seconds",
-                        next_step="Check the disk or share; the next backup goes on where this one stopped.",
+                        translatable(
+                            "The backup folder has not responded for {seconds} seconds",
+                            seconds=round(stall_timeout_s),
+                        ),
+                        hint=(
+                            translatable(
+                                "Check the drive or network share. The next backup will resume where "
+                                "this one stopped."
+                            )
+                        ),
                     )
-                await asyncio.sleep(POLL_S)
+                await asyncio.sleep(POLL_INTERVAL_S)
         finally:
-            self._end()
+            self._kill()
         if self._error is not None:
-            raise JobFailed(*self._error)
+            raise BackupJobError(*self._error)
         if self._result is None:
-            raise JobFailed("backup_failed", "The backup ended without a result", next_step="Try again.")
+            raise BackupJobError(
+                "backup_failed",
+                translatable("The backup stopped unexpectedly"),
+                hint=translatable("Try again."),
+            )
         return self._result
 
     def cancel(self) -> None:
-        """Stop it soon; what it wrote is used by the next one."""
+        """Request cancellation. The next backup reuses the parts already written."""
         self._cancelled = True
 
-    def _end(self) -> None:
-        """The child is gone or killed: not waited for, because one that waits for a share may never end."""
+    def _kill(self) -> None:
+        """Kill the subprocess without waiting, since one blocked on a share may never exit."""
         if self._process.poll() is None and self._reader.is_alive():
             self._process.kill()
         with contextlib.suppress(OSError):
@@ -93,16 +111,15 @@ class Job:
         assert stream is not None
         with stream:
             for line in stream:
-                self._heard = time.monotonic()
+                self._last_output_at = time.monotonic()
                 with contextlib.suppress(ValueError, KeyError, TypeError):
-                    self._take(json.loads(line))
+                    self._handle_message(json.loads(line))
         self._process.wait()
 
-    def _take(self, message: dict[str, Any]) -> None:
+    def _handle_message(self, message: dict[str, Any]) -> None:
         if "result" in message:
             self._result = message["result"]
         elif "error" in message:
-            code, words = message["error"]
-            self._error = str(code), str(words)
+            self._error = msgspec.convert(message["error"], tuple[str, Text])
         else:
             self.done, self.total = int(message["done"]), int(message["total"])

@@ -1,3 +1,1 @@
-"""Files of the school beside the ledger: stored by hash, fetched from other machines, kept where they
-must be.
-"""
+"""Content-addressed file storage: the local blob store and downloads from peers."""

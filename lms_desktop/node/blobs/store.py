@@ -1,12 +1,11 @@
-"""Chunks and manifests on this machine's disk, each a file named by the hash of its bytes.
+"""The local content-addressed store of chunks and manifests.
 
-Nothing that a person or a peer named ever becomes a path: names here are hex digits of hashes that this
-module has computed itself. A file is whole or absent: written aside, fsynced, renamed, its folder
-fsynced; and it is checked against its name at every read. All methods block on the disk and are safe from
-several threads: call them from a thread, never on the node's loop.
+File names are hex digits of hashes, so no name from a user or peer ever becomes a path. Writes are atomic
+(temporary file, fsync, rename, directory fsync) and every read verifies the hash. All methods block on the
+disk and are thread-safe: call them from a worker thread, never on the event loop.
 
-A stored file may be the last copy of somebody's work. One that cannot be read now proves nothing and stays;
-one whose bytes are wrong is set aside. Both count as missing, and go only once a good copy is here.
+A stored file may be the last copy of someone's work. An unreadable file is therefore left in place and a
+corrupt one is quarantined. Both count as missing and are deleted only once a good copy arrives.
 """
 
 import contextlib
@@ -20,10 +19,10 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from pathlib import Path
 
-from lms_desktop import files
-from lms_desktop.node.errors import DiskFull, NodeError
-from lms_desktop.node.machine.folder import sync_folder
-from lms_desktop.translation import N_
+from lms_desktop.errors import Text, translatable
+from lms_desktop.node.errors import DiskFullError, NodeError
+from lms_desktop.node.machine.data_dir import fsync_directory
+from lms_desktop.system import filesystem
 from lms_desktop.trust.manifest import (
     MAX_CHUNK_BYTES,
     MAX_MANIFEST_BYTES,
@@ -34,44 +33,48 @@ from lms_desktop.trust.manifest import (
 from lms_desktop.trust.primitives import HASH_BYTES
 from lms_desktop.trust.wire import WireError
 
-KEEP_UNREFERENCED_S = 30 * 86400
+GC_GRACE_PERIOD_S = 30 * 86400
 DEFAULT_QUOTA_BYTES = 200 * 10**9
 DEFAULT_RESERVE_BYTES = 500 * 10**6
-_DAMAGED = ".damaged"
-_DIGITS = 2 * HASH_BYTES
+_QUARANTINE_SUFFIX = ".damaged"
+_HEX_DIGITS = 2 * HASH_BYTES
 _log = logging.getLogger(__name__)
-_FULL = {errno.ENOSPC, errno.EFBIG} | ({errno.EDQUOT} if hasattr(errno, "EDQUOT") else set())
+_DISK_FULL_ERRNOS = {errno.ENOSPC, errno.EFBIG} | ({errno.EDQUOT} if hasattr(errno, "EDQUOT") else set())
 
 
-def stored_path(folder: Path, kind: str, name: bytes) -> Path:
-    """Where a store in `folder` keeps the file of that hash; `kind` is chunks or manifests."""
-    digits = name.hex()
+def stored_path(folder: Path, kind: str, digest: bytes) -> Path:
+    """Return the path for a hash in the store at `folder`. `kind` is "chunks" or "manifests"."""
+    digits = digest.hex()
     return folder / kind / digits[:2] / digits[2:4] / digits
 
 
 class BlobError(NodeError):
-    """A chunk or manifest that could not be stored or read."""
+    """A chunk or manifest could not be stored or read."""
 
 
-class ListsUnread(BlobError):
-    """The lists of some files' parts are damaged, or cannot be read now: the manifests `names`."""
+class UnreadableManifestsError(BlobError):
+    """The manifests with these `hashes` are corrupt or currently unreadable."""
 
-    names: Sequence[bytes] = ()
+    hashes: Sequence[bytes] = ()
 
 
-class WrongHash(BlobError):
-    """The bytes are not those that the name stands for."""
+class HashMismatchError(BlobError):
+    """The data does not match its hash."""
 
     code = "wrong_hash"
 
 
 class BlobStore:
-    """The chunks and manifests under `folder`.
+    """Stores chunks and manifests under `folder`. Opening it deletes leftovers of interrupted writes.
 
-    `quota_bytes` bounds what all files together may take, `reserve_bytes` is disk space that is left to
-    others. `now` gives seconds since 1970. Opening removes what an interrupted write left behind.
-    `used_bytes` is what all files take together; `losses` counts the files that were found damaged, or could
-    not be read, since.
+    Args:
+        quota_bytes: The maximum total size of the store.
+        reserve_bytes: Disk space to leave free for other uses.
+        now: Returns Unix time in seconds.
+
+    Attributes:
+        used_bytes: The total size of all stored files.
+        loss_count: The number of files found corrupt or unreadable since the store was opened.
     """
 
     def __init__(
@@ -87,247 +90,271 @@ class BlobStore:
         self._reserve = reserve_bytes
         self._now = now
         self._lock = threading.Lock()
-        self._placing = threading.Lock()
-        """Held while a file is put in its place, or out of it."""
-        self._unread: set[Path] = set()
-        """Files that could not be read when they were last looked at."""
-        self.losses = 0
-        self.full = ""
-        """Why there was no room for the last file, empty where there was."""
-        self._aside = folder / "aside"
-        files.remove_folder(self._aside, ignore_errors=True)
-        self._aside.mkdir(parents=True, exist_ok=True)
+        self._rename_lock = threading.Lock()
+        """Held while a file is moved into or out of its final path."""
+        self._unreadable: set[Path] = set()
+        """Files whose latest read failed."""
+        self.loss_count = 0
+        self.full_reason: Text = ""
+        """Why the latest write did not fit, or "" if it did."""
+        self._temp_folder = folder / "tmp"
+        filesystem.remove_folder(self._temp_folder, ignore_errors=True)
+        self._temp_folder.mkdir(parents=True, exist_ok=True)
         for kind in ("chunks", "manifests"):
             (folder / kind).mkdir(exist_ok=True)
         self.used_bytes = sum(
             path.stat().st_size for kind in ("chunks", "manifests") for path in self._files(kind)
         )
 
-    def room(self) -> int:
-        """How many more bytes of files it takes."""
-        return max(min(self._quota - self.used_bytes, self._free() - self._reserve), 0)
+    def free_bytes(self) -> int:
+        """Return how many more bytes fit within the quota and the disk reserve."""
+        return max(min(self._quota - self.used_bytes, self._disk_free_bytes() - self._reserve), 0)
 
-    def put_chunk(self, name: bytes, data: bytes) -> None:
-        """Store a chunk durably. Raises WrongHash when `data` is not what `name` stands for, DiskFull."""
-        if len(data) > MAX_CHUNK_BYTES or chunk_hash(data) != name:
-            raise WrongHash(
-                f"The {len(data):,} bytes given are not chunk {name.hex()[:16]}",
-                next_step="Send the chunk again.",
+    def put_chunk(self, digest: bytes, data: bytes) -> None:
+        """Store a chunk durably.
+
+        Raises:
+            HashMismatchError: `data` is too large or does not hash to `digest`.
+            DiskFullError: The quota or the disk is exhausted.
+        """
+        if len(data) > MAX_CHUNK_BYTES or chunk_hash(data) != digest:
+            raise HashMismatchError(
+                f"The {len(data):,} bytes received do not match chunk {digest.hex()[:16]}",
+                hint="Send the chunk again.",
             )
-        self._put("chunks", name, data)
+        self._put("chunks", digest, data)
 
     def put_manifest(self, raw: bytes) -> bytes:
-        """Store a manifest durably; gives its hash. Raises DiskFull."""
+        """Store a serialised manifest durably and return its hash.
+
+        Raises:
+            WireError: The manifest is malformed.
+            DiskFullError: The quota or the disk is exhausted.
+        """
         if len(raw) > MAX_MANIFEST_BYTES:
             raise WireError("The manifest is too long.")
         Manifest.decode(raw)
-        name = manifest_hash(raw)
-        self._put("manifests", name, raw)
-        return name
+        digest = manifest_hash(raw)
+        self._put("manifests", digest, raw)
+        return digest
 
-    def chunk(self, name: bytes) -> bytes | None:
-        """A stored chunk; None where it is not here, damaged, or cannot be read now."""
-        return self._get("chunks", name, chunk_hash)
+    def chunk(self, digest: bytes) -> bytes | None:
+        """Return a chunk, or None if it is missing, corrupt or unreadable."""
+        return self._get("chunks", digest, chunk_hash)
 
-    def raw_manifest(self, name: bytes) -> bytes | None:
-        """A stored manifest's bytes, or None; checked as chunks are."""
-        return self._get("manifests", name, manifest_hash)
+    def raw_manifest(self, digest: bytes) -> bytes | None:
+        """Return a serialised manifest, or None if it is missing, corrupt or unreadable."""
+        return self._get("manifests", digest, manifest_hash)
 
-    def manifest(self, name: bytes) -> Manifest | None:
-        """A stored manifest, or None."""
-        raw = self.raw_manifest(name)
+    def manifest(self, digest: bytes) -> Manifest | None:
+        """Return a parsed manifest, or None if it is missing, corrupt or unreadable."""
+        raw = self.raw_manifest(digest)
         return None if raw is None else Manifest.decode(raw)
 
-    def missing(self, manifest: Manifest) -> list[int]:
-        """The positions of the chunks that are not stored here, in order."""
-        there: dict[bytes, bool] = {}
-        for name in manifest.hashes:
-            if name not in there:
-                path = self._path("chunks", name)
-                there[name] = path.is_file() and (path not in self._unread or self.chunk(name) is not None)
-        return [position for position, name in enumerate(manifest.hashes) if not there[name]]
+    def missing_chunks(self, manifest: Manifest) -> list[int]:
+        """Return the positions of the manifest's chunks that are not stored, in ascending order."""
+        present: dict[bytes, bool] = {}
+        for digest in manifest.hashes:
+            if digest not in present:
+                path = self._path("chunks", digest)
+                present[digest] = path.is_file() and (
+                    path not in self._unreadable or self.chunk(digest) is not None
+                )
+        return [position for position, digest in enumerate(manifest.hashes) if not present[digest]]
 
-    def damaged(self, manifest: Manifest) -> list[int]:
-        """Like `missing`, but reads and checks every chunk."""
-        return [position for position, name in enumerate(manifest.hashes) if self.chunk(name) is None]
+    def damaged_chunks(self, manifest: Manifest) -> list[int]:
+        """Like `missing_chunks`, but also read every chunk and verify its hash."""
+        return [position for position, digest in enumerate(manifest.hashes) if self.chunk(digest) is None]
 
-    def drop_unreferenced(self, referenced: Iterable[bytes]) -> int:
-        """Remove what none of the manifests `referenced` names and nobody stored again for 30 days; gives
-        the bytes. Raises ListsUnread where one of them cannot be read: nothing would seem to name its
-        chunks.
+    def collect_garbage(self, referenced: Iterable[bytes]) -> int:
+        """Delete unreferenced files that were last stored over 30 days ago, and return the bytes freed.
+
+        Args:
+            referenced: The hashes of the manifests to keep, along with their chunks.
+
+        Raises:
+            UnreadableManifestsError: One of them is unreadable, so its chunks would look unreferenced.
         """
         manifests = set(referenced)
-        chunks = self._named(manifests)
-        oldest = self._now() - KEEP_UNREFERENCED_S
+        chunks = self._chunks_of(manifests)
+        cutoff = self._now() - GC_GRACE_PERIOD_S
         freed = 0
         for kind, keep in (("manifests", manifests), ("chunks", chunks)):
             for path in self._files(kind):
                 stat = path.stat()
-                if bytes.fromhex(path.name[:_DIGITS]) not in keep and stat.st_mtime < oldest:
-                    files.remove(path, missing_ok=True)
+                if bytes.fromhex(path.name[:_HEX_DIGITS]) not in keep and stat.st_mtime < cutoff:
+                    filesystem.remove(path, missing_ok=True)
                     freed += stat.st_size
         with self._lock:
             self.used_bytes -= freed
         return freed
 
-    def drop(self, manifests: Collection[bytes], named: Collection[bytes]) -> int:
-        """Remove these files at once, but for chunks that files of `named` share; gives the bytes. Raises
-        ListsUnread where a manifest of either cannot be read; of a damaged one the chunks go later, as
-        nothing names them.
+    def delete(self, manifests: Collection[bytes], referenced: Collection[bytes]) -> int:
+        """Delete blobs now, except for chunks shared with `referenced` blobs. Return the bytes freed.
+
+        If one of `manifests` is corrupt, its chunks are left for garbage collection.
+
+        Raises:
+            UnreadableManifestsError: A manifest in either collection is unreadable.
         """
-        chunks = self._named(manifests, damaged=True)
+        chunks = self._chunks_of(manifests, skip_corrupt=True)
         if chunks:
-            chunks -= self._named(named)
+            chunks -= self._chunks_of(referenced)
         paths = [*(self._path("chunks", chunk) for chunk in chunks)]
         freed = 0
-        for path in (*paths, *(self._path("manifests", name) for name in manifests)):  # the lists last
-            for part in (path, _aside_of(path)):
+        for path in (*paths, *(self._path("manifests", digest) for digest in manifests)):  # manifests last
+            for copy in (path, _quarantine_path(path)):
                 with contextlib.suppress(FileNotFoundError):
-                    size = part.stat().st_size
-                    files.remove(part)
+                    size = copy.stat().st_size
+                    filesystem.remove(copy)
                     freed += size
         with self._lock:
             self.used_bytes -= freed
         return freed
 
-    def _named(self, manifests: Iterable[bytes], *, damaged: bool = False) -> set[bytes]:
-        """The chunks that these manifests name, as far as they are here. Raises ListsUnread where one cannot
-        be read; where one is damaged, unless that may be (`damaged`)."""
+    def _chunks_of(self, manifests: Iterable[bytes], *, skip_corrupt: bool = False) -> set[bytes]:
+        """Return the chunk hashes of those manifests that are stored.
+
+        Raises:
+            UnreadableManifestsError: One is unreadable, or is corrupt and `skip_corrupt` is false.
+        """
         chunks: set[bytes] = set()
-        unread: list[bytes] = []
-        for name in manifests:
-            found, path = self.manifest(name), self._path("manifests", name)
-            if found is not None:
-                chunks.update(found.hashes)
-            elif path.exists() or (_aside_of(path).exists() and not damaged):
-                unread.append(name)
-        if unread:
-            error = ListsUnread(
-                f"The list of a file's parts cannot be read ({unread[0].hex()[:16]}), so nothing is removed",
-                where=str(self._folder),
+        unreadable: list[bytes] = []
+        for digest in manifests:
+            manifest, path = self.manifest(digest), self._path("manifests", digest)
+            if manifest is not None:
+                chunks.update(manifest.hashes)
+            elif path.exists() or (_quarantine_path(path).exists() and not skip_corrupt):
+                unreadable.append(digest)
+        if unreadable:
+            error = UnreadableManifestsError(
+                f"Manifest {unreadable[0].hex()[:16]} cannot be read, so nothing was deleted",
+                location=str(self._folder),
             )
-            error.names = unread
+            error.hashes = unreadable
             raise error
         return chunks
 
-    def _path(self, kind: str, name: bytes) -> Path:
-        return stored_path(self._folder, kind, name)
+    def _path(self, kind: str, digest: bytes) -> Path:
+        return stored_path(self._folder, kind, digest)
 
     def _files(self, kind: str) -> Iterator[Path]:
-        """All files of a kind, those set aside too."""
+        """Iterate over all files of a kind, including quarantined ones."""
         return (self._folder / kind).glob("??/??/*")
 
-    def _put(self, kind: str, name: bytes, data: bytes) -> None:
-        path = self._path(kind, name)
-        if path.is_file() and path.stat().st_size == len(data) and path not in self._unread:
+    def _put(self, kind: str, digest: bytes, data: bytes) -> None:
+        path = self._path(kind, digest)
+        if path.is_file() and path.stat().st_size == len(data) and path not in self._unreadable:
             os.utime(path, (self._now(), self._now()))
             return
-        self._make_room(len(data))
-        aside = self._aside / secrets.token_hex(8)
+        self._allocate(len(data))
+        temporary = self._temp_folder / secrets.token_hex(8)
         try:
-            with aside.open("xb") as file:
+            with temporary.open("xb") as file:
                 file.write(data)
                 file.flush()
                 os.fsync(file.fileno())
             for folder in (path.parent.parent, path.parent):
                 if not folder.is_dir():
                     folder.mkdir(exist_ok=True)
-                    sync_folder(folder.parent)
-            with self._placing:
-                before = (
+                    fsync_directory(folder.parent)
+            with self._rename_lock:
+                replaced_size = (
                     path.stat().st_size if path.is_file() else 0
-                )  # unreadable, cut short, or stored twice
-                files.replace(aside, path)
-                self._unread.discard(path)
-            sync_folder(path.parent)
+                )  # unreadable, truncated or stored concurrently
+                filesystem.replace(temporary, path)
+                self._unreadable.discard(path)
+            fsync_directory(path.parent)
         except OSError as error:
-            self._give_back(len(data))
-            files.remove(aside, missing_ok=True)
-            if error.errno in _FULL:
-                raise self._full(len(data), "the disk is full") from error
+            self._release(len(data))
+            filesystem.remove(temporary, missing_ok=True)
+            if error.errno in _DISK_FULL_ERRNOS:
+                raise self._disk_full_error(len(data), translatable("the disk is full")) from error
             raise BlobError(
-                f"A file could not be stored: {error.strerror}",
-                where=str(self._folder),
-                next_step="Check this machine's disk.",
+                translatable("A file could not be stored: {reason}", reason=error.strerror),
+                location=str(self._folder),
+                hint=translatable("Check this computer's disk."),
             ) from error
-        self._give_back(before)
-        self._drop_aside(path)
-        self.full = ""
+        self._release(replaced_size)
+        self._delete_quarantined(path)
+        self.full_reason = ""
 
-    def _make_room(self, size: int) -> None:
+    def _allocate(self, size: int) -> None:
         with self._lock:
             if self.used_bytes + size > self._quota:
-                raise self._full(size, f"the quota of {self._quota:,} bytes for files is used up")
-            if size > self._free() - self._reserve:
-                raise self._full(size, f"{self._reserve:,} bytes of the disk stay free for others")
+                raise self._disk_full_error(
+                    size, translatable("the storage quota of {size} bytes is used up", size=self._quota)
+                )
+            if size > self._disk_free_bytes() - self._reserve:
+                raise self._disk_full_error(
+                    size, translatable("the last {size} bytes of the disk are reserved", size=self._reserve)
+                )
             self.used_bytes += size
 
-    def _full(self, size: int, reason: str) -> DiskFull:
-        error = DiskFull(
-            f"No room for {size:,} more bytes of files: {reason}",
-            where=str(self._folder),
-            next_step=N_("Free some disk space on this machine; nothing stored is lost."),
+    def _disk_full_error(self, size: int, reason: Text) -> DiskFullError:
+        error = DiskFullError(
+            translatable("Not enough space to store {size} bytes: {reason}", size=size, reason=reason),
+            location=str(self._folder),
+            hint=translatable("Free up disk space on this computer. Stored files are not affected."),
         )
-        self.full = reason
+        self.full_reason = reason
         return error
 
-    def _give_back(self, size: int) -> None:
+    def _release(self, size: int) -> None:
         with self._lock:
             self.used_bytes -= size
 
-    def _free(self) -> int:
+    def _disk_free_bytes(self) -> int:
         return shutil.disk_usage(self._folder).free
 
-    def _get(self, kind: str, name: bytes, name_of: Callable[[bytes], bytes]) -> bytes | None:
-        if len(name) != HASH_BYTES:
+    def _get(self, kind: str, digest: bytes, hash_function: Callable[[bytes], bytes]) -> bytes | None:
+        if len(digest) != HASH_BYTES:
             return None
-        path = self._path(kind, name)
+        path = self._path(kind, digest)
         data = self._read(path)
-        if data is None or name_of(data) == name:
+        if data is None or hash_function(data) == digest:
             return data
-        with self._placing:
-            data = self._read(path)  # again: a good copy may have come meanwhile
-            if data is None or name_of(data) == name:
+        with self._rename_lock:
+            data = self._read(path)  # a good copy may have arrived meanwhile
+            if data is None or hash_function(data) == digest:
                 return data
-            self._set_aside(path)
+            self._quarantine(path)
         return None
 
     def _read(self, path: Path) -> bytes | None:
         try:
-            data = files.read(path)
+            data = filesystem.read(path)
         except FileNotFoundError:
             return None
         except OSError as error:
-            self._cannot(path, "read", error)
+            self._mark_unreadable(path, "read", error)
             return None
-        self._unread.discard(path)
+        self._unreadable.discard(path)
         return data
 
-    def _set_aside(self, path: Path) -> None:
+    def _quarantine(self, path: Path) -> None:
         try:
-            self._drop_aside(path)
-            files.replace(path, _aside_of(path))
+            self._delete_quarantined(path)
+            filesystem.replace(path, _quarantine_path(path))
         except OSError as error:
-            self._cannot(path, "set aside", error)
+            self._mark_unreadable(path, "quarantined", error)
         else:
-            self.losses += 1
-            _log.error("a stored file is damaged: it was kept as %s", _aside_of(path))
+            self.loss_count += 1
+            _log.error("corrupt blob file quarantined as %s", _quarantine_path(path))
 
-    def _cannot(self, path: Path, what: str, error: OSError) -> None:
-        """Note that it is to be had from another machine, though it stays."""
-        if path not in self._unread:
-            self._unread.add(path)
-            self.losses += 1
-            _log.error("a stored file cannot be %s now (%s): %s", what, error.strerror, path)
+    def _mark_unreadable(self, path: Path, action: str, error: OSError) -> None:
+        """Leave the file in place but treat it as missing, so that it is downloaded again."""
+        if path not in self._unreadable:
+            self._unreadable.add(path)
+            self.loss_count += 1
+            _log.error("blob file cannot be %s (%s): %s", action, error.strerror, path)
 
-    def _drop_aside(self, path: Path) -> None:
-        """A damaged file is needed no more."""
+    def _delete_quarantined(self, path: Path) -> None:
         with contextlib.suppress(OSError):
-            size = _aside_of(path).stat().st_size
-            files.remove(_aside_of(path))
-            self._give_back(size)
+            size = _quarantine_path(path).stat().st_size
+            filesystem.remove(_quarantine_path(path))
+            self._release(size)
 
 
-def _aside_of(path: Path) -> Path:
-    """Where a damaged file is kept until there is a good copy."""
-    return path.with_name(path.name + _DAMAGED)
+def _quarantine_path(path: Path) -> Path:
+    return path.with_name(path.name + _QUARANTINE_SUFFIX)

@@ -1,9 +1,8 @@
-"""Files between machines: each takes random missing chunks from random holders and gives what it has.
+"""Peer-to-peer blob transfer: nodes download random missing chunks from random peers that have them.
 
-At most four chunks are under way to this machine, and four machines at a time are served; the rest are
-told to ask elsewhere. A peer that does not deliver within three seconds rests, one that sent bytes that
-are not the chunk is avoided for long. What arrived is on disk at once, so a transfer that was cut off, or
-a node that was killed, goes on where it was.
+A node has at most four chunk downloads in flight and serves four peers at a time; others get `busy`. It backs
+off from a peer that takes over three seconds, and for much longer from one that sends bad data. Each chunk is
+stored on arrival, so an interrupted transfer resumes where it stopped.
 """
 
 import asyncio
@@ -11,269 +10,300 @@ import random
 import time
 from collections.abc import Callable
 
-from lms_desktop.node.blobs.store import BlobError, BlobStore, WrongHash
+from lms_desktop.errors import translatable
+from lms_desktop.node.blobs.store import BlobError, BlobStore, HashMismatchError
 from lms_desktop.node.errors import PeerError
-from lms_desktop.node.links.sources import LIAR_S, SourceChoice, Sources
-from lms_desktop.node.links.transport import PeerLinks, Sender
-from lms_desktop.protocol.peers import GetChunk, GetHeld, GetManifest
+from lms_desktop.node.transport.peer_selector import INVALID_DATA_BACKOFF_S, PeerSelector, PeerSupplier
+from lms_desktop.node.transport.peer_transport import PeerTransport, Sender
+from lms_desktop.protocol.peers import GetChunk, GetChunkBitmap, GetManifest
 from lms_desktop.trust.manifest import Manifest, manifest_hash
 from lms_desktop.trust.wire import WireError
 
-DOWN = UP = 4
+MAX_CONCURRENT_DOWNLOADS = MAX_UPLOAD_SLOTS = 4
 SLOT_IDLE_S = 0.5
-ASK_AGAIN_S = 1.0
-ASK_SOON_S = 0.25
-ASKED_AT_ONCE = 8
-SWITCH_ON = "Switch on a machine that has the file; it is then fetched by itself."
+BITMAP_REFRESH_S = 1.0
+RETRY_DELAY_S = 0.25
+MAX_BITMAP_REQUESTS = 8
+UNAVAILABLE_HINT = translatable("Turn on a computer that has the file. It will then download automatically.")
 
 
-class Unavailable(BlobError):
-    """No machine that can be reached has what is missing."""
+class BlobUnavailableError(BlobError):
+    """No reachable peer has the missing data."""
 
     code = "unreachable"
 
 
 class Transfer:
-    """One file on its way to this machine. `done_bytes` of it are on disk."""
+    """A blob download in progress. `done_bytes` are already on disk."""
 
-    def __init__(self, name: bytes, task_of: "Callable[[Transfer], asyncio.Task[Manifest]]") -> None:
-        self.name = name
+    def __init__(self, digest: bytes, create_task: "Callable[[Transfer], asyncio.Task[Manifest]]") -> None:
+        self.digest = digest
         self.done_bytes = 0
-        self.task = task_of(self)
+        self.task = create_task(self)
 
 
 class Swarm:
-    """Gives and takes chunks over the files link, storing in `store`."""
+    """Downloads blobs into `store` from peers, and serves its chunks to them."""
 
-    def __init__(self, store: BlobStore, peers: PeerLinks, *, choice: random.Random | None = None) -> None:
+    def __init__(self, store: BlobStore, peers: PeerTransport, *, rng: random.Random | None = None) -> None:
         self._store = store
         self.timeouts = peers.timeouts
-        self.choice = SourceChoice(peers, self.timeouts.blob_peer_backoff_s, choice)
-        self._down = asyncio.Semaphore(DOWN)
-        self._slots: dict[int, float] = {}
+        self.selector = PeerSelector(peers, self.timeouts.blob_peer_backoff_s, rng)
+        self._download_limit = asyncio.Semaphore(MAX_CONCURRENT_DOWNLOADS)
+        self._upload_slots: dict[int, float] = {}
         self._transfers: dict[bytes, Transfer] = {}
-        peers.serve(GetManifest, lambda _, asked: asyncio.to_thread(store.raw_manifest, asked.name))
-        peers.serve(GetHeld, lambda _, asked: asyncio.to_thread(self._bitmap, asked.manifest))
-        peers.serve(GetChunk, self._give_chunk)
+        peers.on_request(
+            GetManifest, lambda _, request: asyncio.to_thread(store.raw_manifest, request.digest)
+        )
+        peers.on_request(GetChunkBitmap, lambda _, request: asyncio.to_thread(self._bitmap, request.manifest))
+        peers.on_request(GetChunk, self._serve_chunk)
 
-    def start(self, name: bytes, sources: Sources) -> Transfer:
-        """Begin to fetch the file of manifest `name` from the machines that `sources()` gives, or join
-        the transfer under way. Its `task` ends with the manifest once all is on disk, or raises
-        Unavailable, DiskFull, BlobError.
+    def start(self, digest: bytes, sources: PeerSupplier) -> Transfer:
+        """Start downloading the blob with this manifest hash, or join its running transfer.
+
+        Args:
+            sources: Returns the machines to download from.
+
+        Returns:
+            A transfer whose `task` completes or fails as `fetch` does.
         """
-        transfer = self._transfers.get(name)
+        transfer = self._transfers.get(digest)
         if transfer is None:
-            transfer = Transfer(name, lambda made: asyncio.create_task(_Fetch(self, made, sources).run()))
-            self._transfers[name] = transfer
-            transfer.task.add_done_callback(lambda task: self._ended(name, task))
+            transfer = Transfer(digest, lambda new: asyncio.create_task(_Download(self, new, sources).run()))
+            self._transfers[digest] = transfer
+            transfer.task.add_done_callback(lambda task: self._on_transfer_done(digest, task))
         return transfer
 
-    async def fetch(self, name: bytes, sources: Sources) -> Manifest:
-        """The manifest `name`, with all its chunks on this disk. Raises Unavailable, DiskFull,
-        BlobError.
-        """
-        return await asyncio.shield(self.start(name, sources).task)
+    async def fetch(self, digest: bytes, sources: PeerSupplier) -> Manifest:
+        """Download a complete blob and return its manifest.
 
-    async def manifest(self, name: bytes, sources: Sources) -> bytes:
-        """The encoded manifest of that hash, stored here once it came from elsewhere. Raises Unavailable,
-        DiskFull.
+        Raises:
+            BlobUnavailableError: No reachable peer has a missing part.
+            DiskFullError: The blob does not fit.
+            BlobError: The manifest is invalid or a write failed.
         """
-        # A machine that has just joined has yet to hear of others.
-        give_up = time.monotonic() + self.timeouts.blob_stall_timeout_s
+        return await asyncio.shield(self.start(digest, sources).task)
+
+    async def fetch_manifest(self, digest: bytes, sources: PeerSupplier) -> bytes:
+        """Return a serialised manifest, downloading and storing it if necessary. Raises like `fetch`."""
+        # A machine that has just joined may not know any peers yet.
+        deadline = time.monotonic() + self.timeouts.blob_stall_timeout_s
         while True:
-            kept = await asyncio.to_thread(self._store.raw_manifest, name)
-            if kept is not None:
-                return kept
-            machines = self.choice.among(sources)
+            stored = await asyncio.to_thread(self._store.raw_manifest, digest)
+            if stored is not None:
+                return stored
+            machines = self.selector.available(sources)
             for machine in machines:
-                raw = await self._ask_manifest(name, machine)
+                raw = await self._download_manifest(digest, machine)
                 if raw is not None:
                     return raw
-            if machines or time.monotonic() > give_up:
-                raise Unavailable("No machine that can be reached now has the file", next_step=SWITCH_ON)
-            await asyncio.sleep(ASK_SOON_S)
+            if machines or time.monotonic() > deadline:
+                raise BlobUnavailableError(
+                    translatable("The file is not available on any computer that is online"),
+                    hint=UNAVAILABLE_HINT,
+                )
+            await asyncio.sleep(RETRY_DELAY_S)
 
-    async def _ask_manifest(self, name: bytes, machine: int) -> bytes | None:
-        """The manifest from one machine, stored here. Raises DiskFull, BlobError."""
+    async def _download_manifest(self, digest: bytes, machine: int) -> bytes | None:
+        """Download and store a manifest from one peer. Return None if the peer does not supply it."""
         try:
-            raw = await self.choice.ask(machine, GetManifest(name))
+            raw = await self.selector.request(machine, GetManifest(digest))
         except PeerError:
             return None
         if raw is None:
             return None
-        if manifest_hash(raw) != name:
-            self.choice.rest(machine, LIAR_S)
+        if manifest_hash(raw) != digest:
+            self.selector.back_off(machine, INVALID_DATA_BACKOFF_S)
             return None
         try:
             await asyncio.to_thread(self._store.put_manifest, raw)
         except WireError as error:
             raise BlobError(
-                "What its author signed as a file is none",
-                next_step="Ask the author to send it again.",
+                translatable("The uploaded file is invalid"),
+                hint=translatable("Ask the author to upload it again."),
             ) from error
         return raw
 
-    async def chunk(self, name: bytes, sources: Sources) -> bytes:
-        """One chunk, stored here once it came from elsewhere. Raises Unavailable, DiskFull."""
-        give_up = time.monotonic() + self.timeouts.blob_stall_timeout_s
+    async def fetch_chunk(self, digest: bytes, sources: PeerSupplier) -> bytes:
+        """Return a chunk, downloading and storing it if necessary. Raises like `fetch`."""
+        deadline = time.monotonic() + self.timeouts.blob_stall_timeout_s
         while True:
-            data = await asyncio.to_thread(self._store.chunk, name)
+            data = await asyncio.to_thread(self._store.chunk, digest)
             if data is not None:
                 return data
-            if time.monotonic() > give_up:
-                raise Unavailable("No machine that can be reached now has the file", next_step=SWITCH_ON)
-            for machine in self.choice.among(sources):
-                if await self._take(name, machine):
+            if time.monotonic() > deadline:
+                raise BlobUnavailableError(
+                    translatable("The file is not available on any computer that is online"),
+                    hint=UNAVAILABLE_HINT,
+                )
+            for machine in self.selector.available(sources):
+                if await self._download_chunk(digest, machine):
                     break
             else:
-                await asyncio.sleep(ASK_SOON_S)
+                await asyncio.sleep(RETRY_DELAY_S)
 
     async def close(self) -> None:
-        """Stop all transfers; what they stored stays."""
+        """Cancel all transfers, keeping the chunks already stored."""
         tasks = [transfer.task for transfer in self._transfers.values()]
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    def _ended(self, name: bytes, task: "asyncio.Task[Manifest]") -> None:
-        del self._transfers[name]
+    def _on_transfer_done(self, digest: bytes, task: "asyncio.Task[Manifest]") -> None:
+        del self._transfers[digest]
         if not task.cancelled():
-            task.exception()  # it is raised to those who wait; with nobody waiting it is not news
+            task.exception()  # mark it as retrieved, in case nobody is waiting
 
-    def _bitmap(self, name: bytes) -> bytes | None:
-        manifest = self._store.manifest(name)
+    def _bitmap(self, digest: bytes) -> bytes | None:
+        manifest = self._store.manifest(digest)
         if manifest is None:
             return None
         bits = (1 << len(manifest.hashes)) - 1
-        for position in self._store.missing(manifest):
+        for position in self._store.missing_chunks(manifest):
             bits &= ~(1 << position)
         return bits.to_bytes(len(manifest.hashes) // 8 + 1, "little")
 
-    async def _give_chunk(self, sender: Sender, asked: GetChunk) -> bytes | None:
-        if not self._take_slot(sender.machine):
-            raise PeerError("busy", "This machine gives files to as many others as it can")
-        return await asyncio.to_thread(self._store.chunk, asked.name)
+    async def _serve_chunk(self, sender: Sender, request: GetChunk) -> bytes | None:
+        if not self._acquire_upload_slot(sender.machine):
+            raise PeerError("busy", "All upload slots are in use")
+        return await asyncio.to_thread(self._store.chunk, request.digest)
 
-    def _take_slot(self, machine: int) -> bool:
+    def _acquire_upload_slot(self, machine: int) -> bool:
         now = time.monotonic()
-        self._slots = {peer: used for peer, used in self._slots.items() if now - used < SLOT_IDLE_S}
-        if machine not in self._slots and len(self._slots) >= UP:
+        self._upload_slots = {
+            peer: used for peer, used in self._upload_slots.items() if now - used < SLOT_IDLE_S
+        }
+        if machine not in self._upload_slots and len(self._upload_slots) >= MAX_UPLOAD_SLOTS:
             return False
-        self._slots[machine] = now
+        self._upload_slots[machine] = now
         return True
 
-    async def _take(self, name: bytes, machine: int) -> bool | None:
-        """Fetch one chunk from one machine and store it: False where it has none, None where it gives none
-        now. Raises DiskFull."""
+    async def _download_chunk(self, digest: bytes, machine: int) -> bool | None:
+        """Download and store a chunk. Return False if the peer lacks it, or None if the request fails."""
         try:
-            async with self._down:
-                data = await self.choice.ask(machine, GetChunk(name))
+            async with self._download_limit:
+                data = await self.selector.request(machine, GetChunk(digest))
             if data is None:
                 return False
-            await asyncio.to_thread(self._store.put_chunk, name, data)
+            await asyncio.to_thread(self._store.put_chunk, digest, data)
             return True
-        except WrongHash:
-            self.choice.rest(machine, LIAR_S)
+        except HashMismatchError:
+            self.selector.back_off(machine, INVALID_DATA_BACKOFF_S)
         except PeerError:
             pass
         return None
 
 
-class _Fetch:
-    """The state of one transfer: what is missing, and who has what."""
+class _Download:
+    """Schedules the chunk requests of one transfer."""
 
-    def __init__(self, swarm: Swarm, transfer: Transfer, sources: Sources) -> None:
+    def __init__(self, swarm: Swarm, transfer: Transfer, sources: PeerSupplier) -> None:
         self._swarm = swarm
         self._store = swarm._store
-        self._choice = swarm.choice
+        self._selector = swarm.selector
         self._transfer = transfer
         self._sources = sources
-        self._has: dict[int, int] = {}  # machine -> bitmap of the positions it has
+        self._bitmaps: dict[int, int] = {}  # machine -> bitmap of the chunks that it has
         self._missing: set[int] = set()
-        self._under_way: set[int] = set()
+        self._in_flight: set[int] = set()
 
     async def run(self) -> Manifest:
-        manifest = Manifest.decode(await self._swarm.manifest(self._transfer.name, self._sources))
-        self._missing = set(await asyncio.to_thread(self._store.missing, manifest))
-        self._count(manifest)
-        running: set[asyncio.Task[None]] = set()
-        asking: set[asyncio.Task[None]] = set()
-        asked, lucky = -ASK_AGAIN_S, time.monotonic()
+        manifest = Manifest.decode(await self._swarm.fetch_manifest(self._transfer.digest, self._sources))
+        self._missing = set(await asyncio.to_thread(self._store.missing_chunks, manifest))
+        self._update_progress(manifest)
+        downloads: set[asyncio.Task[None]] = set()
+        bitmap_requests: set[asyncio.Task[None]] = set()
+        refreshed_at, progressed_at = -BITMAP_REFRESH_S, time.monotonic()
         try:
             while self._missing:
                 now = time.monotonic()
-                if not asking and now - asked > (ASK_AGAIN_S if running else ASK_SOON_S):
-                    asked = now
-                    asking = self._ask_who_has(manifest)
-                while len(running) < DOWN and (choice := self._choose()) is not None:
+                if not bitmap_requests and now - refreshed_at > (
+                    BITMAP_REFRESH_S if downloads else RETRY_DELAY_S
+                ):
+                    refreshed_at = now
+                    bitmap_requests = self._refresh_bitmaps(manifest)
+                while len(downloads) < MAX_CONCURRENT_DOWNLOADS and (choice := self._choose()) is not None:
                     position, machine = choice
-                    self._under_way.add(position)
-                    running.add(asyncio.create_task(self._take(manifest.hashes[position], position, machine)))
+                    self._in_flight.add(position)
+                    downloads.add(
+                        asyncio.create_task(
+                            self._download_chunk(manifest.hashes[position], position, machine)
+                        )
+                    )
                 before = len(self._missing)
-                await self._some_news(running, asking)
+                await self._wait_for_any(downloads, bitmap_requests)
                 if len(self._missing) < before:
-                    lucky = time.monotonic()
-                    self._count(manifest)
-                elif not running and time.monotonic() - lucky > self._swarm.timeouts.blob_stall_timeout_s:
-                    raise Unavailable(
-                        f"{before} of {len(manifest.hashes)} parts of a file are on no machine "
-                        "that can be reached now",
-                        next_step=SWITCH_ON,
+                    progressed_at = time.monotonic()
+                    self._update_progress(manifest)
+                elif (
+                    not downloads
+                    and time.monotonic() - progressed_at > self._swarm.timeouts.blob_stall_timeout_s
+                ):
+                    raise BlobUnavailableError(
+                        translatable(
+                            "{missing} of the file's {total} parts are not available on any computer that is "
+                            "online",
+                            missing=before,
+                            total=len(manifest.hashes),
+                        ),
+                        hint=UNAVAILABLE_HINT,
                     )
         finally:
-            for task in running | asking:
+            for task in downloads | bitmap_requests:
                 task.cancel()
-            await asyncio.gather(*running, *asking, return_exceptions=True)
+            await asyncio.gather(*downloads, *bitmap_requests, return_exceptions=True)
         return manifest
 
-    async def _some_news(self, running: set[asyncio.Task[None]], asking: set[asyncio.Task[None]]) -> None:
-        """Wait a moment for any of the tasks, and take out what is done. Raises what a transfer ended
-        with.
-        """
-        if not running and not asking:
+    async def _wait_for_any(
+        self, downloads: set[asyncio.Task[None]], bitmap_requests: set[asyncio.Task[None]]
+    ) -> None:
+        """Wait briefly for a task to finish, remove the finished ones, and propagate their errors."""
+        if not downloads and not bitmap_requests:
             await asyncio.sleep(0.05)
             return
         done, _ = await asyncio.wait(
-            running | asking, timeout=ASK_SOON_S, return_when=asyncio.FIRST_COMPLETED
+            downloads | bitmap_requests, timeout=RETRY_DELAY_S, return_when=asyncio.FIRST_COMPLETED
         )
-        running -= done
-        asking -= done
-        await asyncio.gather(*done)  # of several errors none is left unread
+        downloads -= done
+        bitmap_requests -= done
+        await asyncio.gather(*done)  # retrieves every exception, not only the first
 
-    def _count(self, manifest: Manifest) -> None:
-        self._transfer.done_bytes = manifest.total_size - sum(map(manifest.size_of, self._missing))
+    def _update_progress(self, manifest: Manifest) -> None:
+        self._transfer.done_bytes = manifest.total_size - sum(map(manifest.chunk_size_at, self._missing))
 
-    def _ask_who_has(self, manifest: Manifest) -> set[asyncio.Task[None]]:
-        whole = (1 << len(manifest.hashes)) - 1
-        machines = self._choice.among(self._sources)
-        asked = [machine for machine in machines if self._has.get(machine) != whole][:ASKED_AT_ONCE]
-        return {asyncio.create_task(self._ask(machine)) for machine in asked}
+    def _refresh_bitmaps(self, manifest: Manifest) -> set[asyncio.Task[None]]:
+        complete = (1 << len(manifest.hashes)) - 1
+        machines = self._selector.available(self._sources)
+        targets = [machine for machine in machines if self._bitmaps.get(machine) != complete][
+            :MAX_BITMAP_REQUESTS
+        ]
+        return {asyncio.create_task(self._request_bitmap(machine)) for machine in targets}
 
-    async def _ask(self, machine: int) -> None:
+    async def _request_bitmap(self, machine: int) -> None:
         try:
-            bitmap = await self._choice.ask(machine, GetHeld(self._transfer.name))
+            bitmap = await self._selector.request(machine, GetChunkBitmap(self._transfer.digest))
         except PeerError:
             return
         if bitmap is not None:
-            self._has[machine] = int.from_bytes(bitmap, "little")
+            self._bitmaps[machine] = int.from_bytes(bitmap, "little")
 
     def _choose(self) -> tuple[int, int] | None:
-        """A random missing chunk and a random machine that has it, None where there is none such."""
-        machines = [item for item in self._has.items() if self._choice.is_awake(item[0])]
-        positions = list(self._missing - self._under_way)
-        self._choice.chance.shuffle(positions)
+        """Pick a random (missing chunk, peer that has it), or None if there is no such pair."""
+        machines = [item for item in self._bitmaps.items() if self._selector.is_available(item[0])]
+        positions = list(self._missing - self._in_flight)
+        self._selector.rng.shuffle(positions)
         for position in positions:
             holders = [machine for machine, bitmap in machines if bitmap >> position & 1]
             if holders:
-                return position, self._choice.chance.choice(holders)
+                return position, self._selector.rng.choice(holders)
         return None
 
-    async def _take(self, name: bytes, position: int, machine: int) -> None:
+    async def _download_chunk(self, digest: bytes, position: int, machine: int) -> None:
         try:
-            came = await self._swarm._take(name, machine)
+            received = await self._swarm._download_chunk(digest, machine)
         finally:
-            self._under_way.discard(position)
-        if came:
+            self._in_flight.discard(position)
+        if received:
             self._missing.discard(position)
-        elif came is False:
-            self._has[machine] &= ~(1 << position)
+        elif received is False:
+            self._bitmaps[machine] &= ~(1 << position)

@@ -1,1 +1,1 @@
-"""Raft at work: where the core (`raft`) meets the clock, the disk and the sockets."""
+"""Runs the Raft core (`raft`) against the real clock, storage and network."""

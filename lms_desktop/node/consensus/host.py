@@ -1,18 +1,18 @@
-"""The one place where Raft meets the clock, the disk and the sockets.
+"""The Raft host, which connects the pure core to the clock, storage and network.
 
-Everything runs on the node's one thread, in *turns*. What arrives (messages, proposals, time) is gathered; a
-turn steps the core once with all of it and does what the core wants, in the order that makes a batch cost one
-fsync:
+Everything runs on the node's event loop. Messages and proposals are queued, and each iteration steps the core
+with the whole batch. Work is ordered so that a batch costs one fsync:
 
-    start checking the new entries' signatures in a helper thread, which takes longest  ->  send what may
-    leave before the fsync  ->  write log, term and vote into the open transaction  ->  commit: the fsync
-    ->  send what had to wait for it  ->  apply what is decided into the next, still open transaction  ->
-    answer
+1. Start verifying the new entries' signatures on a background thread, since that takes longest.
+2. Send the messages that do not depend on the fsync.
+3. Write the entries and hard state, and commit the transaction (the fsync).
+4. Send the messages that were waiting for it.
+5. Apply committed entries in the next transaction, which stays open, and report their outcomes.
 
-Applied rows thus become durable, with the applied index that they stand for, by the next batch's fsync, or by
-a timer when nothing follows. Nothing is lost by that: a decided entry is durable on a majority.
+Applied state and the applied index become durable with the next batch, or on a timer when the node is idle.
+This is safe because committed entries are already durable on a quorum.
 
-On a full disk the host does nothing at all, like a machine that is switched off, and tries once a second.
+While the disk is full, the host behaves as if it were offline and retries once a second.
 """
 
 import asyncio
@@ -23,33 +23,49 @@ from collections.abc import Callable, Sequence
 from random import Random
 from typing import get_args
 
-from lms_desktop.node.consensus.applying import NotAccepted, OnDone, Pending, ReadAhead
-from lms_desktop.node.consensus.fitness import Fitness, listed
-from lms_desktop.node.consensus.judge import OwnClock, are_ordinary, judge_append, leaves_room, may_lead
-from lms_desktop.node.consensus.leadership import Leadership
-from lms_desktop.node.errors import DiskFull
+from lms_desktop.node.consensus.apply_queue import (
+    ApplyQueue,
+    PendingProposals,
+    ProposalCallback,
+    ProposalDropped,
+)
+from lms_desktop.node.consensus.health import NodeHealth, format_machine_ids
+from lms_desktop.node.consensus.leadership import LeaderTracker
+from lms_desktop.node.consensus.validation import (
+    ClockMonitor,
+    can_skip_validation,
+    is_term_plausible,
+    may_lead,
+    validate_append,
+)
+from lms_desktop.node.errors import DiskFullError
 from lms_desktop.node.ledger.ledger import Ledger
-from lms_desktop.node.links.transport import NO_KEEPER, NO_TERM, PeerLinks, Sender
-from lms_desktop.node.machine.alarms import Alarms
-from lms_desktop.node.machine.loop import Clock, Listeners
+from lms_desktop.node.machine.alarms import AlarmRegistry
+from lms_desktop.node.machine.runtime import Clock, Listeners
 from lms_desktop.node.raft.core import Raft
 from lms_desktop.node.raft.types import (
-    Boot,
+    BootId,
     Event,
-    Mute,
+    IgnoreLeader,
     Persisted,
     Propose,
     ProposeConfiguration,
     RaftRole,
+    RaftSettings,
     ReadIndex,
     Receive,
-    Settings,
     TransferLeadership,
     Unreachable,
     Update,
 )
-from lms_desktop.node.storage.segment_format import SegmentDamaged
-from lms_desktop.node.storage.storage import Storage, disk_full
+from lms_desktop.node.storage.log_storage import LogStorage, disk_full_error
+from lms_desktop.node.storage.segment_format import SegmentCorruptError
+from lms_desktop.node.transport.peer_transport import (
+    IMPLAUSIBLE_TERM,
+    INELIGIBLE_LEADER,
+    PeerTransport,
+    Sender,
+)
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import (
     AppendEntries,
@@ -66,44 +82,44 @@ from lms_desktop.protocol.consensus import (
     decode_configuration,
 )
 
-EARLY_MS = 50
-"""A turn may come so much too early: each message puts it off, and a new timer each time would cost more."""
-RETRY_S = 1.0
-HAND_OVER_S = 2.0
-MAX_WAITING = 4096
-_OF_A_LEADER = AppendEntries, InstallSegments
-_OF_WHO_WOULD_LEAD = *_OF_A_LEADER, RequestVote, TimeoutNow
+TIMER_SLACK_MS = 50
+"""How early the timer may fire. An early step is cheaper than rescheduling on every message."""
+RETRY_DELAY_S = 1.0
+STEP_DOWN_TIMEOUT_S = 2.0
+MAX_PENDING_PROPOSALS = 4096
+_LEADER_MESSAGES = AppendEntries, InstallSegments
+_LEADER_OR_CANDIDATE_MESSAGES = *_LEADER_MESSAGES, RequestVote, TimeoutNow
 _log = logging.getLogger(__name__)
 
 
-class Host:
-    """One node's consensus: create it, `start` it, `close` it. All methods belong to the loop's thread.
+class RaftHost:
+    """Drives one node's Raft core. Call all methods from the event loop thread.
 
-    What it works with is there for the parts that stand on it: the log in `storage`, the `ledger` that it is
-    applied to, the `links` to the other machines, the `clock`. `on_failure` is called when it has stopped for
-    good because something failed that must not."""
+    Higher layers reach the node's `storage`, `ledger`, `transport`, `clock`, `timeouts` and `alarms` through
+    the host. `on_failure` is called after a fatal error has stopped it.
+    """
 
     def __init__(
         self,
-        storage: Storage,
+        storage: LogStorage,
         ledger: Ledger,
         server: Server,
-        links: PeerLinks,
+        transport: PeerTransport,
         clock: Clock,
         on_failure: Callable[[Exception], None],
-        settings: Settings = Settings(),  # noqa: B008  # frozen
+        settings: RaftSettings = RaftSettings(),  # noqa: B008  # frozen
     ) -> None:
         self.storage = storage
         self.ledger = ledger
-        self.links = links
+        self.transport = transport
         self.clock = clock
-        self.timeouts = links.timeouts
+        self.timeouts = transport.timeouts
         self._on_failure = on_failure
         self._loop = asyncio.get_running_loop()
         self._hard_state = storage.hard_state()
         self.raft = Raft(
             server,
-            storage.stored(self.configuration_of),
+            storage.load_raft_state(self.configuration_of),
             ledger.entry_head,
             self.configuration_of,
             Random(),
@@ -112,64 +128,67 @@ class Host:
         )
         self._role: tuple[RaftRole, int | None, int] = (RaftRole.FOLLOWER, None, self._hard_state.term)
         self._events: list[Event] = []
-        self._proposals: list[tuple[bytes, OnDone]] = []
-        self._pending = Pending()
-        self._planned = self._closed = False
-        self._ahead = ReadAhead(self._decided, ledger.prepare)
+        self._proposals: list[tuple[bytes, ProposalCallback]] = []
+        self._pending = PendingProposals()
+        self._is_scheduled = self._closed = False
+        self._apply_queue = ApplyQueue(self._read_entries, ledger.prepare)
         self._timer: asyncio.TimerHandle | None = None
         self._timer_ms = 0
-        self._flush: asyncio.TimerHandle | None = None
+        self._flush_timer: asyncio.TimerHandle | None = None
         self._flush_at: float | None = None
-        """When what was applied is to be durable. A commit leaves the timer: new ones would cost more."""
-        self._waiting: asyncio.TimerHandle | None = None
+        """The deadline for committing applied state.
+
+        A commit clears it but leaves the timer running, which is cheaper than rescheduling.
+        """
+        self._apply_retry_timer: asyncio.TimerHandle | None = None
         self._unwritten: Update | None = None
-        self._on_applied, self._on_role = Listeners(), Listeners()
-        self._on_fetch, self._on_read = Listeners(), Listeners()
-        self.leadership = Leadership(self.raft, clock, self._on_role, self.timeouts)
-        self.alarms = Alarms()
-        self.fitness = Fitness(OwnClock(clock, server.machine), ledger, self.alarms)
-        links.on_broken(lambda machine: self.step(Unreachable(machine)))
+        self._on_applied, self._on_role_change = Listeners(), Listeners()
+        self._on_segments_needed, self._on_read_index = Listeners(), Listeners()
+        self.leadership = LeaderTracker(self.raft, clock, self._on_role_change, self.timeouts)
+        self.alarms = AlarmRegistry()
+        self.health = NodeHealth(ClockMonitor(clock, server.machine), ledger, self.alarms)
+        transport.on_disconnect(lambda machine: self.step(Unreachable(machine)))
         for kind in get_args(Message):
-            links.on(kind, self._receive)
+            transport.on_message(kind, self._receive)
 
     def start(self) -> None:
-        """Begin to take turns."""
-        self.links.keep_dialled(self.voters)
-        self._plan()
+        """Connect to the voters and start processing events."""
+        self.transport.keep_connected(self.voters)
+        self._schedule()
 
-    async def hand_over(self, within_s: float = HAND_OVER_S) -> None:
-        """Give leadership to another voter if there is one that takes it in time."""
-        if not self.is_leader or len(self.voters) == 1 or self.full:
+    async def step_down(self, timeout_s: float = STEP_DOWN_TIMEOUT_S) -> None:
+        """If this node leads, transfer leadership to another voter and wait up to `timeout_s` for it."""
+        if not self.is_leader or len(self.voters) == 1 or self.is_disk_full:
             return
-        handed_over = asyncio.Event()
-        self.on_role_change(lambda: None if self.is_leader else handed_over.set())
-        self.transfer()
+        stepped_down = asyncio.Event()
+        self.on_role_change(lambda: None if self.is_leader else stepped_down.set())
+        self.transfer_leadership()
         with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(handed_over.wait(), within_s)
+            await asyncio.wait_for(stepped_down.wait(), timeout_s)
 
     def close(self) -> None:
-        """Stop for good."""
+        """Stop processing, commit the open transaction and fail all pending proposals."""
         self._closed = True
-        for timer in (self._timer, self._flush, self._waiting):
+        for timer in (self._timer, self._flush_timer, self._apply_retry_timer):
             if timer is not None:
                 timer.cancel()
         if self._unwritten is None:
             try:
                 self.storage.commit()
-            except DiskFull as error:
-                _log.warning("%s", error)  # what was applied since the last fsync will be applied again
-        self._pending.give_up("this node is stopping")
+            except DiskFullError as error:
+                _log.warning("%s", error)  # Entries applied since the last fsync are reapplied on restart.
+        self._pending.fail_all("this node is stopping")
 
-    # --- what others ask ---
+    # --- Public API ---
 
     @property
     def machine(self) -> int:
-        """This machine's number."""
+        """This machine's ID."""
         return self.raft.server.machine
 
     @property
     def leader(self) -> int | None:
-        """The machine that leads, as far as known."""
+        """The machine ID of the current leader, if known."""
         return self.leadership.leader
 
     @property
@@ -185,174 +204,195 @@ class Host:
         return self.raft.voters
 
     @property
-    def votes(self) -> bool:
-        """Whether this machine is a voter in its incarnation; it may be listed for an earlier one."""
-        return self.leadership.votes
+    def is_voter(self) -> bool:
+        """Whether this machine's current incarnation is a voter. `voters` may refer to an older one."""
+        return self.leadership.is_voter
 
     @property
-    def full(self) -> bool:
-        """Whether the node waits for room on its disk."""
+    def is_disk_full(self) -> bool:
+        """Whether the host is paused until disk space becomes available."""
         return self._unwritten is not None
 
     def entry(self, index: int) -> Entry | None:
-        """The entry at that index of this node's log."""
-        return self._decided(index, index + 1, 1)[0] if 0 < index <= self.raft.log.last.index else None
+        """Return the local log entry at `index`, which may be uncommitted, or None if there is none."""
+        return self._read_entries(index, index + 1, 1)[0] if 0 < index <= self.raft.log.last.index else None
 
-    def holders(self, index: int) -> tuple[int, ...]:
-        """The voters that are known here to hold this decided entry durably."""
-        return tuple(machine for machine, held in self.held() if held >= index)
+    def voters_with_entry(self, index: int) -> tuple[int, ...]:
+        """Return the voters known to have durably stored the committed entry at `index`."""
+        return tuple(machine for machine, match_index in self.voter_match_indexes() if match_index >= index)
 
-    def held(self) -> tuple[tuple[int, int], ...]:
-        """(machine, index): up to where each voter is known here to hold what is decided."""
-        return self.leadership.held(self._hard_state.matches)
+    def voter_match_indexes(self) -> tuple[tuple[int, int], ...]:
+        """Return (machine ID, highest durable index) for each voter whose progress is known."""
+        return self.leadership.voter_match_indexes(self._hard_state.matches)
 
     def on_applied(self, listener: Callable[[Sequence[Entry], Sequence[object]], None]) -> None:
-        """Call with entries and their outcomes after each apply; after a full disk some come again."""
+        """Register a listener for each applied batch of (entries, outcomes).
+
+        Entries can be reported twice if a full disk rolls back the transaction.
+        """
         self._on_applied.append(listener)
 
     def on_role_change(self, listener: Callable[[], None]) -> None:
-        """Call after the role, the leader or the term changed."""
-        self._on_role.append(listener)
+        """Register a listener for changes of role, leader or term."""
+        self._on_role_change.append(listener)
 
-    def on_fetch(self, listener: Callable[[Position], object]) -> None:
-        """Call with a position up to which the log is to be fetched as segments."""
-        self._on_fetch.append(listener)
+    def on_segments_needed(self, listener: Callable[[Position], object]) -> None:
+        """Register a listener that is given the position up to which segments must be downloaded."""
+        self._on_segments_needed.append(listener)
 
-    def on_read(self, listener: Callable[[int, int], None]) -> None:
-        """Call with the number of a `read_index`, and the index that it asked for."""
-        self._on_read.append(listener)
+    def on_read_index(self, listener: Callable[[int, int], None]) -> None:
+        """Register a listener that is given (context, commit index) when a `read_index` is confirmed."""
+        self._on_read_index.append(listener)
 
-    def propose(self, payload: bytes, on_done: OnDone) -> None:
-        """Ask for a COMMAND entry; `on_done` is called once: after commit and apply here, or in failure."""
+    def propose(self, payload: bytes, on_done: ProposalCallback) -> None:
+        """Propose a COMMAND entry. This fails unless the node is the leader.
+
+        Args:
+            payload: The encoded envelope and its attestations.
+            on_done: Called once, with `ProposalApplied` after the entry is applied locally or with
+                `ProposalDropped`. It may be called before this method returns.
+        """
         if self._unwritten is not None:
-            on_done(NotAccepted(str(disk_full(self.storage.path)), None))
-        elif len(self._proposals) + len(self._pending) >= MAX_WAITING:
-            on_done(NotAccepted("too much is waiting to be committed", self.leader))
+            on_done(ProposalDropped(str(disk_full_error(self.storage.path)), None))
+        elif len(self._proposals) + len(self._pending) >= MAX_PENDING_PROPOSALS:
+            on_done(ProposalDropped("too many uncommitted entries", self.leader))
         else:
             self._proposals.append((payload, on_done))
-            self._plan()
+            self._schedule()
 
-    def propose_configuration(self, configuration: Configuration, on_done: OnDone) -> None:
-        """Ask for a configuration that differs by one voter at most; `on_done` as in `propose`."""
-        self._pending.ask([on_done])
-        self.step(ProposeConfiguration(configuration, self.applied, self._stamp()))
+    def propose_configuration(self, configuration: Configuration, on_done: ProposalCallback) -> None:
+        """Propose a configuration that differs by at most one voter. See `propose` for `on_done`."""
+        self._pending.add_request([on_done])
+        self.step(ProposeConfiguration(configuration, self.applied, self._timestamp()))
 
-    def transfer(self, target: int | None = None) -> None:
-        """Hand leadership to a voter, None: to the one that holds most."""
-        self._pending.ask([])
+    def transfer_leadership(self, target: int | None = None) -> None:
+        """Start transferring leadership to `target`, by default the most up-to-date voter."""
+        self._pending.add_request([])
         self.step(TransferLeadership(target))
 
-    def read_index(self, number: int, on_refused: OnDone) -> None:
-        """Ask up to where all that was accepted before is: `on_read` tells, or `on_refused` that this machine
-        does not lead. Neither, if it stops to lead meanwhile."""
-        self._pending.ask([on_refused])
-        self.step(ReadIndex(number))
+    def read_index(self, context: int, on_rejected: ProposalCallback) -> None:
+        """Start a ReadIndex request. No callback is made if leadership is lost before it completes.
 
-    def healed(self) -> None:
-        """The segment whose damage stopped the applying is whole again."""
-        self.fitness.mended()
+        Args:
+            context: A caller-chosen ID that is passed to the `on_read_index` listeners.
+            on_rejected: Called if this node is not the leader or has not committed in its term yet.
+        """
+        self._pending.add_request([on_rejected])
+        self.step(ReadIndex(context))
+
+    def resume_after_repair(self) -> None:
+        """Resume applying entries after a corrupt segment has been repaired."""
+        self.health.on_segment_repaired()
         self.ledger.reload()
-        self._plan()
+        self._schedule()
 
     def configuration_of(self, entry: Entry) -> Configuration:
-        """The configuration that an entry in CONFIGURING brings. Raises TrustError, RaftError."""
+        """Decode the configuration in a GENESIS, CONFIG or RESTART entry.
+
+        Raises:
+            TrustError: The payload is invalid.
+        """
         if entry.type == EntryType.CONFIG:
             return decode_configuration(entry.payload)[0]
         return self.ledger.configuration_of(entry)
 
-    # --- what arrives ---
+    # --- Incoming messages ---
 
     def _receive(self, sender: Sender, message: Message) -> None:
         if self._unwritten is not None:
             return
         machine, utc_ms = sender.machine, self.clock.utc_ms()
-        if isinstance(message, _OF_WHO_WOULD_LEAD) and not may_lead(self.raft, self.ledger, machine):
-            self.links.dropped.note(NO_KEEPER, machine)
+        if isinstance(message, _LEADER_OR_CANDIDATE_MESSAGES) and not may_lead(
+            self.raft, self.ledger, machine
+        ):
+            self.transport.dropped.record(INELIGIBLE_LEADER, machine)
             return
-        if not leaves_room(self.raft, message, utc_ms + self.fitness.clock.class_ahead_ms):
-            self.links.dropped.note(NO_TERM, machine)
+        if not is_term_plausible(self.raft, message, utc_ms + self.health.clock.cluster_offset_ms):
+            self.transport.dropped.record(IMPLAUSIBLE_TERM, machine)
             return
-        if isinstance(message, _OF_A_LEADER):
-            self.leadership.heard()
+        if isinstance(message, _LEADER_MESSAGES):
+            self.leadership.record_leader_contact()
         server = Server(machine, sender.header.incarnation)
-        boot = Boot(sender.header.boot, sender.header.nonce)
-        if isinstance(message, AppendEntries) and not are_ordinary(message.entries, utc_ms):
-            self._judge(server, boot, message, utc_ms)
+        boot = BootId(sender.header.boot, sender.header.nonce)
+        if isinstance(message, AppendEntries) and not can_skip_validation(message.entries, utc_ms):
+            self._validate_and_step(server, boot, message, utc_ms)
         else:
             self.step(Receive(server, boot, message))
 
-    def _judge(self, leader: Server, boot: Boot, append: AppendEntries, utc_ms: int) -> None:
-        """Give the core what it may take of an append. What came before is carried out first: the append is
-        judged by the log that it will meet."""
+    def _validate_and_step(self, leader: Server, boot: BootId, append: AppendEntries, utc_ms: int) -> None:
+        """Pass the valid prefix of an append to the core.
+
+        Queued events are processed first, so that the append is validated against the log it will extend.
+        """
         if self._events:
-            self.guarded(self._turn)
+            self.run_guarded(self._process_events)
             if self._closed or self._unwritten is not None:
                 return
-        now = utc_ms if self.fitness.clock.right else None
-        waits = self.ledger.waits_for is not None
-        elsewhere = self.leadership.applied_elsewhere()
-        append, refusal = judge_append(self.raft, append, self.ledger, now, elsewhere, waits)
+        now = utc_ms if self.health.clock.is_in_sync else None
+        is_apply_blocked = self.ledger.blocked_index is not None
+        peer_applied = self.leadership.peer_applied_index()
+        append, reason = validate_append(self.raft, append, self.ledger, now, peer_applied, is_apply_blocked)
         self.step(Receive(leader, boot, append))
-        if refusal is not None:
-            self.step(Mute(leader.machine, append.term))
-            self.alarms.set(Alarm.LEADER, machine=leader.machine, reason=refusal)
-            _log.warning("entries of machine %d refused: %s", leader.machine, refusal)
+        if reason is not None:
+            self.step(IgnoreLeader(leader.machine, append.term))
+            self.alarms.set(Alarm.LEADER_REJECTED, machine=leader.machine, reason=reason)
+            _log.warning("rejected entries from machine %d: %s", leader.machine, reason)
 
-    # --- a turn ---
+    # --- Event processing ---
 
     def step(self, event: Event) -> None:
-        """Give the core an event at the next turn."""
+        """Queue an event for the core's next step."""
         self._events.append(event)
-        self._plan()
+        self._schedule()
 
-    def _plan(self) -> None:
-        if not self._planned and not self._closed:
-            self._planned = True
-            self._loop.call_soon(self.guarded, self._turn)
+    def _schedule(self) -> None:
+        if not self._is_scheduled and not self._closed:
+            self._is_scheduled = True
+            self._loop.call_soon(self.run_guarded, self._process_events)
 
-    def guarded(self, work: Callable[[], object]) -> None:
-        """Do it; on a full disk freeze, on anything else stop for good: better no node than a wrong one."""
+    def run_guarded(self, action: Callable[[], object]) -> None:
+        """Run `action`, pausing the host if the disk is full and stopping it on any other exception."""
         if self._closed:
             return
         try:
-            work()
-        except DiskFull as error:
-            self._freeze(error)
+            action()
+        except DiskFullError as error:
+            self._pause_for_full_disk(error)
         except Exception as error:
             self._closed = True
-            _log.exception("the node stops")
+            _log.exception("fatal error; stopping the node")
             self._on_failure(error)
 
-    def _stamp(self) -> int:
-        """The time of new entries, ms UTC; 0 while this clock is astray: the class's then stands still."""
-        return self.clock.utc_ms() if self.fitness.clock.right else 0
+    def _timestamp(self) -> int:
+        """Return UTC ms for new entries, or 0 to freeze cluster time while the local clock is skewed."""
+        return self.clock.utc_ms() if self.health.clock.is_in_sync else 0
 
-    def _turn(self) -> None:
-        self._planned = False
+    def _process_events(self) -> None:
+        self._is_scheduled = False
         if self._unwritten is not None:
             return
-        events, self._events = [*self._events, *self.fitness.news(self.raft, self.voters)], []
+        events, self._events = [*self._events, *self.health.poll_events(self.raft, self.voters)], []
         if self._proposals:
             proposals, self._proposals = self._proposals, []
-            stamp = self._stamp()
-            events.append(Propose([(EntryType.COMMAND, stamp, payload) for payload, _ in proposals]))
-            self._pending.ask([on_done for _, on_done in proposals])
+            timestamp = self._timestamp()
+            events.append(Propose([(EntryType.COMMAND, timestamp, payload) for payload, _ in proposals]))
+            self._pending.add_request([on_done for _, on_done in proposals])
         while True:
             update = self.raft.step(events, self.clock.monotonic_ms())
-            persisted = self._carry_out(update)
+            persisted = self._handle_update(update)
             if persisted is None:
                 break
             events = [persisted]
         self._apply()
         self._set_timer(update.next_deadline)
 
-    def _carry_out(self, update: Update) -> Persisted | None:
-        """Do what a step wants done, but for applying; what to report if something became durable."""
+    def _handle_update(self, update: Update) -> Persisted | None:
+        """Send an update's messages and persist its state. Return the event to report, if any."""
         if update.entries:
-            self._ahead.came(update.entries, self.ledger.applied)
-        for machine, message in update.send:
-            self.links.send(machine, message)
-        self._note(update)
+            self._apply_queue.on_appended(update.entries, self.ledger.applied)
+        for machine, message in update.messages:
+            self.transport.send(machine, message)
+        self._dispatch_update(update)
         persisted = None
         if update.seq:
             self._unwritten = update
@@ -361,81 +401,81 @@ class Host:
             self._unwritten = None
             persisted = Persisted(update.seq)
         elif update.hard_state is not None:
-            self.storage.note(update.hard_state)
+            self.storage.defer_hard_state(update.hard_state)
         return persisted
 
-    def _note(self, update: Update) -> None:
-        """Keep what the update tells, answer what it refuses, and tell who asked to be told."""
+    def _dispatch_update(self, update: Update) -> None:
+        """Deliver an update's results, and notify listeners and alarms of its changes."""
         if update.hard_state is not None:
             self._hard_state = update.hard_state
-        for answer in update.answers:
-            self._pending.answered(answer)
+        for result in update.results:
+            self._pending.on_result(result)
         if update.truncate_from is not None:
-            self._pending.cut(update.truncate_from, update.leader)
+            self._pending.on_truncated(update.truncate_from, update.leader)
         role = (update.role, update.leader, update.term)
         if role != self._role:
             if update.leader is not None and update.leader != self._role[1]:
-                _log.info("term %d: machine %d leads", update.term, update.leader)
+                _log.info("term %d: machine %d is the leader", update.term, update.leader)
             self._role = role
             if update.leader is not None:
-                self.alarms.clear(Alarm.LEADER)
-            self._on_role.tell()
+                self.alarms.clear(Alarm.LEADER_REJECTED)
+            self._on_role_change.notify()
         if update.configuration is not None:
-            self.links.keep_dialled(self.voters)
+            self.transport.keep_connected(self.voters)
         if update.fetch is not None:
-            self._on_fetch.tell(update.fetch)
+            self._on_segments_needed.notify(update.fetch)
         if update.divergence is not None:
-            self.fitness.diverged(update.divergence)
+            self.health.on_divergence(update.divergence)
         if update.regressed:
-            self.alarms.set(Alarm.REGRESSED, machines=listed(update.regressed))
-        for number, index in update.reads:
-            self._on_read.tell(number, index)
+            self.alarms.set(Alarm.PEER_ROLLED_BACK, machines=format_machine_ids(update.regressed))
+        for context, index in update.read_states:
+            self._on_read_index.notify(context, index)
 
     def _apply(self) -> None:
-        """Apply what is decided, a bounded part of it, and answer those who proposed it."""
-        applied, commit = self.ledger.applied, self.raft.commit
-        if applied >= commit or not self.fitness.applies:
+        """Apply one batch of committed entries and report the outcomes."""
+        applied, commit = self.ledger.applied, self.raft.commit_index
+        if applied >= commit or not self.health.can_apply:
             return
-        began = self._loop.time()
+        started_at = self._loop.time()
         try:
-            entries = self._ahead.next(applied, commit)
+            entries = self._apply_queue.next_batch(applied, commit)
             outcomes = self.ledger.apply(entries)
-        except SegmentDamaged as error:  # nothing was applied: `upkeep` heals the segment
-            self.fitness.damage = error
+        except SegmentCorruptError as error:  # Nothing was applied. Log maintenance repairs the segment.
+            self.health.corruption = error
             self.ledger.reload()
             return
         except sqlite3.OperationalError as error:
             if error.sqlite_errorcode & 0xFF != sqlite3.SQLITE_FULL:
                 raise
             self.storage.rollback()
-            raise disk_full(self.storage.path) from error
+            raise disk_full_error(self.storage.path) from error
         if len(outcomes) < len(entries):
             entries = entries[: len(outcomes)]
-            if self.ledger.waits_for is None:
-                self.fitness.halted()
-        self._ahead.took(len(entries), self._loop.time() - began)
-        self._pending.applied(entries, outcomes, self.leader)
-        self._on_applied.tell(entries, outcomes)
+            if self.ledger.blocked_index is None:
+                self.health.on_ledger_halted()
+        self._apply_queue.record_batch_time(len(entries), self._loop.time() - started_at)
+        self._pending.on_applied(entries, outcomes, self.leader)
+        self._on_applied.notify(entries, outcomes)
         if self._flush_at is None:
             self._flush_at = self._loop.time() + self.timeouts.flush_delay_s
-        if self._flush is None:
-            self._flush = self._loop.call_at(self._flush_at, self.guarded, self._flush_rows)
+        if self._flush_timer is None:
+            self._flush_timer = self._loop.call_at(self._flush_at, self.run_guarded, self._flush_applied)
         if self.ledger.applied < commit:
-            self._go_on()
+            self._schedule_next_apply()
 
-    def _go_on(self) -> None:
-        """Apply more at once; what waits is tried again a little later."""
-        if self.ledger.waits_for is None or self.ledger.looks_ahead:
-            self._plan()
-        elif self._waiting is None or self._waiting.when() <= self._loop.time():
-            self._waiting = self._loop.call_later(RETRY_S, self._plan)
+    def _schedule_next_apply(self) -> None:
+        """Continue applying immediately, or after a delay if the ledger is waiting for missing content."""
+        if self.ledger.blocked_index is None or self.ledger.is_scanning_for_purge:
+            self._schedule()
+        elif self._apply_retry_timer is None or self._apply_retry_timer.when() <= self._loop.time():
+            self._apply_retry_timer = self._loop.call_later(RETRY_DELAY_S, self._schedule)
 
-    def _decided(self, lo: int, hi: int, max_bytes: int) -> Sequence[Entry]:
-        """Decided entries, of either tier."""
+    def _read_entries(self, lo: int, hi: int, max_bytes: int) -> Sequence[Entry]:
+        """Read entries from segments or from the core's log, depending on `lo`."""
         read = self.storage.entries if lo <= self.storage.base.index else self.raft.entries
         return read(lo, hi, max_bytes)
 
-    # --- durability and time ---
+    # --- Persistence and timers ---
 
     def _write(self, update: Update, hard_state: HardState | None) -> None:
         if update.install is not None:
@@ -446,48 +486,48 @@ class Host:
         self._flush_at = None
         self.storage.commit()
 
-    def _flush_rows(self) -> None:
-        """Nothing followed: make what was applied durable by itself."""
-        rung, self._flush = self._flush, None
-        if rung is not None and self._flush_at is not None and self._flush_at > rung.when():
-            self._flush = self._loop.call_at(self._flush_at, self.guarded, self._flush_rows)
+    def _flush_applied(self) -> None:
+        """Commit applied state that no later batch has made durable."""
+        fired_timer, self._flush_timer = self._flush_timer, None
+        if fired_timer is not None and self._flush_at is not None and self._flush_at > fired_timer.when():
+            self._flush_timer = self._loop.call_at(self._flush_at, self.run_guarded, self._flush_applied)
         elif self._flush_at is not None and self._unwritten is None:
             self._commit()
 
-    def _freeze(self, error: DiskFull) -> None:
-        """The disk is full, the open transaction rolled back: be as if switched off, and try again later."""
+    def _pause_for_full_disk(self, error: DiskFullError) -> None:
+        """Drop queued work after a full disk rolled back the transaction, and schedule a retry."""
         if self._unwritten is None:
             self._unwritten = Update(hard_state=self._hard_state)
         self.ledger.reload()
-        self.alarms.set(Alarm.DISK)
+        self.alarms.set(Alarm.DISK_FULL)
         self._events.clear()
-        self._pending.give_up_asking(str(error))
+        self._pending.fail_requests(str(error))
         for _, on_done in self._proposals:
-            on_done(NotAccepted(str(error), None))
+            on_done(ProposalDropped(str(error), None))
         self._proposals.clear()
-        self._loop.call_later(RETRY_S, self.guarded, self._thaw)
+        self._loop.call_later(RETRY_DELAY_S, self.run_guarded, self._try_resume)
 
-    def _thaw(self) -> None:
+    def _try_resume(self) -> None:
         update = self._unwritten
         if update is None:
             return
         self._write(update, self._hard_state)
         self.storage.commit()
         self._unwritten = None
-        self.alarms.clear(Alarm.DISK)
-        _log.info("there is room on the disk again")
+        self.alarms.clear(Alarm.DISK_FULL)
+        _log.info("disk space is available again")
         if update.seq:
             self._events.append(Persisted(update.seq))
-        self._plan()
+        self._schedule()
 
     def _set_timer(self, deadline_ms: int) -> None:
         if self._timer is not None:
-            if 0 <= deadline_ms - self._timer_ms < EARLY_MS:
+            if 0 <= deadline_ms - self._timer_ms < TIMER_SLACK_MS:
                 return
             self._timer.cancel()
         self._timer_ms = deadline_ms
-        self._timer = self._loop.call_later((deadline_ms - self.clock.monotonic_ms()) / 1000, self._woken)
+        self._timer = self._loop.call_later((deadline_ms - self.clock.monotonic_ms()) / 1000, self._on_timer)
 
-    def _woken(self) -> None:
+    def _on_timer(self) -> None:
         self._timer = None
-        self._plan()
+        self._schedule()

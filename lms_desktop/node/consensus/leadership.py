@@ -1,26 +1,24 @@
-"""Who leads and who holds what, as one machine knows it: by a leader's own word, or by that of voters.
+"""This node's view of who the leader is and how far each voter has replicated.
 
-A leader speaks to the machines of Raft's configuration only. The others are fed (`feed`), and believe
-what voters announce.
+The leader contacts only members of the Raft configuration. Other machines replicate from peers and learn the
+same information from commit announcements.
 """
 
 from collections.abc import Mapping, Sequence
 
-from lms_desktop.node.machine.loop import Clock, Listeners
+from lms_desktop.node.machine.runtime import Clock, Listeners
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.raft.core import Raft
 from lms_desktop.node.raft.types import RaftRole
 from lms_desktop.protocol.consensus import VoterMatches
 
-UNLED_MS = 1_000
-"""Without a word of a leader for so long, a machine that does not vote has itself fed."""
-FRESH_MS = 5_000
-"""For how long it counts how far a machine said that it is."""
+LEARNER_LEADER_TIMEOUT_MS = 1_000
+"""A non-voter that has no message from a leader for this long replicates from its peers."""
+APPLIED_REPORT_TTL_MS = 5_000
 
 
-class Leadership:
-    """The host says when a leader spoke (`heard`), the feed what voters announced (`announced`), and gossip
-    how far each machine is (`reached`)."""
+class LeaderTracker:
+    """Combines information from leader messages, commit announcements and gossip."""
 
     def __init__(
         self, raft: Raft, clock: Clock, on_change: Listeners, timeouts: Timeouts = DEFAULT_TIMEOUTS
@@ -29,58 +27,58 @@ class Leadership:
         self._raft = raft
         self._clock = clock
         self._on_change = on_change
-        self._heard_ms = clock.monotonic_ms() - UNLED_MS - 1
-        self._leader: int | None = None
-        self._holders: Mapping[int, int] = {}
-        self._reached: dict[int, tuple[int, int]] = {}
+        self._leader_contact_ms = clock.monotonic_ms() - LEARNER_LEADER_TIMEOUT_MS - 1
+        self._announced_leader: int | None = None
+        self._announced_matches: Mapping[int, int] = {}
+        self._applied_reports: dict[int, tuple[int, int]] = {}
 
     @property
-    def votes(self) -> bool:
-        """Whether this machine is a voter in its present incarnation."""
+    def is_voter(self) -> bool:
+        """Whether this machine's current incarnation is a voter."""
         return self._raft.server in self._raft.configuration.voters
 
     @property
-    def unled(self) -> bool:
-        """Whether no leader speaks to this machine, which neither leads nor will soon: others feed it."""
-        patience = self._timeouts.voter_leader_timeout_ms if self.votes else UNLED_MS
-        silent_ms = self._clock.monotonic_ms() - self._heard_ms
-        return self._raft.role is not RaftRole.LEADER and silent_ms > patience
+    def needs_upstream(self) -> bool:
+        """Whether this node must replicate from a peer because no leader is contacting it."""
+        timeout_ms = self._timeouts.voter_leader_timeout_ms if self.is_voter else LEARNER_LEADER_TIMEOUT_MS
+        silent_ms = self._clock.monotonic_ms() - self._leader_contact_ms
+        return self._raft.role is not RaftRole.LEADER and silent_ms > timeout_ms
 
     @property
     def leader(self) -> int | None:
-        """The machine that leads, as far as known."""
-        return self._leader if self.unled and not self.votes else self._raft.leader
+        """The machine ID of the current leader, if known."""
+        return self._announced_leader if self.needs_upstream and not self.is_voter else self._raft.leader
 
-    def held(self, matches: VoterMatches) -> tuple[tuple[int, int], ...]:
-        """(machine, index) of the voters that are known here to hold all decided entries up to there.
-        `matches` are what a leader last told."""
+    def voter_match_indexes(self, matches: VoterMatches) -> tuple[tuple[int, int], ...]:
+        """Return (machine ID, highest durable index) per known voter, given the leader's last `matches`."""
         raft = self._raft
-        known = dict(self._holders) if self.unled else {}
-        known |= {each.machine: each.match.index for each in matches if each.match.term == raft.term}
-        for peer in raft.peers():
-            if peer.whole:
-                known[peer.machine] = max(known.get(peer.machine, 0), peer.match)
-        known[raft.server.machine] = raft.log.stable
-        return tuple((machine, known[machine]) for machine in raft.voters if machine in known)
+        indexes = dict(self._announced_matches) if self.needs_upstream else {}
+        indexes |= {
+            record.machine: record.match.index for record in matches if record.match.term == raft.term
+        }
+        for peer in raft.peer_statuses():
+            if peer.is_intact:
+                indexes[peer.machine] = max(indexes.get(peer.machine, 0), peer.match_index)
+        indexes[raft.server.machine] = raft.log.stable_index
+        return tuple((machine, indexes[machine]) for machine in raft.voters if machine in indexes)
 
-    def heard(self) -> None:
-        """A leader spoke to this machine."""
-        self._heard_ms = self._clock.monotonic_ms()
+    def record_leader_contact(self) -> None:
+        self._leader_contact_ms = self._clock.monotonic_ms()
 
-    def reached(self, machine: int, index: int) -> None:
-        """A machine says that it has applied the ledger up to there."""
-        self._reached[machine] = index, self._clock.monotonic_ms()
+    def record_applied(self, machine: int, index: int) -> None:
+        """Record the applied index that a peer reported."""
+        self._applied_reports[machine] = index, self._clock.monotonic_ms()
 
-    def applied_elsewhere(self) -> int | None:
-        """How far a voter besides this machine and the leader has applied; None where none is heard."""
-        since = self._clock.monotonic_ms() - FRESH_MS
+    def peer_applied_index(self) -> int | None:
+        """Return the highest applied index recently reported by another non-leader voter, if any."""
+        since = self._clock.monotonic_ms() - APPLIED_REPORT_TTL_MS
         others = set(self._raft.voters) - {self.leader, self._raft.server.machine}
-        reached = (self._reached.get(machine, (0, since - 1)) for machine in others)
-        return max((index for index, when in reached if when >= since), default=None)
+        reports = (self._applied_reports.get(machine, (0, since - 1)) for machine in others)
+        return max((index for index, reported_at in reports if reported_at >= since), default=None)
 
-    def announced(self, leader: int | None, holders: Sequence[tuple[int, int]]) -> None:
-        """What voters announced; counts while no leader speaks to this machine."""
-        before = self.leader
-        self._leader, self._holders = leader, dict(holders)
-        if self.leader != before:
-            self._on_change.tell()
+    def record_announcement(self, leader: int | None, match_indexes: Sequence[tuple[int, int]]) -> None:
+        """Record the announced leader and voter progress, for use while no leader contacts this node."""
+        old_leader = self.leader
+        self._announced_leader, self._announced_matches = leader, dict(match_indexes)
+        if self.leader != old_leader:
+            self._on_change.notify()

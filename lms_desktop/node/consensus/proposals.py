@@ -1,14 +1,13 @@
-"""The way of commands to the leader, and which of them it proposes.
+"""Forward commands to the leader, and apply admission control on the leader.
 
-A node hands its commands to its own Raft where it leads, else sends them to the leader over the consensus
-link, which may lose them: whoever hands in watches the ledger and hands in again. The leader proposes a
-command only when its lane's next `seq` is its own, counting what is under way: so a log holds no gaps and no
-command twice. What its author did not sign (or signed with a key that was replaced since) only gets its
-outcome: it takes no place in the lane, or any machine could keep a person's commands out.
+Forwarding is best effort: the sender watches the ledger and retries. The leader proposes a command only if it
+has the next sequence number of its client session, counting those in flight, so the log has no gaps or
+duplicates. A command with an invalid or outdated signature gets an outcome but uses no sequence number.
+Otherwise any machine could block a user's commands.
 
-What one author adds is bounded (`Budget`), and so is what one machine brings that nobody signed. Both
-budgets are checked before signatures. Commands wait in one queue per machine; the queues are served round
-robin for `SLICE_S` per loop iteration, so no sender can delay heartbeats or starve the other senders.
+`WriteQuota` limits the bytes per author, and the bytes with invalid signatures per forwarding machine. Both
+limits are checked before signatures. Commands wait in one queue per machine. The queues are served round
+robin for `SLICE_S` per loop iteration, so no sender can delay heartbeats or starve the others.
 """
 
 import asyncio
@@ -20,20 +19,19 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
 
-from lms_desktop.node.consensus.applying import NotAccepted, Result
-from lms_desktop.node.consensus.host import Host
-from lms_desktop.node.links.transport import EXCESSIVE, MALFORMED, Sender
-from lms_desktop.protocol.peers import MAX_FORWARDED, Forwarded
-from lms_desktop.trust.envelope import Envelope, split_payload
+from lms_desktop.node.consensus.apply_queue import ProposalDropped, ProposalResult
+from lms_desktop.node.consensus.host import RaftHost
+from lms_desktop.node.transport.peer_transport import MALFORMED, RATE_LIMITED, Sender
+from lms_desktop.protocol.peers import MAX_FORWARDED_COMMANDS, ForwardedCommands
+from lms_desktop.trust.envelope import Envelope, decode_payload
 from lms_desktop.trust.errors import TrustError
 
 BATCH_BYTES = 512 << 10
-HERE = 0
-"""This machine, among the numbers of the others."""
-LaneKey = tuple[int, bytes]
-BUDGET_BYTES: Final = 16 << 20
-"""What a signer may add at once; as much again fills up in a day. An import of 2,000 people takes less than
-1 MiB."""
+LOCAL_SENDER = 0
+"""The queue key for commands that originate on this machine."""
+ClientSessionKey = tuple[int, bytes]
+QUOTA_BYTES: Final = 16 << 20
+"""Both the burst size and the daily refill. An import of 2,000 people takes less than 1 MiB."""
 DAY_S: Final = 86_400
 SLICE_S: Final = 0.005
 MAX_QUEUED: Final = 4096
@@ -44,25 +42,24 @@ MAX_IN_FLIGHT: Final = 1024
 _log = logging.getLogger(__name__)
 
 
-class Budget:
-    """How much one signer may add to the ledger, which every machine keeps for ever.
+class WriteQuota:
+    """A token bucket per signer that limits growth of the log, which every machine stores forever.
 
-    The leader counts what it orders for each. What is over the budget stays in the outbox that it came from,
-    whose machine hands it in again later: nothing is lost, and others do not wait for it. Small commands go
-    on soon, because the budget fills up again all the time. Another leader begins to count anew.
-
-    Knows no more signers than the school has. `now` is in seconds and never goes back."""
+    A command over the quota stays in its outbox and is retried later, without blocking other signers. The
+    bucket refills continuously, so small commands soon succeed. Each leader counts independently, with at
+    most one bucket per known signer. `now` returns monotonic seconds.
+    """
 
     def __init__(self, now: Callable[[], float] = time.monotonic) -> None:
         self._now = now
-        self._spent: dict[int, tuple[float, float]] = {}  # bytes, and when they were counted
+        self._spent: dict[int, tuple[float, float]] = {}  # (bytes, time of last update)
 
     def allows(self, signer: int, size: int) -> bool:
-        """Whether `size` more bytes fit the signer's budget. Charges nothing."""
-        return self._used(signer) + size <= BUDGET_BYTES
+        """Return whether `size` more bytes fit in the signer's quota, without charging them."""
+        return self._used(signer) + size <= QUOTA_BYTES
 
-    def takes(self, signer: int, size: int) -> bool:
-        """Whether so many bytes of a signer are within the budget; they are counted then."""
+    def try_charge(self, signer: int, size: int) -> bool:
+        """Charge `size` bytes to the signer if they fit in the quota. Return whether they did."""
         if not self.allows(signer, size):
             return False
         self._spent[signer] = self._used(signer) + size, self._now()
@@ -71,7 +68,7 @@ class Budget:
     def _used(self, signer: int) -> float:
         now = self._now()
         spent, since = self._spent.get(signer, (0.0, now))
-        return max(0.0, spent - (now - since) * BUDGET_BYTES / DAY_S)
+        return max(0.0, spent - (now - since) * QUOTA_BYTES / DAY_S)
 
 
 @dataclass(slots=True)
@@ -82,30 +79,35 @@ class _SenderQueue:
     penalized_until: float = float("-inf")
 
 
-class Proposals:
-    """Takes payloads from this node's outbox and, while it leads, from all others.
+class ProposalRouter:
+    """Routes this node's commands to the leader and, on the leader, admits commands from all nodes.
 
     `now` is a high-resolution monotonic clock in seconds.
     """
 
-    def __init__(self, host: Host, now: Callable[[], float] = time.perf_counter) -> None:
+    def __init__(self, host: RaftHost, now: Callable[[], float] = time.perf_counter) -> None:
         self._host = host
-        self._links = host.links
+        self._transport = host.transport
         self._ledger = host.ledger
         self._now = now
-        self._budget = Budget(now)
-        self._under_way: dict[LaneKey, tuple[int, int]] = {}  # lane -> (next seq, commands under way)
+        self._quota = WriteQuota(now)
+        self._in_flight: dict[ClientSessionKey, tuple[int, int]] = {}  # (next sequence number, count)
         self._queues: defaultdict[int, _SenderQueue] = defaultdict(_SenderQueue)
-        self._ready: dict[int, _SenderQueue] = {}  # in the order in which they are served
+        self._ready: dict[int, _SenderQueue] = {}  # In round-robin order.
         self._scheduled = False
-        host.links.on(Forwarded, self._forwarded)
+        host.transport.on_message(ForwardedCommands, self._on_forwarded)
 
-    def hand_in(self, payloads: Sequence[tuple[Envelope, bytes]]) -> bool:
-        """Pass commands on to the leader, each lane's in order. False where there is no leader or way to
-        it.
+    def submit(self, payloads: Sequence[tuple[Envelope, bytes]]) -> bool:
+        """Send commands to the leader, without a guarantee of delivery.
+
+        Args:
+            payloads: (envelope, log payload) pairs, in sequence order within each client session.
+
+        Returns:
+            False if the leader is unknown or unreachable.
         """
         if self._host.is_leader:
-            self._enqueue(HERE, [payload for _, payload in payloads])
+            self._enqueue(LOCAL_SENDER, [payload for _, payload in payloads])
             return True
         leader = self._host.leader
         if leader is None:
@@ -113,16 +115,16 @@ class Proposals:
         batch: list[bytes] = []
         size = 0
         for _, payload in payloads:
-            if batch and (size + len(payload) > BATCH_BYTES or len(batch) >= MAX_FORWARDED):
-                if not self._links.send(leader, Forwarded(tuple(batch))):
+            if batch and (size + len(payload) > BATCH_BYTES or len(batch) >= MAX_FORWARDED_COMMANDS):
+                if not self._transport.send(leader, ForwardedCommands(tuple(batch))):
                     return False
                 batch, size = [], 0
             batch.append(payload)
             size += len(payload)
-        return not batch or self._links.send(leader, Forwarded(tuple(batch)))
+        return not batch or self._transport.send(leader, ForwardedCommands(tuple(batch)))
 
-    def _forwarded(self, sender: Sender, forwarded: Forwarded) -> None:
-        self._links.charge(sender.machine, commands=len(forwarded.payloads))
+    def _on_forwarded(self, sender: Sender, forwarded: ForwardedCommands) -> None:
+        self._transport.charge(sender.machine, commands=len(forwarded.payloads))
         if self._host.is_leader and self._now() >= self._queues[sender.machine].penalized_until:
             self._enqueue(sender.machine, forwarded.payloads)
 
@@ -141,7 +143,7 @@ class Proposals:
             self._ready[machine] = queue
         if self._ready and not self._scheduled:
             self._scheduled = True
-            asyncio.get_running_loop().call_soon(self._host.guarded, self._serve)
+            asyncio.get_running_loop().call_soon(self._host.run_guarded, self._serve)
 
     def _serve(self) -> None:
         self._scheduled = False
@@ -156,46 +158,46 @@ class Proposals:
                 if self._host.is_leader:
                     self._admit(payload, machine)
             except TrustError:
-                self._links.dropped.note(MALFORMED, machine)
-            except Exception:  # no peer's input may stop the node
-                self._links.dropped["failed"] += 1
-                _log.exception("a command from machine %d could not be handled", machine)
-            self._links.charge(machine, thread_s=time.thread_time() - started)
+                self._transport.dropped.record(MALFORMED, machine)
+            except Exception:  # Input from a peer must never stop the node.
+                self._transport.dropped["failed"] += 1
+                _log.exception("failed to handle a command from machine %d", machine)
+            self._transport.charge(machine, cpu_s=time.thread_time() - started)
             self._schedule(machine)
             if self._now() >= deadline:
                 return
 
     def _admit(self, payload: bytes, machine: int) -> None:
-        envelope = Envelope.parse(split_payload(payload)[0])
-        if not self._budget.allows(envelope.author, len(payload)):
+        envelope = Envelope.parse(decode_payload(payload)[0])
+        if not self._quota.allows(envelope.author, len(payload)):
             return
         if not self._ledger.is_signed_command(payload):
-            if self._budget.takes(machine, len(payload)):
+            if self._quota.try_charge(machine, len(payload)):
                 self._propose(payload, machine, None)
             else:
-                self._queues[machine].penalized_until = self._now() + self._links.timeouts.peer_ban_s
-                self._links.dropped.note(EXCESSIVE, machine)
+                self._queues[machine].penalized_until = self._now() + self._transport.timeouts.peer_ban_s
+                self._transport.dropped.record(RATE_LIMITED, machine)
             return
-        key = envelope.author, envelope.lane
-        expected, count = self._under_way.get(key, (0, 0))
+        key = envelope.author, envelope.client_session
+        expected, count = self._in_flight.get(key, (0, 0))
         if not count:
             expected = self._ledger.next_seq(*key)
-        if envelope.seq == expected and self._budget.takes(envelope.author, len(payload)):
-            self._under_way[key] = expected + 1, count + 1
+        if envelope.seq == expected and self._quota.try_charge(envelope.author, len(payload)):
+            self._in_flight[key] = expected + 1, count + 1
             self._propose(payload, machine, envelope)
 
     def _propose(self, payload: bytes, machine: int, signed: Envelope | None) -> None:
         self._queues[machine].in_flight += 1
-        self._host.propose(payload, partial(self._done, machine, signed))
+        self._host.propose(payload, partial(self._on_proposal_done, machine, signed))
 
-    def _done(self, machine: int, signed: Envelope | None, result: Result) -> None:
+    def _on_proposal_done(self, machine: int, signed: Envelope | None, result: ProposalResult) -> None:
         self._queues[machine].in_flight -= 1
         self._schedule(machine)
         if signed is None:
             return
-        key = signed.author, signed.lane
-        expected, count = self._under_way.pop(key)
-        if isinstance(result, NotAccepted):
+        key = signed.author, signed.client_session
+        expected, count = self._in_flight.pop(key)
+        if isinstance(result, ProposalDropped):
             expected = min(expected, signed.seq)
         if count > 1:
-            self._under_way[key] = expected, count - 1
+            self._in_flight[key] = expected, count - 1

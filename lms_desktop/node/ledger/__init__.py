@@ -1,3 +1,3 @@
-"""The ledger: the state machine that decided entries go into, and the tables that it keeps."""
+"""The ledger: the replicated state machine that applies committed entries to the school's tables."""
 
-from lms_desktop.school import areas  # noqa: F401  # no node judges without all the rules
+from lms_desktop.school import registry  # noqa: F401  # registers every command's rules

@@ -1,15 +1,13 @@
-"""The ledger: the state machine that the host drives with committed entries.
+"""The replicated state machine, which the consensus host drives with committed entries.
 
-For each entry, in order: the head chain is checked; a command is taken apart, its author looked up, its
-signature checked, its place in its lane judged, its tickets checked, its body decoded; then the school's
-rules apply it. The outcome, the verdict digest and the applied index go into the tables in the host's
-transaction, which this module never begins or ends. All of it is a function of the entries alone, so that
-every replica comes to the same tables.
+Each entry's hash chain is verified first. A command is then parsed and its author, signature, sequence number
+and attestations are checked before the school's rules apply it. The outcome, state digest and applied index
+are written in the host's transaction, which this module never begins or commits. The result depends only on
+the entries, so all replicas have identical tables.
 
-A committed command that is wrong is a recorded no-op: it never stops a node. What does stop one: an entry
-that does not continue the head chain (its bytes were altered on this disk), a genesis of another school, a
-restart that no administrator signed, or rules newer than this program. Then `halted` says why, and nothing
-more is applied.
+An invalid command is recorded as a no-op and never stops a node. The ledger halts only on a broken hash
+chain, another school's genesis, a disaster recovery that no administrator signed, or rules newer than this
+program.
 """
 
 import contextlib
@@ -18,26 +16,26 @@ import sqlite3
 from collections.abc import Sequence
 from typing import Final
 
-from lms_desktop.node.ledger import clock, tables
-from lms_desktop.node.ledger.erasing import ErasableLog, Past, Proofs
-from lms_desktop.node.ledger.lanes import EntryOutcome as EntryOutcome
-from lms_desktop.node.ledger.lanes import Settled
-from lms_desktop.node.ledger.signatures import NO_PLACE, Checked, valid_times
+from lms_desktop.errors import as_text, translatable
+from lms_desktop.node.ledger import clock_correction, tables
+from lms_desktop.node.ledger.client_sessions import EntryOutcome as EntryOutcome
+from lms_desktop.node.ledger.client_sessions import FinalOutcome
+from lms_desktop.node.ledger.erasure import ErasableLog, LogHistory, PurgeLookahead
+from lms_desktop.node.ledger.signatures import NO_COMMAND_ID, ParsedCommand, attested_times
 from lms_desktop.node.ledger.view import FIRST_EPOCH, LedgerView
 from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, Server, decode_configuration
-from lms_desktop.protocol.peers import FOUNDED
-from lms_desktop.school import rulebook, school
-from lms_desktop.school.ledger import Purge
-from lms_desktop.school.outcomes import NOT_CONSUMED, Changes
-from lms_desktop.school.outcomes import Outcome as Code
-from lms_desktop.school.rulebook import PrincipalKind, Ruling, is_erasable
+from lms_desktop.protocol.peers import GENESIS_EPOCH_ID
+from lms_desktop.school import lifecycle, rules
+from lms_desktop.school.audit import Purge
+from lms_desktop.school.lifecycle import SchoolRecovery, parse_recovery_entry
+from lms_desktop.school.outcomes import SEQ_NOT_CONSUMED, Changes, Outcome
+from lms_desktop.school.rules import ApplyResult, PrincipalKind, is_erasable
 from lms_desktop.school.schema import CommandError
-from lms_desktop.school.school import SchoolRestart, read_restart
 from lms_desktop.trust.envelope import (
-    COMMAND,
-    ZERO,
+    COMMAND_ENTRY_TYPE,
+    ZERO_HASH,
     Envelope,
-    Erased,
+    ErasedPayload,
     effects_hash,
     entry_head,
     next_digest,
@@ -46,7 +44,7 @@ from lms_desktop.trust.envelope import (
 from lms_desktop.trust.genesis import FIRST_MACHINE, Genesis, GenesisError
 from lms_desktop.trust.wire import WireError
 
-_FAULTS: Final = (
+_PROGRAMMING_ERRORS: Final = (
     ArithmeticError,
     AssertionError,
     AttributeError,
@@ -55,146 +53,161 @@ _FAULTS: Final = (
     ValueError,
     sqlite3.IntegrityError,
     sqlite3.InterfaceError,
-)  # a program's own mistakes; a full disk and the like are the host's to handle
+)  # environmental errors, such as a full disk, are left to the host
 _NO_EFFECTS: Final = effects_hash(())
-_RESTART: Final = int(
-    EntryType.RESTART
-)  # numbers: to look up a member, or add flags, costs more than it seems
-_SIGNED: Final = frozenset((COMMAND, _RESTART))
-_MACHINES: Final = int(Changes.MACHINES)
-_PRINCIPALS: Final = _MACHINES | int(Changes.PEOPLE)
+_RESTART: Final = int(EntryType.RESTART)  # plain ints: enum lookups and flag operations are slow
+_SIGNED_TYPES: Final = frozenset((COMMAND_ENTRY_TYPE, _RESTART))
+_MACHINE_CHANGES: Final = int(Changes.MACHINES)
+_PRINCIPAL_CHANGES: Final = _MACHINE_CHANGES | int(Changes.PEOPLE)
 _log = logging.getLogger(__name__)
 
 
-class _RulesFault(Exception):
-    """The rules failed on a command by a mistake of their own; the batch is undone."""
+class _RuleCrashError(Exception):
+    """A bug made a rule raise an exception. The batch is rolled back."""
 
 
 class Ledger(LedgerView):
-    """The school's state on one connection, whose transactions are the host's.
+    """Applies committed entries to the school's tables, inside the host's transactions.
 
-    Tables that another version made are emptied at once: `applied` is 0, and the host applies its log
-    again. `pinned` is the school that this machine belongs to, None where it may found one. `log` is where
-    the entries lie that are applied: what a purge erases is erased there, in the same transaction.
+    Tables with another version's schema are recreated on construction. `applied` is then 0 and the host
+    replays the log.
 
-    As of the entry that was applied last: `applied`, `head`, `digest`, `stamp` (ms UTC), `voters`,
-    `genesis`, and `cluster_id`, which is the pinned one until there is a genesis. `halted` says in words
-    for IT why nothing more is applied, None while all is well; `outdated` that an update of the program mends
-    it. `waits_for` is the entry without its content before which it waits for a purge, or for the entry
-    whole. `machines_version` rises when `machines` or `token_curve_keys` may answer anew.
+    Args:
+        log: The stored log. Purges erase its entries in the same transaction.
+        pinned: The ID of the cluster that this machine has joined, or None if it may still create one.
+
+    Attributes:
+        head: The hash chain over all applied entries.
+        digest: The state digest, a hash chain over their outcomes.
+        voters: The voters as of the last applied entry.
+        blocked_index: An erased entry that cannot be applied until its purge or its full payload arrives.
+        epoch_id: Identifies the disaster recovery that started the current epoch.
     """
 
     def __init__(self, db: sqlite3.Connection, log: ErasableLog, *, pinned: bytes | None = None) -> None:
         super().__init__(db, pinned)
         self._log = log
         self._pinned = pinned
-        self.head = self.digest = ZERO
+        self.head = self.digest = ZERO_HASH
         self.voters: tuple[int, ...] = ()
         self.genesis: Genesis | None = None
-        self._past: Past | None = None
-        self.waits_for: int | None = None
-        self._proofs = Proofs(log, self._may_order)
-        self.began = FOUNDED
+        self._history: LogHistory | None = None
+        self.blocked_index: int | None = None
+        self._lookahead = PurgeLookahead(log, self._may_purge)
+        self.epoch_id = GENESIS_EPOCH_ID
         if tables.are_current(db):
             self.reload()
         else:
             self.rebuild()
-        if school.lacks_version(db):
+        if lifecycle.is_rules_version_unsupported(db):
             self._halt_outdated(self.applied + 1)
 
     def close(self) -> None:
-        """End the helper thread."""
+        """Stop the signature verification thread."""
         self._signatures.close()
 
-    # --- what the host drives ----------------------------------------------------------------------------
+    # --- Host interface ---
 
     def entry_head(
-        self, head: bytes, index: int, term: int, entry_type: int, stamp: int, payload: bytes
+        self, head: bytes, index: int, term: int, entry_type: int, timestamp: int, payload: bytes
     ) -> bytes:
-        """`entry_head`, which keeps what it took apart: `prepare` and `apply` go on with it."""
-        if entry_type != COMMAND:
-            return entry_head(head, index, term, entry_type, stamp, payload)
-        return self._signatures.take_apart(payload).head_after(head, index, term, stamp)
+        """Compute an entry's head, caching the parsed payload for `prepare` and `apply`."""
+        if entry_type != COMMAND_ENTRY_TYPE:
+            return entry_head(head, index, term, entry_type, timestamp, payload)
+        return self._signatures.parse(payload).head_after(head, index, term, timestamp)
 
     def payload_hash(self, entry_type: int, payload: bytes) -> bytes:
-        """`payload_hash`, of what was taken apart."""
-        if entry_type != COMMAND:
+        """Hash a payload, caching its parsed form."""
+        if entry_type != COMMAND_ENTRY_TYPE:
             return payload_hash(entry_type, payload)
-        return self._signatures.take_apart(payload).payload_hash
+        return self._signatures.parse(payload).payload_hash
 
     def prepare(self, entries: Sequence[Entry]) -> None:
-        """Start checking the signatures of entries that are about to be fsynced; returns at once."""
+        """Start verifying signatures in the background while these entries are fsynced."""
         if self.cluster_id is not None:
-            commands = (entry.payload for entry in entries if entry.type == COMMAND)
+            commands = (entry.payload for entry in entries if entry.type == COMMAND_ENTRY_TYPE)
             self._signatures.prepare(self.cluster_id, commands)
 
     def apply(self, entries: Sequence[Entry]) -> Sequence[EntryOutcome]:
-        """Apply committed entries in order, in the open transaction; returns what became of each.
+        """Apply committed entries in order, in the open transaction, skipping those already applied.
 
-        Entries at or below `applied` are skipped. Returns fewer when the node has to stop: `halted` says
-        why, or to wait before `waits_for`. Raises sqlite3.OperationalError (a full disk), having undone the
-        whole call.
+        Returns:
+            One outcome per newly applied entry. It stops early if it sets `halt_reason` or `blocked_index`.
+
+        Raises:
+            sqlite3.OperationalError: The disk is full, for example. The whole call is rolled back.
         """
-        self.waits_for = None
-        if self.halted is not None or not entries:
+        self.blocked_index = None
+        if self.halt_reason is not None or not entries:
             return ()
         if self._stored_applied() != self.applied:
             self.reload()  # the host rolled its transaction back
         try:
             results = self._apply_all(entries, guarded=False)
-        except _RulesFault:  # rare: so only then each command pays for a savepoint of its own
+        except _RuleCrashError:  # rare, so only the retry pays for per-command savepoints
             results = self._apply_all(entries, guarded=True)
         return results
 
     def reload(self) -> None:
-        """Read the state again from the tables, after a rollback."""
-        self._lanes.forget()
-        self._authors.forget()
+        """Reload the in-memory state from the tables, for example after a rollback."""
+        self._client_sessions.invalidate()
+        self._authors.invalidate()
         self.machines_version += 1
-        row = self._db.execute("SELECT applied, head, digest, stamp, genesis FROM ledger_state").fetchone()
-        self.applied, self.head, self.digest, self.stamp, genesis = row
-        self._belong_to(None if genesis is None else Genesis.parse(genesis))
+        row = self._db.execute(
+            "SELECT applied, head, digest, timestamp, genesis FROM ledger_state"
+        ).fetchone()
+        self.applied, self.head, self.digest, self.timestamp, genesis = row
+        self._set_genesis(None if genesis is None else Genesis.parse(genesis))
         self.voters = self.voters_at(self.applied)
         last = self._db.execute(
             "SELECT epoch, position FROM school_epochs ORDER BY epoch DESC LIMIT 1"
         ).fetchone()
         self.epoch, position = last or (FIRST_EPOCH, 1)
-        self.began = FOUNDED
+        self.epoch_id = GENESIS_EPOCH_ID
         if self.epoch > FIRST_EPOCH:
-            self.began = self._lanes.recorded(position).envelope_hash[: len(FOUNDED)]
+            self.epoch_id = self._client_sessions.outcome_at(position).envelope_hash[: len(GENESIS_EPOCH_ID)]
 
     def pin(self, cluster_id: bytes) -> None:
-        """This machine has joined that school: its ledger takes no other's entries."""
+        """Bind the ledger to a cluster, so that it rejects any other cluster's genesis."""
         self._pinned = cluster_id
         self.reload()
 
     def rebuild(self) -> None:
-        """Empty all tables but the log: the host then applies the entries again from the first."""
+        """Recreate all derived tables empty. The host then replays the log from the start."""
         tables.drop(self._db)
         tables.create(self._db)
-        self.halted, self.outdated = None, False
+        self.halt_reason, self.outdated = None, False
         self.reload()
 
-    def halt_altered(self, index: int) -> str:
-        """Stop applying because this stored entry breaks the head chain; returns what to tell IT."""
+    def halt_on_corruption(self, index: int) -> str:
+        """Halt because stored entry `index` is corrupt, and return the message for the administrator."""
         return self._halt(
             index,
-            f"Entry {index} of this machine's ledger was altered on its disk. This machine applies nothing"
-            " more; the others go on. Check its disk, then let it join again.",
+            translatable(
+                "Log entry {index} was altered on this computer's disk. This computer has stopped"
+                " syncing; the others are not affected. Check its disk, then add it to the school"
+                " again.",
+                index=index,
+            ),
         )
 
     def configuration_of(self, entry: Entry) -> Configuration:
-        """The first of the school or an epoch: one machine. Raises GenesisError, RestartError."""
+        """Return the single-voter configuration that a genesis or recovery entry establishes.
+
+        Raises:
+            GenesisError: The genesis is invalid or belongs to another school.
+            RecoveryEntryError: The recovery entry is malformed.
+        """
         if entry.type == EntryType.RESTART:
-            command = read_restart(entry.payload)
-            return Configuration.of([Server(command.machine, command.facts.incarnation)])
+            command = parse_recovery_entry(entry.payload)
+            return Configuration.of([Server(command.machine, command.info.incarnation)])
         genesis = self._read_genesis(entry)
         return Configuration.of([Server(FIRST_MACHINE, genesis.machine.incarnation)])
 
-    # --- one entry ---------------------------------------------------------------------------------------
+    # --- Applying entries ---
 
     def _apply_all(self, entries: Sequence[Entry], *, guarded: bool) -> list[EntryOutcome]:
-        """Apply what is not applied yet, all or nothing. Raises _RulesFault unless `guarded`."""
+        """Apply a batch atomically. Raises `_RuleCrashError` unless `guarded`."""
         before = self.applied
         results: list[EntryOutcome] = []
         self._db.execute("SAVEPOINT ledger_batch")
@@ -207,56 +220,56 @@ class Ledger(LedgerView):
                     break
                 results.append(result)
                 changes = int(result.changes)
-                if changes & _PRINCIPALS:
-                    self._authors.forget()
-                if changes & _MACHINES:
+                if changes & _PRINCIPAL_CHANGES:
+                    self._authors.invalidate()
+                if changes & _MACHINE_CHANGES:
                     self.machines_version += 1
-            self._lanes.write()
+            self._client_sessions.flush()
             if self.applied != before:
                 self._db.execute(
-                    "UPDATE ledger_state SET applied = ?, head = ?, digest = ?, stamp = ?",
-                    (self.applied, self.head, self.digest, self.stamp),
+                    "UPDATE ledger_state SET applied = ?, head = ?, digest = ?, timestamp = ?",
+                    (self.applied, self.head, self.digest, self.timestamp),
                 )
             self._db.execute("RELEASE ledger_batch")
-        except _RulesFault:
+        except _RuleCrashError:
             self._db.execute("ROLLBACK TO ledger_batch")
             self._db.execute("RELEASE ledger_batch")
             self.reload()
             raise
         except BaseException:
-            with contextlib.suppress(sqlite3.OperationalError):  # a full disk may have undone it already
+            with contextlib.suppress(sqlite3.OperationalError):  # a full disk may have rolled back already
                 self._db.execute("ROLLBACK TO ledger_batch")
                 self._db.execute("RELEASE ledger_batch")
-            self._lanes.forget()
-            self._authors.forget()
-            self.applied = -1  # read again at the next call
+            self._client_sessions.invalidate()
+            self._authors.invalidate()
+            self.applied = -1  # forces a reload on the next call
             raise
         return results
 
     def _apply_entry(self, entry: Entry, guarded: bool) -> EntryOutcome | None:
-        """Apply one entry; None when the node has to stop before it."""
+        """Apply one entry. Return None if the ledger halts or blocks instead."""
         if entry.index != self.applied + 1:
             raise ValueError(f"entry {entry.index} does not follow {self.applied}")
-        checked: Checked | None = None
-        if entry.type in _SIGNED and self.cluster_id is not None:
-            checked = self._signatures.take(entry.payload)
-        if checked is not None and entry.type == COMMAND:
-            head = checked.head_after(self.head, entry.index, entry.term, entry.stamp)
+        parsed: ParsedCommand | None = None
+        if entry.type in _SIGNED_TYPES and self.cluster_id is not None:
+            parsed = self._signatures.pop(entry.payload)
+        if parsed is not None and entry.type == COMMAND_ENTRY_TYPE:
+            head = parsed.head_after(self.head, entry.index, entry.term, entry.timestamp)
         else:
-            head = entry_head(self.head, entry.index, entry.term, entry.type, entry.stamp, entry.payload)
+            head = entry_head(self.head, entry.index, entry.term, entry.type, entry.timestamp, entry.payload)
         if head != entry.head:
-            self.halt_altered(entry.index)
+            self.halt_on_corruption(entry.index)
             return None
-        if entry.stamp > self.stamp:
-            self.stamp = entry.stamp
+        if entry.timestamp > self.timestamp:
+            self.timestamp = entry.timestamp
         if entry.index == 1:
             result = self._apply_genesis(entry)
-        elif checked is not None:
-            result = self._apply_command(entry, checked, guarded)
+        elif parsed is not None:
+            result = self._apply_command(entry, parsed, guarded)
         else:
-            result = self._apply_other(entry)
+            result = self._apply_control_entry(entry)
         if entry.type == _RESTART and result is not None:
-            result = self._begin_epoch(entry, result)
+            result = self._start_epoch(entry, result)
         if result is None:
             return None
         self.applied, self.head = entry.index, head
@@ -265,232 +278,254 @@ class Ledger(LedgerView):
     def _apply_genesis(self, entry: Entry) -> EntryOutcome | None:
         try:
             genesis = self._read_genesis(entry)
-            school.found(self._db, genesis, entry.stamp)
+            lifecycle.apply_genesis(self._db, genesis, entry.timestamp)
         except (GenesisError, CommandError) as error:
-            self._halt(entry.index, str(error))
+            self._halt(entry.index, as_text(error))
             return None
         self._db.execute("UPDATE ledger_state SET genesis = ?", (genesis.raw,))
-        self._belong_to(genesis)
+        self._set_genesis(genesis)
         self._set_voters(1, (FIRST_MACHINE,))
-        return self._record(entry, Ruling(Code.ACCEPTED, changes=Changes.PEOPLE | Changes.MACHINES))
+        return self._record(entry, ApplyResult(Outcome.ACCEPTED, changes=Changes.PEOPLE | Changes.MACHINES))
 
     def _read_genesis(self, entry: Entry) -> Genesis:
         if entry.type != EntryType.GENESIS or entry.index != 1:
-            raise GenesisError("This ledger does not start with a school's genesis.")
+            raise GenesisError(translatable("The log does not start with a genesis entry."))
         genesis = Genesis.parse(entry.payload)
         if self.cluster_id not in (None, genesis.cluster_id):
-            raise GenesisError("This ledger is of another school than this machine.")
+            raise GenesisError(translatable("The log belongs to a different school."))
         return genesis
 
-    def _begin_epoch(self, entry: Entry, result: EntryOutcome) -> EntryOutcome | None:
-        """Its machine votes alone from here on. A refused restart stops the node: Raft took it already."""
-        if result.kind != SchoolRestart.KIND or result.code:
-            text = "The school was restarted without an administrator's signed order: keep this data folder."
-            self._halt(entry.index, text)
+    def _start_epoch(self, entry: Entry, result: EntryOutcome) -> EntryOutcome | None:
+        """Make the recovering machine the only voter.
+
+        A rejected recovery halts the ledger, because Raft has already adopted its configuration.
+        """
+        if result.kind != SchoolRecovery.KIND or result.code:
+            reason = translatable(
+                "The school was recovered without an administrator's signature. Keep this data "
+                "folder as evidence."
+            )
+            self._halt(entry.index, reason)
             return None
-        command = read_restart(entry.payload)
-        self.epoch, self.began = command.epoch, result.envelope_hash[: len(FOUNDED)]
+        command = parse_recovery_entry(entry.payload)
+        self.epoch, self.epoch_id = command.epoch, result.envelope_hash[: len(GENESIS_EPOCH_ID)]
         self._set_voters(entry.index, (command.machine,))
         return result
 
-    def _apply_other(self, entry: Entry) -> EntryOutcome:
-        """An entry of Raft's own: a change of the voters, or nothing."""
+    def _apply_control_entry(self, entry: Entry) -> EntryOutcome:
+        """Apply a no-op, clock correction or configuration change."""
         if entry.type == EntryType.NOOP:
-            return self._record(entry, Ruling(Code.ACCEPTED))
+            return self._record(entry, ApplyResult(Outcome.ACCEPTED))
         if entry.type == EntryType.CLOCK:
-            self._lanes.write()
-            self.stamp = clock.put_right(self._db, entry, self.stamp)
-            return self._record(entry, Ruling(Code.ACCEPTED, changes=~Changes.NOTHING))
+            self._client_sessions.flush()
+            self.timestamp = clock_correction.apply_correction(self._db, entry, self.timestamp)
+            return self._record(entry, ApplyResult(Outcome.ACCEPTED, changes=~Changes.NOTHING))
         if entry.type != EntryType.CONFIG:
-            return self._record(entry, Ruling(Code.MALFORMED))
+            return self._record(entry, ApplyResult(Outcome.MALFORMED))
         try:
             configuration, _ = decode_configuration(entry.payload)
         except WireError:
-            return self._record(entry, Ruling(Code.MALFORMED))
+            return self._record(entry, ApplyResult(Outcome.MALFORMED))
         self._set_voters(entry.index, tuple(server.machine for server in configuration.voters))
-        return self._record(entry, Ruling(Code.ACCEPTED, changes=Changes.MACHINES))
+        return self._record(entry, ApplyResult(Outcome.ACCEPTED, changes=Changes.MACHINES))
 
-    def _apply_command(self, entry: Entry, checked: Checked, guarded: bool) -> EntryOutcome | None:
-        envelope = checked.envelope
+    def _apply_command(self, entry: Entry, parsed: ParsedCommand, guarded: bool) -> EntryOutcome | None:
+        envelope = parsed.envelope
         if envelope is None:
-            if checked.erased is not None:
-                if not self._is_purged(entry, checked.erased):
-                    self.waits_for = entry.index
+            if parsed.erased is not None:
+                if not self._is_purged(entry, parsed.erased):
+                    self.blocked_index = entry.index
                     return None
-                return self._apply_erased(entry, checked, checked.erased)
-            return self._refuse(entry, checked, Code.MALFORMED)
+                return self._apply_erased(entry, parsed, parsed.erased)
+            return self._reject(entry, parsed, Outcome.MALFORMED)
         author = self._authors.find(envelope.author)
         if author is None or author.public is None:
-            return self._refuse(entry, checked, Code.UNKNOWN_AUTHOR)
-        cluster_id = self._school()
-        if not self._signatures.is_signed(cluster_id, checked, author.public):
-            return self._refuse(entry, checked, Code.BAD_SIGNATURE)
-        judged = self._lanes.judge(envelope, checked.envelope_hash)
-        if isinstance(judged, Settled):
-            self._lanes.repeat(entry.index, judged.index)
-            return self._record(entry, Ruling(judged.code), checked)
-        if judged is not None:
-            return self._refuse(entry, checked, judged)
-        context = rulebook.CommandContext(
+            return self._reject(entry, parsed, Outcome.UNKNOWN_AUTHOR)
+        cluster_id = self._require_cluster_id()
+        if not self._signatures.is_signed(cluster_id, parsed, author.public):
+            return self._reject(entry, parsed, Outcome.BAD_SIGNATURE)
+        sequence_check = self._client_sessions.check_sequence(envelope, parsed.envelope_hash)
+        if isinstance(sequence_check, FinalOutcome):
+            self._client_sessions.record_duplicate(entry.index, sequence_check.index)
+            return self._record(entry, ApplyResult(sequence_check.code), parsed)
+        if sequence_check is not None:
+            return self._reject(entry, parsed, sequence_check)
+        context = rules.CommandContext(
             entry.index,
-            self.stamp,
+            self.timestamp,
             envelope.author,
-            envelope.lane,
+            envelope.client_session,
             envelope.seq,
             cluster_id,
-            valid_times(self._db, cluster_id, checked.envelope_hash, checked.tickets)
-            if checked.tickets
+            attested_times(self._db, cluster_id, parsed.envelope_hash, parsed.attestations)
+            if parsed.attestations
             else (),
             len(self.voters),
             author,
-            self._past,
+            self._history,
         )
         if not guarded:
-            return self._apply_rules(entry, checked, envelope, context)
-        return self._apply_guarded(entry, checked, envelope, context)
+            return self._apply_rules(entry, parsed, envelope, context)
+        return self._apply_guarded(entry, parsed, envelope, context)
 
     def _apply_rules(
-        self, entry: Entry, checked: Checked, envelope: Envelope, context: rulebook.CommandContext
+        self, entry: Entry, parsed: ParsedCommand, envelope: Envelope, context: rules.CommandContext
     ) -> EntryOutcome | None:
-        """Apply a command whose signature and place are right. Raises _RulesFault."""
+        """Apply a command with a valid signature and sequence number. Raises `_RuleCrashError`."""
         try:
-            if (envelope.kind == SchoolRestart.KIND) != (entry.type == _RESTART):
-                verdict = rulebook.refused(context, envelope.kind, Code.INVALID)
-                return self._settle(entry, checked, envelope, verdict)
-            if school.needs_newer(self._db, envelope.kind, envelope.body, context):
+            if (envelope.kind == SchoolRecovery.KIND) != (entry.type == _RESTART):
+                result = rules.rejection_result(context, envelope.kind, Outcome.INVALID)
+                return self._finish_command(entry, parsed, envelope, result)
+            if lifecycle.is_unsupported_upgrade(self._db, envelope.kind, envelope.body, context):
                 self._halt_outdated(entry.index)
                 return None
-            verdict = rulebook.apply(self._db, envelope.kind, envelope.body, context)
-        except _FAULTS as error:
-            raise _RulesFault from error
-        return self._settle(entry, checked, envelope, verdict)
+            result = rules.apply_command(self._db, envelope.kind, envelope.body, context)
+        except _PROGRAMMING_ERRORS as error:
+            raise _RuleCrashError from error
+        return self._finish_command(entry, parsed, envelope, result)
 
     def _apply_guarded(
-        self, entry: Entry, checked: Checked, envelope: Envelope, context: rulebook.CommandContext
+        self, entry: Entry, parsed: ParsedCommand, envelope: Envelope, context: rules.CommandContext
     ) -> EntryOutcome | None:
-        """`_apply_rules`, but a fault of the rules, the same on every replica, is a recorded no-op."""
+        """Like `_apply_rules`, but record a crash, which is deterministic, as a no-op."""
         self._db.execute("SAVEPOINT ledger_command")
         try:
-            return self._apply_rules(entry, checked, envelope, context)
-        except _RulesFault as fault:
-            _log.error("the rules failed at entry %d, kind %d", entry.index, envelope.kind, exc_info=fault)
+            return self._apply_rules(entry, parsed, envelope, context)
+        except _RuleCrashError as fault:
+            _log.error(
+                "rule crashed at entry %d, command kind %d", entry.index, envelope.kind, exc_info=fault
+            )
             self._db.execute("ROLLBACK TO ledger_command")
-            verdict = rulebook.refused(context, envelope.kind, Code.INVALID)
-            return self._settle(entry, checked, envelope, verdict)
+            result = rules.rejection_result(context, envelope.kind, Outcome.INVALID)
+            return self._finish_command(entry, parsed, envelope, result)
         finally:
             self._db.execute("RELEASE ledger_command")
 
-    def _settle(self, entry: Entry, checked: Checked, envelope: Envelope, verdict: Ruling) -> EntryOutcome:
-        """Record the verdict, give the command its place, and erase what a purge names."""
-        effects = effects_hash(verdict.effects, envelope.signature)
-        if envelope.kind == Purge.KIND and not verdict.code:
+    def _finish_command(
+        self, entry: Entry, parsed: ParsedCommand, envelope: Envelope, result: ApplyResult
+    ) -> EntryOutcome:
+        """Record the result, consume the sequence number and, for a purge, erase its entries."""
+        effects = effects_hash(result.effects, envelope.signature)
+        if envelope.kind == Purge.KIND and not result.code:
             self._erase(entry.index)
-        return self._record(entry, verdict, checked, effects, takes_place=True)
+        return self._record(entry, result, parsed, effects, consumes_seq=True)
 
-    def _erase(self, purge: int) -> None:
-        """Erase in the log what the purge at this index erased in the tables."""
-        rows = self._db.execute("SELECT position FROM school_erased WHERE purge = ?", (purge,)).fetchall()
-        if self._past is not None:
-            self._past.carry_out(position for (position,) in rows)
-        self._db.executemany("DELETE FROM ledger_unproven WHERE idx = ?", rows)
+    def _erase(self, purge_index: int) -> None:
+        """Erase from the log what this purge erased from the tables."""
+        rows = self._db.execute(
+            "SELECT position FROM school_erased WHERE purge = ?", (purge_index,)
+        ).fetchall()
+        if self._history is not None:
+            self._history.erase_entries(position for (position,) in rows)
+        self._db.executemany("DELETE FROM ledger_unverified_erasures WHERE idx = ?", rows)
 
     @property
-    def looks_ahead(self) -> bool:
-        """Whether more of the log may have what `waits_for` needs: apply again at once."""
-        return self._proofs.looking
+    def is_scanning_for_purge(self) -> bool:
+        """Whether unscanned entries may unblock `blocked_index`, so `apply` should be retried at once."""
+        return self._lookahead.has_unscanned
 
-    def _is_purged(self, entry: Entry, erased: Erased) -> bool:
-        """Whether this can have been erased: the kind has content, and a decided purge is at hand."""
-        return is_erasable(erased.kind) and self._proofs.has(entry.index, erased.envelope_hash)
+    def _is_purged(self, entry: Entry, erased: ErasedPayload) -> bool:
+        """Return whether the command's kind is erasable and a committed purge names it."""
+        return is_erasable(erased.kind) and self._lookahead.is_purged(entry.index, erased.envelope_hash)
 
-    def _may_order(self, purge: Envelope) -> bool:
-        """Whether a person may have signed it; who is not known here yet may be one by then."""
+    def _may_purge(self, purge: Envelope) -> bool:
+        """Return whether the author is a person, or is unknown and could become one before the purge."""
         author = self._authors.find(purge.author)
         return author is None or author.kind is PrincipalKind.PERSON
 
-    def _apply_erased(self, entry: Entry, checked: Checked, erased: Erased) -> EntryOutcome | None:
-        """Do again what a command did whose content was erased since. None where what is left of it does not
-        do that: it was altered."""
+    def _apply_erased(
+        self, entry: Entry, parsed: ParsedCommand, erased: ErasedPayload
+    ) -> EntryOutcome | None:
+        """Replay an erased command. Halt and return None if its recorded outcome does not reproduce."""
         self._db.execute("SAVEPOINT ledger_command")
         try:
-            self._db.execute("INSERT INTO ledger_unproven VALUES (?)", (entry.index,))
-            judged = None if erased.code in NOT_CONSUMED else self._lanes.judge(erased, erased.envelope_hash)
-            if isinstance(judged, Settled):
-                self._lanes.repeat(entry.index, judged.index)
-                verdict = Ruling(judged.code)
-            elif judged is not None:
-                verdict = Ruling(judged)
+            self._db.execute("INSERT INTO ledger_unverified_erasures VALUES (?)", (entry.index,))
+            sequence_check = (
+                None
+                if erased.code in SEQ_NOT_CONSUMED
+                else self._client_sessions.check_sequence(erased, erased.envelope_hash)
+            )
+            if isinstance(sequence_check, FinalOutcome):
+                self._client_sessions.record_duplicate(entry.index, sequence_check.index)
+                result = ApplyResult(sequence_check.code)
+            elif sequence_check is not None:
+                result = ApplyResult(sequence_check)
             else:
-                verdict = self._judge_erased(entry, erased)
-            if verdict.code != erased.code:
+                result = self._replay_tombstone(entry, erased)
+            if result.code != erased.code:
                 self._db.execute("ROLLBACK TO ledger_command")
-                self.halt_altered(entry.index)
+                self.halt_on_corruption(entry.index)
                 return None
         finally:
             self._db.execute("RELEASE ledger_command")
-        return self._record(entry, verdict, checked, erased.effects, takes_place=judged is None)
+        return self._record(entry, result, parsed, erased.effects, consumes_seq=sequence_check is None)
 
-    def _judge_erased(self, entry: Entry, erased: Erased) -> Ruling:
-        """The verdict on what is left of a command at its place; `effects` are not known any more."""
+    def _replay_tombstone(self, entry: Entry, erased: ErasedPayload) -> ApplyResult:
+        """Run the rules on an erased command. The result's `effects` are not meaningful."""
         kind = erased.kind
-        body, times = (erased.residue.body, erased.residue.tickets) if erased.residue else (b"", ())
-        context = rulebook.CommandContext(
+        body, times = (
+            (erased.tombstone.body, erased.tombstone.attestations) if erased.tombstone else (b"", ())
+        )
+        context = rules.CommandContext(
             entry.index,
-            self.stamp,
+            self.timestamp,
             erased.author,
-            erased.lane,
+            erased.client_session,
             erased.seq,
-            self._school(),
+            self._require_cluster_id(),
             times,
             len(self.voters),
-            log=self._past,
+            log=self._history,
             erased=True,
         )
-        if erased.code == Code.SEQ_GAP:
-            return Ruling(erased.code)
-        if erased.code != Code.ACCEPTED:
-            return rulebook.refused(context, kind, erased.code)
+        if erased.code == Outcome.SEQ_GAP:
+            return ApplyResult(erased.code)
+        if erased.code != Outcome.ACCEPTED:
+            return rules.rejection_result(context, kind, erased.code)
         try:
-            return rulebook.apply(self._db, kind, body, context)
-        except _FAULTS:
-            _log.exception("what is left of entry %d, kind %d, breaks the rules", entry.index, kind)
-            return Ruling(Code.INVALID)
+            return rules.apply_command(self._db, kind, body, context)
+        except _PROGRAMMING_ERRORS:
+            _log.exception("rule crashed on the tombstone of entry %d, command kind %d", entry.index, kind)
+            return ApplyResult(Outcome.INVALID)
 
-    def _refuse(self, entry: Entry, checked: Checked, code: Code) -> EntryOutcome:
-        """A no-op that takes no place. What comes again by itself is not worth the audit's attention."""
-        verdict = Ruling(code)
-        if code is not Code.SEQ_GAP:
-            author, lane, seq, kind = checked.place
-            context = rulebook.CommandContext(entry.index, self.stamp, author, lane, seq, self._school())
-            verdict = rulebook.refused(context, kind, code)
-        return self._record(entry, verdict, checked)
+    def _reject(self, entry: Entry, parsed: ParsedCommand, code: Outcome) -> EntryOutcome:
+        """Record a no-op that consumes no sequence number. Gaps are retried, so they are not audited."""
+        result = ApplyResult(code)
+        if code is not Outcome.SEQ_GAP:
+            author, client_session, seq, kind = parsed.command_id
+            context = rules.CommandContext(
+                entry.index, self.timestamp, author, client_session, seq, self._require_cluster_id()
+            )
+            result = rules.rejection_result(context, kind, code)
+        return self._record(entry, result, parsed)
 
     def _record(
         self,
         entry: Entry,
-        verdict: Ruling,
-        checked: Checked | None = None,
+        result: ApplyResult,
+        parsed: ParsedCommand | None = None,
         hash_of_effects: bytes = _NO_EFFECTS,
         *,
-        takes_place: bool = False,
+        consumes_seq: bool = False,
     ) -> EntryOutcome:
-        """Write the outcome and go on with the verdict digest. A command at the next place of its lane takes
-        it, if the outcome is final."""
-        code = verdict.code
+        """Store the outcome and extend the state digest. Only a final outcome consumes a sequence number."""
+        code = result.code
         self.digest = next_digest(self.digest, entry.index, code, hash_of_effects)
-        place, hash_of_envelope = NO_PLACE, b""
-        if checked is not None:
-            place, hash_of_envelope = checked.place, checked.envelope_hash
-        final = code not in NOT_CONSUMED
-        taken = place if takes_place and final else None
-        self._lanes.record(entry, verdict, hash_of_effects, self.digest, hash_of_envelope, taken)
-        return EntryOutcome(entry.index, entry.type, *place, code, final, verdict.changes, hash_of_envelope)
+        command_id, hash_of_envelope = NO_COMMAND_ID, b""
+        if parsed is not None:
+            command_id, hash_of_envelope = parsed.command_id, parsed.envelope_hash
+        final = code not in SEQ_NOT_CONSUMED
+        consumed = command_id if consumes_seq and final else None
+        self._client_sessions.record(entry, result, hash_of_effects, self.digest, hash_of_envelope, consumed)
+        return EntryOutcome(
+            entry.index, entry.type, *command_id, code, final, result.changes, hash_of_envelope
+        )
 
-    # --- the tables --------------------------------------------------------------------------------------
-
-    def _belong_to(self, genesis: Genesis | None) -> None:
+    def _set_genesis(self, genesis: Genesis | None) -> None:
         self.genesis = genesis
         self.cluster_id = self._pinned if genesis is None else genesis.cluster_id
-        self._past = None
+        self._history = None
         if self.cluster_id is not None:
-            self._past = Past(self._db, self._log, self._lanes, self.cluster_id, self.voters_since)
+            self._history = LogHistory(
+                self._db, self._log, self._client_sessions, self.cluster_id, self.voters_since
+            )

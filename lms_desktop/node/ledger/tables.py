@@ -1,56 +1,56 @@
-"""The tables that are a view of the ledger: made and dropped. The log itself is not among them."""
+"""Creates and drops the tables derived from the log. The log's own tables are not touched."""
 
 import sqlite3
 from typing import Final
 
-from lms_desktop.node.ledger.erasing import ERASURES
-from lms_desktop.node.ledger.lanes import SCHEMA as LANES_SCHEMA
-from lms_desktop.school import rulebook
-from lms_desktop.trust.envelope import ZERO
+from lms_desktop.node.ledger.client_sessions import SCHEMA as CLIENT_SESSIONS_SCHEMA
+from lms_desktop.node.ledger.erasure import ERASURES_SCHEMA
+from lms_desktop.school import rules
+from lms_desktop.trust.envelope import ZERO_HASH
 
 _SCHEMA: Final = (
     """CREATE TABLE ledger_state (
         id INTEGER PRIMARY KEY CHECK (id = 1), applied INTEGER NOT NULL, head BLOB NOT NULL,
-        digest BLOB NOT NULL, stamp INTEGER NOT NULL, genesis BLOB) STRICT""",
+        digest BLOB NOT NULL, timestamp INTEGER NOT NULL, genesis BLOB) STRICT""",
     """CREATE TABLE ledger_voters (idx INTEGER PRIMARY KEY, voters BLOB NOT NULL) STRICT""",
-    """CREATE TABLE ledger_unproven (idx INTEGER PRIMARY KEY) STRICT""",
-    *LANES_SCHEMA,
+    """CREATE TABLE ledger_unverified_erasures (idx INTEGER PRIMARY KEY) STRICT""",
+    *CLIENT_SESSIONS_SCHEMA,
 )
-_OURS: Final = "(name GLOB 'ledger_*' OR name GLOB 'school_*')"
+_IS_DERIVED: Final = "(name GLOB 'ledger_*' OR name GLOB 'school_*')"
 
 
 def create(db: sqlite3.Connection) -> None:
-    """Make the empty tables, as before the first entry."""
+    """Create the derived tables in their state before the first entry."""
     for statement in _SCHEMA:
         db.execute(statement)
-    db.execute("INSERT INTO ledger_state VALUES (1, 0, ?, ?, 0, NULL)", (ZERO, ZERO))
-    rulebook.create(db)
-    db.execute(ERASURES)
+    db.execute("INSERT INTO ledger_state VALUES (1, 0, ?, ?, 0, NULL)", (ZERO_HASH, ZERO_HASH))
+    rules.create_tables(db)
+    db.execute(ERASURES_SCHEMA)
 
 
 def drop(db: sqlite3.Connection) -> None:
-    """Remove them all, whichever version of this program made them."""
-    for name in _names(db):
+    """Drop all derived tables, whichever program version created them."""
+    for name in _table_names(db):
         db.execute(f"DROP TABLE {name}")
 
 
 def are_current(db: sqlite3.Connection) -> bool:
-    """Tell whether the tables are there and as this version makes them."""
-    found = _shape(db)
-    if not found:
+    """Return whether the derived tables exist and match this version's schema."""
+    actual = _read_schema(db)
+    if not actual:
         return False
     scratch = sqlite3.connect(":memory:")
     try:
         create(scratch)
-        return _shape(scratch) == found
+        return _read_schema(scratch) == actual
     finally:
         scratch.close()
 
 
-def _names(db: sqlite3.Connection) -> list[str]:
-    rows = db.execute(f"SELECT name FROM sqlite_master WHERE type = 'table' AND {_OURS} ORDER BY name")
+def _table_names(db: sqlite3.Connection) -> list[str]:
+    rows = db.execute(f"SELECT name FROM sqlite_master WHERE type = 'table' AND {_IS_DERIVED} ORDER BY name")
     return [name for (name,) in rows]
 
 
-def _shape(db: sqlite3.Connection) -> list[tuple[str, str | None]]:
-    return db.execute(f"SELECT name, sql FROM sqlite_master WHERE {_OURS} ORDER BY name").fetchall()
+def _read_schema(db: sqlite3.Connection) -> list[tuple[str, str | None]]:
+    return db.execute(f"SELECT name, sql FROM sqlite_master WHERE {_IS_DERIVED} ORDER BY name").fetchall()

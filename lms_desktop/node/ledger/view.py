@@ -1,20 +1,21 @@
-"""What the node's other parts ask of the ledger's tables, as of the entry that was applied last."""
+"""Read-only access to the ledger for the rest of the node."""
 
 import logging
 import sqlite3
 from collections.abc import Sequence
 from typing import Final
 
-from lms_desktop.node.ledger import roster
-from lms_desktop.node.ledger.lanes import Lanes, Settled
-from lms_desktop.node.ledger.roster import MachineRecord
-from lms_desktop.node.ledger.signatures import Authors, SignatureChecker
+from lms_desktop.errors import Text, translatable
+from lms_desktop.node.ledger import members
+from lms_desktop.node.ledger.client_sessions import ClientSessions, FinalOutcome
+from lms_desktop.node.ledger.members import MachineRecord
+from lms_desktop.node.ledger.signatures import AuthorCache, SignatureVerifier
 from lms_desktop.protocol.alarms import Alarm
-from lms_desktop.school import school
-from lms_desktop.school.machines import keepers
+from lms_desktop.school import lifecycle
+from lms_desktop.school.machines import storage_node_ids
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.errors import TrustError
-from lms_desktop.trust.signed import HeadAnnouncement
+from lms_desktop.trust.signed import CommitAnnouncement
 from lms_desktop.trust.wire import decode, encode
 
 FIRST_EPOCH: Final = 1
@@ -22,131 +23,146 @@ _log = logging.getLogger(__name__)
 
 
 class LedgerView:
-    """Questions only. `applied` is that entry's index, `stamp` its time (ms UTC); `cluster_id` the school."""
+    """Queries on the ledger's state as of the last applied entry.
+
+    Attributes:
+        applied: That entry's index.
+        timestamp: Cluster time in UTC milliseconds.
+        cluster_id: From the genesis; until that is applied, the pinned ID or None.
+        halt_reason: Why no more entries are applied, or None while the ledger is running.
+        outdated: The ledger halted because the program needs updating.
+        machines_version: Increases whenever `machines` or `token_curve_keys` may have changed.
+    """
 
     def __init__(self, db: sqlite3.Connection, cluster_id: bytes | None) -> None:
         self._db = db
-        self._lanes = Lanes(db)
-        self._signatures = SignatureChecker()
-        self._authors = Authors(db, self._signatures)
+        self._client_sessions = ClientSessions(db)
+        self._signatures = SignatureVerifier()
+        self._authors = AuthorCache(db, self._signatures)
         self.cluster_id = cluster_id
         self.epoch = FIRST_EPOCH
-        self.halted: str | None = None
+        self.halt_reason: Text | None = None
         self.outdated = False
         self.applied = 0
-        self.stamp = 0
+        self.timestamp = 0
         self.machines_version = 0
         self._machines: tuple[int, tuple[MachineRecord, ...]] = (-1, ())
 
     @property
     def db(self) -> sqlite3.Connection:
-        """The connection with the tables, to be read by queries of one's own."""
+        """The database connection, for read-only queries."""
         return self._db
 
-    def outcome(self, author: int, lane: bytes, seq: int) -> Settled | None:
-        """What became of the command at this place of its lane, None while none has taken it."""
-        return self._lanes.outcome(author, lane, seq)
+    def outcome(self, author: int, client_session: bytes, seq: int) -> FinalOutcome | None:
+        """Return the outcome of the command with this ID, or None if the ID is unused."""
+        return self._client_sessions.outcome(author, client_session, seq)
 
-    def next_seq(self, author: int, lane: bytes) -> int:
-        """The place that the lane takes next."""
-        return self._lanes.next_seq(author, lane)
+    def next_seq(self, author: int, client_session: bytes) -> int:
+        """Return the client session's next sequence number."""
+        return self._client_sessions.next_seq(author, client_session)
 
     def digest_at(self, index: int) -> bytes | None:
-        """The verdict digest after the entry at this index, None where it is not applied."""
-        row = self._db.execute("SELECT digest FROM ledger_verdicts WHERE idx = ?", (index,)).fetchone()
+        """Return the state digest after entry `index`, or None if it is not applied."""
+        row = self._db.execute("SELECT digest FROM ledger_outcomes WHERE idx = ?", (index,)).fetchone()
         return bytes(row[0]) if row else None
 
-    def unproven(self) -> int | None:
-        """The first entry applied in its erased form that no purge applied since names; None where each is
-        named. Once everything that was decided when it came is applied, it proves an altered ledger."""
-        row = self._db.execute("SELECT min(idx) FROM ledger_unproven").fetchone()
+    def first_unverified_erasure(self) -> int | None:
+        """Return the first entry applied in erased form that no applied purge accounts for, if any.
+
+        This proves tampering once everything that was committed when it arrived has been applied.
+        """
+        row = self._db.execute("SELECT min(idx) FROM ledger_unverified_erasures").fetchone()
         return None if row[0] is None else int(row[0])
 
     def voters_at(self, index: int) -> tuple[int, ...]:
-        """The machines that voted at this index, as the log then said; none before the genesis."""
+        """Return the voters as of entry `index`. Empty before the genesis."""
         row = self._db.execute(
             "SELECT voters FROM ledger_voters WHERE idx <= ? ORDER BY idx DESC LIMIT 1", (index,)
         ).fetchone()
         return decode(tuple[int, ...], row[0]) if row else ()
 
     def voters_since(self, index: int) -> tuple[tuple[int, ...], ...]:
-        """The voters at this index, then those of each later configuration."""
+        """Return the voters as of entry `index`, followed by those of each later configuration."""
         rows = self._db.execute(
             "SELECT idx FROM ledger_voters WHERE idx > ? AND idx <= ? ORDER BY idx", (index, self.applied)
         )
-        return tuple(self.voters_at(each) for each in (index, *(row[0] for row in rows)))
+        return tuple(self.voters_at(config_index) for config_index in (index, *(row[0] for row in rows)))
 
-    def verdict_at(self, index: int) -> tuple[int, bytes] | None:
-        """The outcome code of the entry at this index and its command's H(envelope) (empty where it is
-        none); None where it is not applied.
+    def outcome_at(self, index: int) -> tuple[int, bytes] | None:
+        """Return (outcome code, envelope hash) of entry `index`, or None if it is not applied.
+
+        The hash is empty if the entry is not a command.
         """
         row = self._db.execute(
-            "SELECT code, envelope FROM ledger_verdicts WHERE idx = ?", (index,)
+            "SELECT code, envelope FROM ledger_outcomes WHERE idx = ?", (index,)
         ).fetchone()
         return (int(row[0]), bytes(row[1] or b"")) if row else None
 
     def machines(self) -> tuple[MachineRecord, ...]:
-        """Every machine that was ever enrolled; changes only when `machines_version` does."""
+        """Return every machine ever enrolled. Cached until `machines_version` changes."""
         version, records = self._machines
         if version != self.machines_version:
-            version, records = self._machines = self.machines_version, roster.machines(self._db)
+            version, records = self._machines = self.machines_version, members.list_machines(self._db)
         return records
 
     def machine(self, number: int) -> MachineRecord | None:
-        """One machine, retired ones included; None for any other number."""
-        return roster.machine(self._db, number)
+        """Return the machine with this number, even if it was removed, or None."""
+        return members.get_machine(self._db, number)
 
-    def keeper(self, number: int) -> MachineRecord | None:
-        """One enrolled keeper, None for any other number."""
-        return roster.keeper(self._db, number)
+    def storage_node(self, number: int) -> MachineRecord | None:
+        """Return the active storage node with this number, or None."""
+        return members.get_storage_node(self._db, number)
 
-    def keepers(self) -> Sequence[int]:
-        """The machines that hold every submission."""
-        return keepers(self._db)
+    def storage_nodes(self) -> Sequence[int]:
+        """Return the machine numbers of the storage nodes."""
+        return storage_node_ids(self._db)
 
-    def next_rules(self) -> int | None:
-        """The version to which the school's rules can rise now, as every machine knows it."""
-        return school.next_rules(self._db, self.stamp)
+    def next_rules_version(self) -> int | None:
+        """Return a newer rules version that every machine supports, or None if there is none."""
+        return lifecycle.next_rules_version(self._db, self.timestamp)
 
-    def counted(self) -> int:
-        """The highest number of a principal, 0 before the genesis: a machine with a higher one comes later in
-        the ledger."""
+    def max_principal_number(self) -> int:
+        """Return the highest principal number assigned so far, or 0 before the genesis."""
         (last,) = self._db.execute("SELECT max(number) FROM school_principals").fetchone()
         return last or 0
 
     def is_enrolled(self, machine: int) -> bool:
-        """Whether this is a machine of the school in the state applied now."""
+        """Return whether the machine is an active cluster member."""
         record = self.machine(machine)
         return record is not None and record.active
 
-    def is_keeper(self, machine: int) -> bool:
-        """Whether this is an enrolled keeper in the state applied now."""
-        return self.keeper(machine) is not None
+    def is_storage_node(self, machine: int) -> bool:
+        """Return whether the machine is an active storage node."""
+        return self.storage_node(machine) is not None
 
     def token_curve_keys(self) -> tuple[tuple[int, bytes], ...]:
-        """(principal, CURVE key of 32 raw bytes) of each join token still good at the last stamp."""
-        return roster.token_curve_keys(self._db, self.stamp)
+        """Return (principal, raw 32-byte CURVE key) of each join token that is still valid."""
+        return members.token_curve_keys(self._db, self.timestamp)
 
     def is_signed(self, envelope: Envelope) -> bool:
-        """Whether the author's present key signed this, for this school."""
-        return self._authors.signed(self._school(), envelope)
+        """Return whether the author's current key signed the envelope for this cluster."""
+        return self._authors.is_signed(self._require_cluster_id(), envelope)
 
     def is_signed_command(self, payload: bytes) -> bool:
-        """Whether this is a command that its author's present key signed."""
-        return self._authors.signed_command(self._school(), payload)
+        """Return whether a log payload is a command signed with its author's current key."""
+        return self._authors.is_signed_command(self._require_cluster_id(), payload)
 
-    def announced(self, raw: bytes | None) -> HeadAnnouncement | None:
-        """The announcement in these bytes, if a keeper of this ledger signed it in this epoch."""
+    def verify_announcement(self, raw: bytes | None) -> CommitAnnouncement | None:
+        """Parse a commit announcement. Return None unless a storage node signed it in this epoch."""
         try:
-            said = HeadAnnouncement.parse(raw or b"")
+            announcement = CommitAnnouncement.parse(raw or b"")
         except TrustError:
             return None
-        keeper = self.keeper(said.voter)
-        if keeper is None or said.epoch != self.epoch:
+        storage_node = self.storage_node(announcement.voter)
+        if storage_node is None or announcement.epoch != self.epoch:
             return None
-        return said if said.verify(self._school(), keeper.signing_public) else None
+        return (
+            announcement
+            if announcement.verify(self._require_cluster_id(), storage_node.signing_public)
+            else None
+        )
 
-    def _school(self) -> bytes:
+    def _require_cluster_id(self) -> bytes:
         assert self.cluster_id is not None
         return self.cluster_id
 
@@ -158,11 +174,11 @@ class LedgerView:
         (applied,) = self._db.execute("SELECT applied FROM ledger_state").fetchone()
         return int(applied)
 
-    def _halt(self, index: int, text: str) -> str:
-        self.halted = text
-        _log.error("applying stops before entry %d: %s", index, text)
-        return text
+    def _halt(self, index: int, reason: Text) -> str:
+        self.halt_reason = reason
+        _log.error("ledger halted before entry %d: %s", index, reason)
+        return str(reason)
 
     def _halt_outdated(self, index: int) -> None:
         self.outdated = True
-        self._halt(index, Alarm.OUTDATED.words)
+        self._halt(index, translatable(Alarm.OUTDATED.message))

@@ -1,1 +1,1 @@
-"""This machine by itself: its data folder, its keys and boots, its clocks, and whom it tells how it is."""
+"""State local to this machine: data directory, identity, boots, clocks, lifecycle and alarms."""

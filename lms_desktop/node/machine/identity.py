@@ -1,8 +1,8 @@
-"""Who this machine is: its keys, incarnation, boot counter and boot nonce.
+"""This machine's identity: keys, incarnation, boot counter and boot nonce.
 
-`machine.key` (JSON, readable by the node's account only) holds the secrets and is replaced durably at every
-start with the boot counter raised. A disk image that lands on other hardware gets a new identity before it
-speaks. A disk that is back in its own computer has its own again.
+The secrets are stored in `machine.key`, a JSON file readable only by the node's account. It is durably
+rewritten with a higher boot counter on every boot. A disk image moved to different hardware gets a new
+identity before it sends anything, and recovers the old one if it is moved back.
 """
 
 import contextlib
@@ -16,198 +16,235 @@ from pathlib import Path
 
 import psutil
 
-from lms_desktop import files
-from lms_desktop.node.errors import IdentityUnreadable
-from lms_desktop.node.machine.folder import dated, replace_file
-from lms_desktop.translation import N_
+from lms_desktop.errors import translatable
+from lms_desktop.node.errors import KeyFileError
+from lms_desktop.node.machine.data_dir import unique_timestamped_path, write_atomically
+from lms_desktop.system import filesystem
 from lms_desktop.trust.genesis import FirstMachine
-from lms_desktop.trust.primitives import CurveKeys, SigningKey, hash_, random_bytes
+from lms_desktop.trust.primitives import CurveKeys, SigningKey, random_bytes, tagged_hash
 
-FILE = "machine.key"
-_TRAIT = b"LMS/v1/hardware-trait\0"
-_HARDWARE = b"LMS/v1/hardware\0"
+KEY_FILE = "machine.key"
+_MAC_HASH_DOMAIN = b"LMS/v1/hardware-trait\0"
+_HARDWARE_ID_DOMAIN = b"LMS/v1/hardware\0"
 _log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class Identity:
-    """One start of one machine. `incarnation` changes when its ledger is lost; `nonce` at every start."""
+class MachineIdentity:
+    """A machine's keys and its current boot.
+
+    `incarnation` changes when the machine loses its ledger. `nonce` changes on every boot.
+    """
 
     signing: SigningKey
     curve: CurveKeys
     incarnation: bytes
     boot: int
     nonce: bytes
-    traits: tuple[bytes, ...]
-    """Hashes of what identifies the hardware (network cards), as at the making of the key."""
-    confirmed: int = 0
-    """The boot counter of its last start that most voters knew (`runs`); above `boot` after `catch_up`."""
+    mac_hashes: tuple[bytes, ...]
+    """Hashes of the MAC addresses that were present when the keys were generated."""
+    confirmed_boot: int = 0
+    """The last boot known to a quorum of voters. Can exceed `boot` after `advance_boot_counter`."""
 
     @property
     def next_boot(self) -> int:
-        """The boot counter of the next start: above those that this disk has forgotten too."""
-        return max(self.boot, self.confirmed) + 1
+        """The next boot counter, which is also higher than any boot known to be lost in a rollback."""
+        return max(self.boot, self.confirmed_boot) + 1
 
     @property
-    def hardware(self) -> bytes:
-        """32 bytes that stand for this hardware, told to the school at joining. A virtual machine has made-up
-        addresses only, which then stand for it; where there are none, its key does."""
-        return hash_(_HARDWARE, *(self.traits or _hashed(_cards()) or (self.signing.public,)))
+    def hardware_id(self) -> bytes:
+        """A 32-byte hardware fingerprint, sent when joining the cluster.
 
-    def facts(self, name: str = "", host: str = "", port: int = 0, files_port: int = 0) -> FirstMachine:
-        """What the machine says of itself."""
+        Falls back to locally administered MAC addresses, as on a virtual machine, and then to the public key.
+        """
+        return tagged_hash(
+            _HARDWARE_ID_DOMAIN, *(self.mac_hashes or _hash_macs(_mac_addresses()) or (self.signing.public,))
+        )
+
+    def describe(self, name: str = "", host: str = "", port: int = 0, files_port: int = 0) -> FirstMachine:
+        """Return this machine's public keys, identifiers and given address, for registering it."""
         signing, curve = self.signing.public, self.curve.public
-        return FirstMachine(signing, curve, name, host, port, files_port, self.incarnation, self.hardware)
+        return FirstMachine(signing, curve, name, host, port, files_port, self.incarnation, self.hardware_id)
 
 
-def start(folder: Path, traits: tuple[bytes, ...] | None = None) -> Identity:
-    """Load or make this machine's identity and count this start.
+def start_boot(folder: Path, mac_hashes: tuple[bytes, ...] | None = None) -> MachineIdentity:
+    """Load or create this machine's identity and durably increment its boot counter.
 
-    `traits` default to those of this computer. Raises IdentityUnreadable when the file is damaged: a machine
-    must not silently become another one.
+    Args:
+        folder: The data directory.
+        mac_hashes: Defaults to this computer's. If none matches the key file, that file is archived and this
+            computer's earlier identity or a new one is used.
+
+    Raises:
+        KeyFileError: The key file is corrupt. A machine must not change identity silently.
     """
-    here = hardware_traits() if traits is None else traits
-    path = folder / FILE
+    local_hashes = hardware_mac_hashes() if mac_hashes is None else mac_hashes
+    path = folder / KEY_FILE
     if path.exists():
-        known = _read(path)
-        if not known.traits or not here or set(known.traits) & set(here):
-            return _write(path, replace(known, boot=known.next_boot))
-        aside = _put_aside(path, "other-hardware")
-        before = next((each for each, key in former(folder) if set(key.traits) & set(here)), None)
-        if before is not None:
+        stored = _read(path)
+        if not stored.mac_hashes or not local_hashes or set(stored.mac_hashes) & set(local_hashes):
+            return _write(path, replace(stored, boot=stored.next_boot))
+        archived = _archive_key(path, "other-hardware")
+        original_path = next(
+            (
+                archived_path
+                for archived_path, identity in archived_identities(folder)
+                if set(identity.mac_hashes) & set(local_hashes)
+            ),
+            None,
+        )
+        if original_path is not None:
             _log.warning(
-                "this disk is back in its own computer, whose machine key was kept as %s", before.name
+                "disk returned to its original computer; restoring the machine key from %s",
+                original_path.name,
             )
-            files.replace(before, path)
-            return start(folder, here)
+            filesystem.replace(original_path, path)
+            return start_boot(folder, local_hashes)
         _log.warning(
-            "this disk comes from another computer: new machine key made, old one kept as %s", aside.name
+            "disk moved from another computer; generated a new machine key and archived the old one as %s",
+            archived.name,
         )
     return _write(
         path,
-        Identity(
+        MachineIdentity(
             SigningKey(random_bytes(32)),
             CurveKeys(random_bytes(32)),
             random_bytes(16),
             1,
             random_bytes(16),
-            here,
+            local_hashes,
         ),
     )
 
 
-def last_boot(folder: Path) -> int:
-    """The number that `start` counted last on this disk; 0 before the first. Raises IdentityUnreadable."""
-    path = folder / FILE
+def read_last_boot(folder: Path) -> int:
+    """Return the stored boot counter, or 0 before the first boot.
+
+    Raises:
+        KeyFileError: The key file is corrupt.
+    """
+    path = folder / KEY_FILE
     return _read(path).boot if path.exists() else 0
 
 
-def next_boot(folder: Path) -> int:
-    """The number that `start` will count. Raises IdentityUnreadable."""
-    path = folder / FILE
+def read_next_boot(folder: Path) -> int:
+    """Return the boot counter that `start_boot` will assign, without changing it.
+
+    Raises:
+        KeyFileError: The key file is corrupt.
+    """
+    path = folder / KEY_FILE
     return _read(path).next_boot if path.exists() else 1
 
 
-def renew_incarnation(folder: Path, identity: Identity, *, above_boot: int = 0) -> Identity:
-    """A new incarnation, durable on return: for a machine whose ledger is new or was set back, so that it
-    votes for nothing old. `above_boot`: the highest boot counter that others know of it."""
+def renew_incarnation(folder: Path, identity: MachineIdentity, *, above_boot: int = 0) -> MachineIdentity:
+    """Durably switch to a new incarnation, so that a wiped or rolled-back machine loses its vote.
+
+    Args:
+        folder: The data directory.
+        identity: The current identity.
+        above_boot: The highest boot counter that peers have seen from this machine.
+    """
     boot = max(identity.boot, above_boot)
-    return _write(folder / FILE, replace(identity, incarnation=random_bytes(16), boot=boot, confirmed=boot))
+    return _write(
+        folder / KEY_FILE, replace(identity, incarnation=random_bytes(16), boot=boot, confirmed_boot=boot)
+    )
 
 
-def catch_up(folder: Path, identity: Identity, boot: int) -> None:
-    """Let the next start come after that one, which others know of and this disk has forgotten."""
-    _write(folder / FILE, replace(identity, confirmed=max(identity.boot, boot)))
+def advance_boot_counter(folder: Path, identity: MachineIdentity, boot: int) -> None:
+    """Ensure that the next boot counter exceeds `boot`, which peers saw before a disk rollback."""
+    _write(folder / KEY_FILE, replace(identity, confirmed_boot=max(identity.boot, boot)))
 
 
-def confirm(folder: Path, identity: Identity) -> None:
-    """Note, durably on return, that most voters know this start. Raises OSError."""
-    _write(folder / FILE, replace(identity, confirmed=identity.boot))
+def confirm_boot(folder: Path, identity: MachineIdentity) -> None:
+    """Durably record that a quorum of voters knows the current boot."""
+    _write(folder / KEY_FILE, replace(identity, confirmed_boot=identity.boot))
 
 
-def give_up(folder: Path) -> None:
-    """Put this machine's key aside, because another computer runs with it: the next start makes a new one."""
-    aside = _put_aside(folder / FILE, "copied")
-    _log.warning("another computer runs with this machine's key; it was kept as %s", aside.name)
+def retire_cloned_key(folder: Path) -> None:
+    """Archive a machine key that another computer also uses. The next boot generates a new one."""
+    archived = _archive_key(folder / KEY_FILE, "copied")
+    _log.warning("another computer is using this machine's key; archived it as %s", archived.name)
 
 
-def former(folder: Path) -> Iterator[tuple[Path, Identity]]:
-    """The identities that were put aside in this folder, and where they lie, the latest first."""
-    for path in sorted(folder.glob(f"{FILE}.*-*"), reverse=True):
-        with contextlib.suppress(IdentityUnreadable):
+def archived_identities(folder: Path) -> Iterator[tuple[Path, MachineIdentity]]:
+    """Yield the path and identity of each readable archived key file, newest first."""
+    for path in sorted(folder.glob(f"{KEY_FILE}.*-*"), reverse=True):
+        with contextlib.suppress(KeyFileError):
             yield path, _read(path)
 
 
-def _put_aside(path: Path, why: str) -> Path:
-    aside = dated(path.with_name(f"{FILE}.{why}"))
-    files.replace(path, aside)
-    return aside
+def _archive_key(path: Path, reason: str) -> Path:
+    archived = unique_timestamped_path(path.with_name(f"{KEY_FILE}.{reason}"))
+    filesystem.replace(path, archived)
+    return archived
 
 
-def hardware_traits() -> tuple[bytes, ...]:
-    """Hashed addresses of the network cards, sorted; made-up (locally administered) addresses do not count.
+def hardware_mac_hashes() -> tuple[bytes, ...]:
+    """Return the hashes of this computer's MAC addresses, except locally administered ones.
 
-    Several, of which one must match: a card may be added or changed without the machine becoming another one.
+    Only one has to match the key file, so adding or replacing one of several adapters keeps the identity.
     """
-    return _hashed(card for card in _cards() if not int(card[:2], 16) & 2)
+    return _hash_macs(mac for mac in _mac_addresses() if not int(mac[:2], 16) & 2)
 
 
-def _cards() -> list[str]:
-    """The addresses of the network cards, sorted."""
-    cards = {
+def _mac_addresses() -> list[str]:
+    macs = {
         address.address.replace("-", ":").lower()
         for addresses in psutil.net_if_addrs().values()
         for address in addresses
         if address.family == psutil.AF_LINK
     }
-    return sorted(card for card in cards if len(card) == 17 and card.strip("0:"))
+    return sorted(mac for mac in macs if len(mac) == 17 and mac.strip("0:"))
 
 
-def _hashed(cards: Iterable[str]) -> tuple[bytes, ...]:
-    return tuple(hash_(_TRAIT, card.encode("ascii")) for card in cards)
+def _hash_macs(macs: Iterable[str]) -> tuple[bytes, ...]:
+    return tuple(tagged_hash(_MAC_HASH_DOMAIN, mac.encode("ascii")) for mac in macs)
 
 
-def _read(path: Path) -> Identity:
+def _read(path: Path) -> MachineIdentity:
     if os.name == "posix" and stat.S_IMODE(path.stat().st_mode) & 0o077:
-        _log.warning("%s could be read by other accounts; tightened to 0600", path)
+        _log.warning("%s was accessible to other accounts; changing its mode to 0600", path)
         path.chmod(0o600)
     try:
-        document = json.loads(files.read(path))
+        document = json.loads(filesystem.read(path))
         if document["version"] != 1:
             raise ValueError(f"version {document['version']}")
-        return Identity(
-            signing=SigningKey(_hex(document["ed25519"], 32)),
-            curve=CurveKeys(_hex(document["curve"], 32)),
-            incarnation=_hex(document["incarnation"], 16),
+        return MachineIdentity(
+            signing=SigningKey(_decode_hex(document["ed25519"], 32)),
+            curve=CurveKeys(_decode_hex(document["curve"], 32)),
+            incarnation=_decode_hex(document["incarnation"], 16),
             boot=int(document["boot"]),
-            confirmed=int(document["confirmed"]),
+            confirmed_boot=int(document["confirmed"]),
             nonce=random_bytes(16),
-            traits=tuple(_hex(trait, 32) for trait in document["hardware"]),
+            mac_hashes=tuple(_decode_hex(mac_hash, 32) for mac_hash in document["hardware"]),
         )
     except (ValueError, KeyError, TypeError) as error:
-        raise IdentityUnreadable(
-            f"The key of this machine cannot be read ({error})",
-            where=str(path),
-            next_step=N_("Restore the file, or move it away and let the machine join the school again."),
+        raise KeyFileError(
+            f"Cannot read this computer's key file ({error})",
+            location=str(path),
+            hint=translatable(
+                "Restore the file, or move it elsewhere and add this computer to the school again."
+            ),
         ) from error
 
 
-def _hex(text: str, size: int) -> bytes:
+def _decode_hex(text: str, size: int) -> bytes:
     data = bytes.fromhex(text)
     if len(data) != size:
-        raise ValueError(f"{len(data)} bytes where {size} belong")
+        raise ValueError(f"expected {size} bytes, got {len(data)}")
     return data
 
 
-def _write(path: Path, identity: Identity) -> Identity:
+def _write(path: Path, identity: MachineIdentity) -> MachineIdentity:
     document = {
         "version": 1,
         "ed25519": identity.signing.seed.hex(),
         "curve": identity.curve.seed.hex(),
         "incarnation": identity.incarnation.hex(),
         "boot": identity.boot,
-        "confirmed": identity.confirmed,
-        "hardware": [trait.hex() for trait in identity.traits],
+        "confirmed": identity.confirmed_boot,
+        "hardware": [mac_hash.hex() for mac_hash in identity.mac_hashes],
     }
-    replace_file(path, json.dumps(document, indent=1).encode("ascii"), 0o600)
+    write_atomically(path, json.dumps(document, indent=1).encode("ascii"), 0o600)
     return identity

@@ -1,8 +1,8 @@
-"""What this machine is in its school: one state at a time, and what may follow it.
+"""The state machine of this machine's membership in its cluster.
 
-The rooms of the node share one `Lifecycle` and ask it what the machine is. Each run of a node begins as fresh
-and finds out from its folder what the machine has been. That its records differ or may be broken is no state
-but an alarm (`protocol/alarms.py`): a guest seat can have that too, or a machine that was left behind.
+All components of a node share one `Lifecycle`. Each boot starts in FRESH and derives the actual state from
+the data directory. Divergence and corruption can occur in any state, so they are alarms (`protocol.alarms`)
+and not states.
 """
 
 import asyncio
@@ -12,117 +12,144 @@ from enum import Enum
 from types import MappingProxyType
 from typing import Final
 
-from lms_desktop.node.errors import RequestRefused
-from lms_desktop.translation import N_
+from lms_desktop.errors import Text, translatable
+from lms_desktop.node.errors import RequestRejectedError
 
-ANSWERED_S: Final = 0.2
-"""An app is told that its order was taken before the link closes."""
-HAS_SCHOOL: Final = N_("This machine belongs to a school already")
-SECOND: Final = N_("A second one needs another machine, or another data folder.")
-JOIN_AGAIN: Final = N_("Let it join again, with a new provisioning file.")
+RESTART_DELAY_S: Final = 0.2
+"""Gives the app time to receive its response before the connection closes."""
+ALREADY_MEMBER_MESSAGE: Final = translatable("This computer already belongs to a school")
+ALREADY_MEMBER_HINT: Final = translatable(
+    "To set up another school, use a different computer or data folder."
+)
+REJOIN_HINT: Final = translatable("Use a new provisioning file to add it again.")
 _log = logging.getLogger(__name__)
 
 
-class State(Enum):
-    """The value is its name, for programs too. `words` and `next_step` answer who asks for what this state
-    does not allow."""
+class MachineState(Enum):
+    """A lifecycle state. Its value is a machine-readable name.
 
-    FRESH = "fresh", N_("This machine belongs to no school yet"), N_("Let it join one, or create one.")
+    `message` and `hint` are shown to a user whose request is not allowed in this state.
+    """
+
+    FRESH = (
+        "fresh",
+        translatable("This computer has not joined a school yet"),
+        translatable("Join a school or create a new one."),
+    )
     JOINING = (
         "joining",
-        N_("This machine is joining a school"),
-        N_("To create a school or bring one back, use a machine that was given no provisioning file."),
+        translatable("This computer is joining a school"),
+        translatable("To create or restore a school, use a computer without a provisioning file."),
     )
     RESTORING = (
         "restoring",
-        N_("A school is being brought back on this machine"),
-        N_("Wait until that has ended, or stop it."),
+        translatable("A backup is being restored on this computer"),
+        translatable("Wait for the restore to finish, or cancel it."),
     )
-    MEMBER = "member", HAS_SCHOOL, SECOND
-    GUEST = "guest", HAS_SCHOOL, SECOND
-    """A seat whose disk is set back at each boot."""
-    LEFT_BEHIND = "left behind", N_("This machine's school goes on without it"), JOIN_AGAIN
-    """The school was restored or restarted elsewhere; or others say that this machine is out, by an order
-    that it cannot prove."""
-    REMOVED = "removed", N_("This machine was taken out of the school, which goes on without it"), JOIN_AGAIN
-    REBUILDING = "rebuilding", N_("This machine begins anew just now"), N_("Try again in a minute.")
-    """What it held, or who it was, is set aside; its node opens the folder anew."""
+    MEMBER = "member", ALREADY_MEMBER_MESSAGE, ALREADY_MEMBER_HINT
+    GUEST = "guest", ALREADY_MEMBER_MESSAGE, ALREADY_MEMBER_HINT
+    """A machine whose disk is reset on every reboot."""
+    LEFT_BEHIND = (
+        "left behind",
+        translatable("This computer is no longer part of the school network"),
+        REJOIN_HINT,
+    )
+    """The cluster was recovered without this machine, or peers report a removal that it cannot verify."""
+    REMOVED = "removed", translatable("This computer has been removed from the school"), REJOIN_HINT
+    REBUILDING = (
+        "rebuilding",
+        translatable("This computer is being reset"),
+        translatable("Try again in a minute."),
+    )
+    """Its data or identity has been archived, and the node is about to reopen the data directory."""
 
-    words: str
-    next_step: str
+    message: Text
+    hint: Text
 
-    def __new__(cls, name: str, words: str, next_step: str) -> "State":
+    def __new__(cls, name: str, message: Text, hint: Text) -> "MachineState":
         state = object.__new__(cls)
-        state._value_, state.words, state.next_step = name, words, next_step
+        state._value_, state.message, state.hint = name, message, hint
         return state
 
     @property
-    def is_out(self) -> bool:
-        """Whether the school goes on without this machine: it may join again, and backs nothing up."""
-        return self in (State.LEFT_BEHIND, State.REMOVED)
+    def is_excluded(self) -> bool:
+        """Whether the cluster continues without this machine. It can rejoin, and makes no backups."""
+        return self in (MachineState.LEFT_BEHIND, MachineState.REMOVED)
 
 
-FOLLOWING: Final[Mapping[State, frozenset[State]]] = MappingProxyType(
+TRANSITIONS: Final[Mapping[MachineState, frozenset[MachineState]]] = MappingProxyType(
     {
-        State.FRESH: frozenset(
-            (State.JOINING, State.RESTORING, State.MEMBER, State.GUEST, State.LEFT_BEHIND)
+        MachineState.FRESH: frozenset(
+            (
+                MachineState.JOINING,
+                MachineState.RESTORING,
+                MachineState.MEMBER,
+                MachineState.GUEST,
+                MachineState.LEFT_BEHIND,
+            )
         ),
-        State.JOINING: frozenset((State.MEMBER, State.GUEST)),
-        State.RESTORING: frozenset((State.FRESH, State.MEMBER)),
-        State.MEMBER: frozenset((State.LEFT_BEHIND, State.REMOVED, State.REBUILDING)),
-        State.GUEST: frozenset((State.LEFT_BEHIND, State.REBUILDING)),
-        State.LEFT_BEHIND: frozenset((State.REMOVED, State.REBUILDING)),
-        State.REMOVED: frozenset((State.REBUILDING,)),
-        State.REBUILDING: frozenset(),
+        MachineState.JOINING: frozenset((MachineState.MEMBER, MachineState.GUEST)),
+        MachineState.RESTORING: frozenset((MachineState.FRESH, MachineState.MEMBER)),
+        MachineState.MEMBER: frozenset(
+            (MachineState.LEFT_BEHIND, MachineState.REMOVED, MachineState.REBUILDING)
+        ),
+        MachineState.GUEST: frozenset((MachineState.LEFT_BEHIND, MachineState.REBUILDING)),
+        MachineState.LEFT_BEHIND: frozenset((MachineState.REMOVED, MachineState.REBUILDING)),
+        MachineState.REMOVED: frozenset((MachineState.REBUILDING,)),
+        MachineState.REBUILDING: frozenset(),
     }
 )
-"""What each state may become; what it is already, it may always become."""
+"""The allowed transitions from each state. Staying in the same state is always allowed."""
 
 
-class WrongState(RequestRefused):
-    """This machine is not what it would have to be."""
+class InvalidMachineStateError(RequestRejectedError):
+    """The request is not allowed in the machine's current state."""
 
-    def __init__(self, state: State) -> None:
-        super().__init__("unavailable", state.words, next_step=state.next_step)
+    def __init__(self, state: MachineState) -> None:
+        super().__init__("unavailable", state.message, hint=state.hint)
 
 
 class Lifecycle:
-    """This machine's `state`, and how long this run of its node lasts."""
+    """The machine's current state and the node's shutdown signal."""
 
-    def __init__(self, state: State = State.FRESH) -> None:
+    def __init__(self, state: MachineState = MachineState.FRESH) -> None:
         self._state = state
-        self._over = asyncio.Event()
+        self._stopped = asyncio.Event()
         self.failure: Exception | None = None
 
     @property
-    def state(self) -> State:
+    def state(self) -> MachineState:
         return self._state
 
-    def become(self, state: State) -> None:
-        """The one way from state to state. Raises WrongState where the present one does not lead there."""
+    def transition_to(self, state: MachineState) -> None:
+        """Change state.
+
+        Raises:
+            InvalidMachineStateError: `TRANSITIONS` does not allow the change.
+        """
         if state is self._state:
             return
-        if state not in FOLLOWING[self._state]:
-            raise WrongState(self._state)
-        _log.info("this machine was %s and is now %s", self._state.value, state.value)
+        if state not in TRANSITIONS[self._state]:
+            raise InvalidMachineStateError(self._state)
+        _log.info("machine state changed from %s to %s", self._state.value, state.value)
         self._state = state
 
-    # --- this run ---
+    # --- Shutdown ---
 
-    async def over(self) -> None:
-        """Wait until the run is to end."""
-        await self._over.wait()
+    async def wait_for_stop(self) -> None:
+        """Wait until shutdown is requested."""
+        await self._stopped.wait()
 
     def stop(self) -> None:
-        """End the run."""
-        self._over.set()
+        """Request shutdown of the node."""
+        self._stopped.set()
 
-    def begin_again(self) -> None:
-        """End the run soon, and open the folder anew: as another machine's, or as another incarnation's."""
-        self.become(State.REBUILDING)
-        asyncio.get_running_loop().call_later(ANSWERED_S, self.stop)
+    def restart(self) -> None:
+        """Schedule a shutdown, after which the node starts again with a new identity or incarnation."""
+        self.transition_to(MachineState.REBUILDING)
+        asyncio.get_running_loop().call_later(RESTART_DELAY_S, self.stop)
 
     def fail(self, error: Exception) -> None:
-        """End the run, because of something that must not happen."""
+        """Record a fatal error and request shutdown."""
         self.failure = error
         self.stop()

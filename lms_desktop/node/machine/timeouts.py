@@ -8,9 +8,9 @@ from typing import Final
 class Timeouts:
     """Timeouts and intervals, in seconds (`_s`) or milliseconds (`_ms`). The defaults are for production.
 
-    `Options.timeouts` reaches components as `links.timeouts` or `host.timeouts`; a component that has neither
-    takes a `timeouts` argument. Raft's own timers are in `raft.types.Settings`. A duration that no caller
-    needs to vary is a constant in its module.
+    Components get these from `transport.timeouts` or `host.timeouts`, or else take a `timeouts` argument.
+    Raft's own timers are in `RaftSettings`. A duration that no caller needs to vary is a constant in its
+    module.
     """
 
     # Consensus and transport
@@ -19,28 +19,28 @@ class Timeouts:
     voter_leader_timeout_ms: int = 5_000
     """A voter that hears no leader for this long replicates from peers: it may have been demoted unawares."""
     peer_ban_s: float = 60.0
-    """How long a peer that exceeded its rate limit is refused."""
+    """How long a peer that exceeded its rate limit is banned."""
 
     # Learner replication
-    feed_poll_ms: int = 1_500
-    """How long an upstream peer holds a long poll. Must be shorter than `feed_request_timeout_s`."""
-    feed_request_timeout_s: float = 3.0
+    replication_poll_ms: int = 1_500
+    """How long an upstream peer holds a long poll. Must be below `replication_request_timeout_s`."""
+    replication_request_timeout_s: float = 3.0
     """How long a learner waits for its upstream peer to reply."""
-    feed_stale_after_s: float = 3.0
-    """Without a new head announcement for this long, a learner stops serving others and changes upstream."""
-    feed_segment_timeout_s: float = 30.0
+    replication_stale_after_s: float = 3.0
+    """With no new commit announcement for this long, a learner stops serving and changes upstream."""
+    replication_segment_timeout_s: float = 30.0
     """An upstream peer that offers segments is dropped if none has been fetched in this time."""
-    feed_leader_fallback_s: float = 10.0
+    replication_leader_fallback_s: float = 10.0
     """After this long without progress a learner may replicate from the leader."""
-    feed_isolation_timeout_s: float = 60.0
+    isolation_timeout_s: float = 60.0
     """A node that hears no known storage node for this long considers itself cut off."""
-    feed_busy_backoff_s: float = 1.0
+    upstream_busy_backoff_s: float = 1.0
     """How long to avoid an upstream peer that has no free slot."""
-    feed_unreachable_backoff_s: float = 5.0
+    upstream_unreachable_backoff_s: float = 5.0
     """How long to avoid an upstream peer that did not reply."""
-    feed_stale_backoff_s: float = 10.0
+    upstream_stale_backoff_s: float = 10.0
     """How long to avoid an upstream peer whose announcements are old or cannot be verified."""
-    feed_invalid_backoff_s: float = 300.0
+    upstream_invalid_backoff_s: float = 300.0
     """How long to avoid an upstream peer that sent forged data."""
 
     # Log segments and blobs
@@ -84,17 +84,17 @@ class Timeouts:
     # Backup and recovery
     backup_sync_interval_ms: int = 60_000
     """Interval at which nodes exchange the time of the latest backup."""
-    renewal_retry_s: float = 2.0
+    boot_check_retry_s: float = 2.0
     """Interval between requests to the voters to confirm this boot, until they have."""
-    renewal_learner_interval_s: float = 30.0
+    boot_check_learner_interval_s: float = 30.0
     """Interval at which a learner checks that its boot is still confirmed."""
-    renewal_quorum_timeout_s: float = 30.0
+    boot_check_quorum_timeout_s: float = 30.0
     """After this long unconfirmed, a minority's report of a later boot is enough to renew."""
-    run_save_interval_s: float = 1.0
+    boot_save_interval_s: float = 1.0
     """Interval at which the known boots of peers are saved."""
-    restart_notice_interval_s: float = 5.0
+    epoch_notice_interval_s: float = 5.0
     """Interval at which a leader notifies the nodes of an earlier epoch of a cluster restart."""
-    restart_notice_poll_s: float = 1.0
+    epoch_notice_poll_s: float = 1.0
     """Interval at which any other node checks whether it has become that leader."""
     rollback_leader_wait_s: float = 0.75
     """How long a starting voter waits for a leader before it asks peers whether its disk was rolled back."""

@@ -1,1 +1,1 @@
-"""Who is in the school: joining it, who is dialled, and who votes."""
+"""Cluster membership: joining, removal, peer addresses and the choice of voters."""

@@ -1,9 +1,8 @@
-"""A guest seat: a machine of a room whose disks are set back at each boot.
+"""Identity handling for guests: machines whose disk is reset on every reboot.
 
-Its provisioning file carries the room's token and stays on it. At each run of the computer it makes new keys
-and joins anew, and what it was before is retired: a disk image may hold keys of an earlier run, which every
-boot would bring back. What people wrote meanwhile is in `outbox.db` and goes on where that was not set back;
-so does the ledger. `guest.json` says in which run of the computer the seat joined, and when.
+A guest keeps its provisioning file, which has the room's join token. After each OS boot it generates new keys
+and joins again, and its previous record is retired, because a disk image could contain old keys. The outbox
+and ledger are reused if they survived. `guest.json` records the OS boot and time of the last join.
 """
 
 import json
@@ -11,67 +10,69 @@ from pathlib import Path
 
 import psutil
 
-from lms_desktop import files
-from lms_desktop.node.links import school_file
 from lms_desktop.node.machine import identity
-from lms_desktop.node.machine.folder import replace_file
+from lms_desktop.node.machine.data_dir import write_atomically
+from lms_desktop.node.transport import cluster_file
+from lms_desktop.system import filesystem
 
-FILE = "guest.json"
-AGAIN_MS = 600_000
-"""A seat whose record was retired waits at least so long after its join: two that take each other for the
-same hardware must not fill the ledger."""
-EARLY_MS = 3_600_000
-"""So long before its record expires a seat that still runs joins anew."""
+GUEST_FILE = "guest.json"
+MIN_REJOIN_INTERVAL_MS = 600_000
+"""Stops two guests with the same hardware ID from filling the log by retiring each other in turn."""
+RENEW_BEFORE_EXPIRY_MS = 3_600_000
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
-_DRIFT_S = 120
+_BOOT_TIME_TOLERANCE_S = 120
 
 
-def forget_earlier_run(folder: Path) -> None:
-    """Forget who this machine was, unless it joined in this run of the computer. Raises OSError."""
+def clear_stale_identity(folder: Path) -> None:
+    """Delete the guest's identity unless it joined during the current OS boot."""
     try:
-        run = json.loads(files.read(folder / FILE))["run"]
+        boot_id = json.loads(filesystem.read(folder / GUEST_FILE))["run"]
     except (FileNotFoundError, ValueError, KeyError, TypeError):
-        run = None
-    if not _is_this_run(run):
-        forget(folder)
+        boot_id = None
+    if not _is_current_os_boot(boot_id):
+        clear_identity(folder)
 
 
-def forget(folder: Path) -> None:
-    """Forget keys and number; the next start joins as a new machine."""
-    for name in (FILE, school_file.FILE, identity.FILE):
-        files.remove(folder / name, missing_ok=True)
+def clear_identity(folder: Path) -> None:
+    """Delete the keys and machine ID from the data directory, so that it joins as a new machine."""
+    for name in (GUEST_FILE, cluster_file.CLUSTER_FILE, identity.KEY_FILE):
+        filesystem.remove(folder / name, missing_ok=True)
 
 
-def joined(folder: Path, now_ms: int) -> None:
-    """Note that the seat joined in this run of the computer."""
-    replace_file(folder / FILE, json.dumps({"run": _this_run(), "joined_ms": now_ms}).encode("ascii"), 0o600)
+def record_join(folder: Path, now_ms: int) -> None:
+    """Record that the guest joined during the current OS boot, at `now_ms` (UTC)."""
+    write_atomically(
+        folder / GUEST_FILE, json.dumps({"run": _os_boot_id(), "joined_ms": now_ms}).encode("ascii"), 0o600
+    )
 
 
-def joined_ms(folder: Path) -> int:
-    """When the seat joined, UTC ms; 0 where it does not know."""
+def read_join_time(folder: Path) -> int:
+    """Return when the guest joined, in UTC milliseconds, or 0 if unknown."""
     try:
-        return int(json.loads(files.read(folder / FILE))["joined_ms"])
+        return int(json.loads(filesystem.read(folder / GUEST_FILE))["joined_ms"])
     except (OSError, ValueError, KeyError, TypeError):
         return 0
 
 
-def must_join_anew(folder: Path, *, active: bool, expires_ms: int | None, now_ms: int) -> bool:
-    """Whether a running seat's record is about to end, or was ended because its time was over."""
-    if active and (expires_ms is None or now_ms < expires_ms - EARLY_MS):
+def must_rejoin(folder: Path, *, active: bool, expires_ms: int | None, now_ms: int) -> bool:
+    """Return whether the guest's record is retired or about to expire, and a rejoin is allowed now."""
+    if active and (expires_ms is None or now_ms < expires_ms - RENEW_BEFORE_EXPIRY_MS):
         return False
-    return abs(now_ms - joined_ms(folder)) >= AGAIN_MS  # the clock may have been ahead then
+    # The clock may have been fast at the time.
+    return abs(now_ms - read_join_time(folder)) >= MIN_REJOIN_INTERVAL_MS
 
 
-def _this_run() -> str | float:
-    """What names this run of the computer."""
+def _os_boot_id() -> str | float:
+    """Return the kernel's boot ID on Linux, or the boot time elsewhere."""
     try:
         return _BOOT_ID.read_text("ascii").strip()
     except OSError:
         return psutil.boot_time()
 
 
-def _is_this_run(noted: object) -> bool:
-    here = _this_run()
-    if isinstance(here, str) or not isinstance(noted, int | float):
-        return noted == here
-    return abs(noted - here) <= _DRIFT_S  # the time of boot follows the clock when that is set
+def _is_current_os_boot(recorded: object) -> bool:
+    current = _os_boot_id()
+    if isinstance(current, str) or not isinstance(recorded, int | float):
+        return recorded == current
+    # The reported boot time shifts when the clock is set.
+    return abs(recorded - current) <= _BOOT_TIME_TOLERANCE_S

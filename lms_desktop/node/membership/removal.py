@@ -1,12 +1,11 @@
-"""A machine that an administrator took out of the school learns it, and may join again.
+"""Notify machines that an administrator has removed, and let them join again.
 
-The others cut it off before it could see the entry. It goes on dialling them; one that refuses it shows it
-the order (`recovery.notices`). It joins again, as does one that a restarted school left behind, once IT puts
-a provisioning file into its folder.
+A removed machine is disconnected before it can see the entry that removes it, so it keeps reconnecting. A
+peer that rejects it sends it the signed removal command (see `recovery.notices`). The machine verifies the
+signature against its own ledger and raises an alarm. If it does not know the administrator, it raises no
+alarm but can still rejoin, since that requires write access to its data directory.
 
-Whoever hears that checks the signature by its own ledger, and tells IT and the people who work there. One
-signed by an administrator whom its ledger does not know raises no alarm; it may join again all the same,
-because that takes somebody who may write its data folder, and a provisioning file.
+Like a machine left behind by disaster recovery, it rejoins once a provisioning file is placed there.
 """
 
 import asyncio
@@ -14,125 +13,130 @@ import logging
 from typing import Final
 
 from lms_desktop.config import PROVISIONING_FILE
-from lms_desktop.node.consensus.host import Host
+from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import PeerError
-from lms_desktop.node.ledger import roster
-from lms_desktop.node.links.school_file import ThisMachine
-from lms_desktop.node.links.transport import Sender
-from lms_desktop.node.machine.lifecycle import Lifecycle, State
-from lms_desktop.node.machine.loop import end, to_beat
-from lms_desktop.node.membership.joining import find_provisioning
-from lms_desktop.node.recovery.aside import ask_to_set_aside
-from lms_desktop.node.recovery.notices import Notices, is_administrators
+from lms_desktop.node.ledger import members
+from lms_desktop.node.machine.lifecycle import Lifecycle, MachineState
+from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
+from lms_desktop.node.membership.join import find_provisioning
+from lms_desktop.node.recovery.archive import schedule_rejoin
+from lms_desktop.node.recovery.notices import NoticeSender, is_signed_by_administrator
+from lms_desktop.node.transport.cluster_file import LocalMachine
+from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.alarms import Alarm
-from lms_desktop.protocol.peers import Attempt, TellRemoved
-from lms_desktop.school.machines import MachineSet
-from lms_desktop.trust.envelope import Envelope, split_payload
+from lms_desktop.protocol.peers import NotifyRemoved, RejectedConnection
+from lms_desktop.school.machines import MachineUpdate
+from lms_desktop.trust.envelope import Envelope, decode_payload
 from lms_desktop.trust.wire import decode
 
-LOOK_S: Final = 2.0
+CHECK_INTERVAL_S: Final = 2.0
 _log = logging.getLogger(__name__)
 
 
-class Removal:
-    """Both ends for one node: it tells whom it refuses, and listens. `close` ends it."""
+class RemovalMonitor:
+    """Sends removal notices to removed peers, and handles this machine's own removal."""
 
     def __init__(
         self,
-        me: ThisMachine,
-        host: Host,
-        notices: Notices,
+        local_machine: LocalMachine,
+        host: RaftHost,
+        notices: NoticeSender,
         lifecycle: Lifecycle,
     ) -> None:
-        self._folder = me.folder
-        self._school = me.school
+        self._folder = local_machine.folder
+        self._cluster = local_machine.cluster
         self._host = host
         self._ledger = host.ledger
         self._notices = notices
         self._lifecycle = lifecycle
-        self._refused: frozenset[Attempt] = frozenset()
-        self._orders: dict[int, bytes | None] = {}
+        self._seen_attempts: frozenset[RejectedConnection] = frozenset()
+        self._removal_commands: dict[int, bytes | None] = {}
         self._task: asyncio.Task[None] | None = None
-        host.links.serve(TellRemoved, self._hear)
+        host.transport.on_request(NotifyRemoved, self._on_removal_notice)
 
     def start(self) -> None:
         self._task = asyncio.get_running_loop().create_task(self._run())
 
     async def close(self) -> None:
-        await end(self._task)
+        await cancel_and_wait(self._task)
 
     async def _run(self) -> None:
-        while self._lifecycle.state is not State.REBUILDING:
+        while self._lifecycle.state is not MachineState.REBUILDING:
             try:
-                mine = self._ledger.machine(self._school.machine)
-                if mine is not None and not mine.active and mine.room is None:  # it led when it was removed
-                    self._be_removed()
-                if self._lifecycle.state.is_out:
-                    self._join_by_file()
-                await self._tell_refused()
-            except Exception:  # a disk that fails now may not at the next round
-                _log.exception("removed machines have to be told later")
-            await asyncio.sleep(to_beat(LOOK_S))
+                own_record = self._ledger.machine(self._cluster.machine)
+                # Removed while it was leader.
+                if own_record is not None and not own_record.active and own_record.guest_token is None:
+                    self._mark_removed()
+                if self._lifecycle.state.is_excluded:
+                    self._rejoin_if_provisioned()
+                await self._notify_removed_peers()
+            except Exception:  # A disk error may be transient.
+                _log.exception("removal check failed; will retry")
+            await asyncio.sleep(seconds_to_next_tick(CHECK_INTERVAL_S))
 
-    def _join_by_file(self) -> None:
-        """A provisioning file that IT put into the folder lets this machine in."""
+    def _rejoin_if_provisioned(self) -> None:
+        """Restart as a new machine if the data directory has a provisioning file for this cluster."""
         if (self._folder / PROVISIONING_FILE).exists():
-            file = find_provisioning(self._folder, None, joined=True)
-            if file is not None and file.cluster_id == self._school.cluster_id:
-                ask_to_set_aside(self._folder)
-                self._lifecycle.begin_again()
+            file = find_provisioning(self._folder, None, has_joined=True)
+            if file is not None and file.cluster_id == self._cluster.cluster_id:
+                schedule_rejoin(self._folder)
+                self._lifecycle.restart()
 
-    def _be_removed(self) -> None:
-        self._lifecycle.become(State.REMOVED)
+    def _mark_removed(self) -> None:
+        self._lifecycle.transition_to(MachineState.REMOVED)
         self._host.alarms.set(Alarm.REMOVED)
 
-    # --- telling ---
+    # --- Sending notices ---
 
-    async def _tell_refused(self) -> None:
-        """Tell the removed machines that tried to connect since the last time. Whom that does not reach tries
-        again."""
-        refused = frozenset(self._host.links.admission.attempts)
-        addresses = {attempt.key: attempt.address for attempt in refused - self._refused}
-        self._refused = refused
+    async def _notify_removed_peers(self) -> None:
+        """Notify removed machines that tried to connect since the last check.
+
+        Their next attempt retries it.
+        """
+        rejected = frozenset(self._host.transport.authenticator.rejected_attempts)
+        addresses = {attempt.key: attempt.address for attempt in rejected - self._seen_attempts}
+        self._seen_attempts = rejected
         for record in self._ledger.machines() if addresses else ():
             address = addresses.get(record.curve_public)
-            if address is None or record.active or record.room is not None:
+            if address is None or record.active or record.guest_token is not None:
                 continue
-            order = self._order(record.number)
-            if order is not None:
-                await self._notices.give(record.curve_public, address, record.files_port, TellRemoved(order))
+            command = self._removal_command(record.number)
+            if command is not None:
+                await self._notices.send(
+                    record.curve_public, address, record.files_port, NotifyRemoved(command)
+                )
 
-    def _order(self, machine: int) -> bytes | None:
-        """The administrator's command that took a machine out; None where a restart of the school did."""
-        if machine not in self._orders:
-            self._orders[machine] = self._find_order(machine)
-        return self._orders[machine]
+    def _removal_command(self, machine: int) -> bytes | None:
+        """Return the signed command that removed a machine, or None if disaster recovery removed it."""
+        if machine not in self._removal_commands:
+            self._removal_commands[machine] = self._find_removal_command(machine)
+        return self._removal_commands[machine]
 
-    def _find_order(self, machine: int) -> bytes | None:
-        for position in roster.changes_of_machines(self._ledger.db):
-            entry = self._host.entry(position)
+    def _find_removal_command(self, machine: int) -> bytes | None:
+        for index in members.machine_change_indexes(self._ledger.db):
+            entry = self._host.entry(index)
             if entry is not None:
-                raw, _tickets = split_payload(entry.payload)
-                command = decode(MachineSet, Envelope.parse(raw).body)
+                raw, _attestations = decode_payload(entry.payload)
+                command = decode(MachineUpdate, Envelope.parse(raw).body)
                 if command.machine == machine and command.retire:
                     return raw
         return None
 
-    # --- hearing ---
+    # --- Receiving notices ---
 
-    def _hear(self, sender: Sender, told: TellRemoved) -> None:
-        envelope = Envelope.parse(told.envelope)
-        if envelope.kind != MachineSet.KIND:
-            raise PeerError("refused", "Another command than MachineSet removes no machine")
-        command = decode(MachineSet, envelope.body)
-        settled = self._ledger.outcome(envelope.author, envelope.lane, envelope.seq)
+    def _on_removal_notice(self, sender: Sender, notice: NotifyRemoved) -> None:
+        envelope = Envelope.parse(notice.envelope)
+        if envelope.kind != MachineUpdate.KIND:
+            raise PeerError("rejected", "The notice does not contain a removal command")
+        command = decode(MachineUpdate, envelope.body)
+        outcome = self._ledger.outcome(envelope.author, envelope.client_session, envelope.seq)
         if (
-            (command.machine, command.retire) != (self._school.machine, True)
-            or (sender.header.epoch, sender.header.began) != (self._school.epoch, self._school.began)
-            or (settled is not None and settled.code)  # the class refused it
+            (command.machine, command.retire) != (self._cluster.machine, True)
+            or (sender.header.epoch, sender.header.epoch_id) != (self._cluster.epoch, self._cluster.epoch_id)
+            or (outcome is not None and outcome.code)  # The command was rejected.
         ):
-            raise PeerError("refused", "This does not take this machine out of its school")
-        if is_administrators(self._ledger, envelope):
-            self._be_removed()
-        elif not self._lifecycle.state.is_out:
-            self._lifecycle.become(State.LEFT_BEHIND)
+            raise PeerError("rejected", "The command does not remove this machine")
+        if is_signed_by_administrator(self._ledger, envelope):
+            self._mark_removed()
+        elif not self._lifecycle.state.is_excluded:
+            self._lifecycle.transition_to(MachineState.LEFT_BEHIND)

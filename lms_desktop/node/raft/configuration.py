@@ -1,11 +1,13 @@
-"""Who is in the cluster: majorities, changes of one voter at a time (§4.1), and which change comes next.
+"""Quorums, single-server membership changes (§4.1) and the policy that picks the next change.
 
-Voters are keepers: one while there are fewer than three keepers, then three, then five. Two and four voters
-are only passed through, and only begun when both newcomers are whole. Raft's learners are keepers on their
-way to a vote; all other machines are fed by each other and stand in no configuration. A voter that is to go
-is replaced before it is demoted, and a learner leaves only once it has heard of it. When many are silent at
-once (a power cut, a weekend) nothing is removed at all. One voter comes, or goes, or learners do: never two
-of these in one change.
+Voters are chosen from the storage nodes: one while there are fewer than three, then three, then five.
+Configurations with two or four voters are transitional, and growth only starts once both new voters have
+caught up. Raft learners are storage nodes awaiting promotion. All other machines replicate from peers and
+appear in no configuration.
+
+A voter is replaced before it is demoted, and a learner is removed only when it is online to learn of it.
+Nothing is removed while a quorum is unreachable, for example after a power cut. Each change does exactly one
+of the following: add a voter, remove a voter, or update the learners.
 """
 
 from __future__ import annotations
@@ -16,182 +18,223 @@ from dataclasses import dataclass
 from lms_desktop.protocol.consensus import Configuration, ConfigurationError, Server
 
 
-def majority(voters: int) -> int:
-    """How many of so many voters decide."""
-    return voters // 2 + 1
+def quorum_size(voter_count: int) -> int:
+    """Return the smallest majority of `voter_count` voters."""
+    return voter_count // 2 + 1
 
 
-def agreed(values: Sequence[int]) -> int:
-    """The highest value that a majority of `values` (one for each voter, at least one) has reached."""
-    return sorted(values)[-majority(len(values))]
+def quorum_value(values: Sequence[int]) -> int:
+    """Return the highest value that a majority has reached, given one value per voter (at least one)."""
+    return sorted(values)[-quorum_size(len(values))]
 
 
-def won(voters: Collection[int], yes: Iterable[int]) -> bool:
-    """Whether `yes` holds a majority of `voters`; who is no voter does not count."""
-    return sum(1 for machine in yes if machine in voters) >= majority(len(voters))
+def is_quorum(voters: Collection[int], machines: Iterable[int]) -> bool:
+    """Return whether `machines` includes a majority of `voters`. Non-voters are ignored."""
+    return sum(1 for machine in machines if machine in voters) >= quorum_size(len(voters))
 
 
-def check_change(old: Configuration, new: Configuration) -> None:
-    """Raises ConfigurationError unless every majority of `old` meets every majority of `new`."""
+def validate_change(old: Configuration, new: Configuration) -> None:
+    """Check that going from `old` to `new` is a safe single-server membership change.
+
+    Raises:
+        ConfigurationError: `new` has no voters, equals `old`, differs by more than one voter (so that quorums
+            might not overlap), or replaces a member's incarnation in one step.
+    """
     if not new.voters:
-        raise ConfigurationError("a configuration needs a voter")
+        raise ConfigurationError("a configuration needs at least one voter")
     if new == old:
-        raise ConfigurationError("the configuration is in force already")
+        raise ConfigurationError("the configuration is unchanged")
     changed = set(old.voters) ^ set(new.voters)
     if len(changed) > 1:
-        raise ConfigurationError(f"{len(changed)} voters change at once; at most one may")
-    known = {s.machine: s.incarnation for s in old.voters + old.learners}
+        raise ConfigurationError(f"cannot change {len(changed)} voters at once")
+    incarnations = {server.machine: server.incarnation for server in old.voters + old.learners}
     for server in new.voters + new.learners:
-        if known.get(server.machine, server.incarnation) != server.incarnation:
-            raise ConfigurationError(f"machine {server.machine} must leave before its new incarnation joins")
+        if incarnations.get(server.machine, server.incarnation) != server.incarnation:
+            raise ConfigurationError(
+                f"machine {server.machine} must be removed before its new incarnation is added"
+            )
 
 
-class Configurations:
-    """The configurations of the log: those above the commit index and the one in force at it.
+class ConfigurationHistory:
+    """The last committed configuration and any uncommitted ones after it.
 
-    The last, `current`, is in force: `voters` are its machines, ascending, and `incarnations` those of each
-    member.
+    Attributes:
+        current: The latest configuration. It takes effect when appended, not when committed.
+        voters: Machine IDs of the current voters, in ascending order.
+        incarnations: The incarnation of each current voter and learner, by machine ID.
     """
 
     def __init__(self, history: Sequence[tuple[int, Configuration]], commit: int) -> None:
         self._history = list(history) or [(0, Configuration((), ()))]
-        self.committed(commit)
-        self._in_force()
+        self.commit_to(commit)
+        self._refresh_current()
 
     @property
     def index(self) -> int:
-        """The index of the entry that the configuration in force came with."""
+        """The log index of the current configuration."""
         return self._history[-1][0]
 
-    def votes(self, server: Server) -> bool:
-        """Whether a majority may need this server: who leaves votes on until its leaving is committed."""
+    def is_voter(self, server: Server) -> bool:
+        """Return whether a quorum may need `server`. A voter keeps voting until its removal commits."""
         return any(server in configuration.voters for _, configuration in self._history)
 
-    def knows(self, machine: int) -> bool:
-        """Whether this machine votes or learns by any configuration that is or may come back. While none is
-        known, all do."""
-        known = [configuration for _, configuration in self._history if configuration.voters]
-        return not known or any(configuration.server(machine) is not None for configuration in known)
+    def is_member(self, machine: int) -> bool:
+        """Return whether `machine` is in any retained configuration, or True if there is none yet."""
+        configurations = [configuration for _, configuration in self._history if configuration.voters]
+        return not configurations or any(
+            configuration.server(machine) is not None for configuration in configurations
+        )
 
     def append(self, index: int, configuration: Configuration) -> None:
-        """The entry at `index` brings a configuration."""
+        """Record the configuration in the log entry at `index`."""
         self._history.append((index, configuration))
-        self._in_force()
+        self._refresh_current()
 
-    def truncate(self, cut: int) -> bool:
-        """The log is cut from `cut` on; whether that brought an earlier configuration back."""
-        before = len(self._history)
-        while len(self._history) > 1 and self._history[-1][0] >= cut:
+    def truncate(self, from_index: int) -> bool:
+        """Drop configurations at or after `from_index`. Return whether any were dropped."""
+        old_length = len(self._history)
+        while len(self._history) > 1 and self._history[-1][0] >= from_index:
             self._history.pop()
-        self._in_force()
-        return len(self._history) < before
+        self._refresh_current()
+        return len(self._history) < old_length
 
-    def committed(self, commit: int) -> bool:
-        """Forget the configurations that can no longer come back; whether there was one."""
-        before = len(self._history)
+    def commit_to(self, commit: int) -> bool:
+        """Drop configurations superseded by a committed one. Return whether any were dropped."""
+        old_length = len(self._history)
         while len(self._history) > 1 and self._history[1][0] <= commit:
             del self._history[0]
-        return len(self._history) < before
+        return len(self._history) < old_length
 
-    def ever_voting(self) -> set[int]:
-        """The machines that vote by any configuration that is or may come back."""
+    def all_voters(self) -> set[int]:
+        """Return the machines that vote in any retained configuration."""
         return {server.machine for _, configuration in self._history for server in configuration.voters}
 
-    def _in_force(self) -> None:
+    def _refresh_current(self) -> None:
         configuration = self.current = self._history[-1][1]
         self.voters = tuple(server.machine for server in configuration.voters)
-        self.incarnations = {s.machine: s.incarnation for s in configuration.voters + configuration.learners}
+        self.incarnations = {
+            server.machine: server.incarnation for server in configuration.voters + configuration.learners
+        }
 
 
-# --- the next change: the leader asks each second, and proposes the answer -------------------------------
+# --- Membership policy: evaluated by the leader once per second ---
 
 
 @dataclass(frozen=True, slots=True)
-class Member:
-    """An enrolled machine in its present incarnation.
+class MemberStatus:
+    """The leader's view of an enrolled machine in its current incarnation.
 
-    `whole`: it holds the ledger and every submission up to the index that its admission names. `alive`: it
-    answered lately. `near`: it holds nearly all of the ledger. `steady`: it has been alive for a while
-    without a gap. `lost`: it has been silent for so long that another keeper should take its place.
+    Attributes:
+        is_caught_up: It has the ledger and every submission up to the index named in its admission.
+        is_alive: It responded recently.
+        is_lost: It has been unreachable for long enough that another storage node should replace it.
+        has_recent_log: It has nearly all of the log.
+        is_stable: It has been continuously alive for some time.
     """
 
     machine: int
     incarnation: bytes
-    keeper: bool
-    whole: bool
-    alive: bool
-    lost: bool = False
-    near: bool = True
-    steady: bool = True
+    is_storage_node: bool
+    is_caught_up: bool
+    is_alive: bool
+    is_lost: bool = False
+    has_recent_log: bool = True
+    is_stable: bool = True
 
     @property
     def server(self) -> Server:
-        """The member as a configuration names it."""
+        """The member's identity in a Raft configuration."""
         return Server(self.machine, self.incarnation)
 
 
-def target(keepers: int) -> int:
-    """How many voters so many keepers make."""
-    if keepers < 3:
+def target_voter_count(storage_node_count: int) -> int:
+    """Return the desired number of voters: 1, 3 or 5."""
+    if storage_node_count < 3:
         return 1
-    return 3 if keepers < 5 else 5
+    return 3 if storage_node_count < 5 else 5
 
 
 def next_configuration(
-    configuration: Configuration, members: Sequence[Member], leader: int
+    configuration: Configuration, members: Sequence[MemberStatus], leader: int
 ) -> Configuration | None:
-    """The next configuration; None if the present one is right, or nothing can be done now.
+    """Choose the next single-step membership change.
 
-    `members` are all machines of the school, `leader`, which asks, among them.
+    Args:
+        configuration: The current configuration.
+        members: Every machine in the cluster, including the leader.
+        leader: Machine ID of the leader, which is demoted last.
+
+    Returns:
+        The configuration to propose, or None if no change is needed or possible now.
     """
-    known = {member.server: member for member in members}
+    statuses = {member.server: member for member in members}
     voters, learners = configuration.voters, configuration.learners
-    wanted = target(sum(member.keeper for member in members))
-    gone = [s for s in voters if s not in known]
-    unfit = [s for s in voters if s in known and (not known[s].keeper or known[s].lost)]
-    leaving = gone + unfit
-    seats = max(0, wanted - (len(voters) - len(leaving))) if len(voters) <= wanted else 0
-    enrolled = _enrol(configuration, known, seats, replacing=len(voters) >= wanted)
-    if enrolled != configuration:
-        return enrolled
-    newcomers = [s for s in learners if known[s].keeper and known[s].whole and known[s].alive]
-    needed = 2 if len(voters) % 2 and len(voters) < wanted else 1
-    if seats and len(newcomers) >= needed:
-        return Configuration.of([*voters, newcomers[0]], _without(learners, newcomers[0]))
-    alive = [s for s in voters if s in known and known[s].alive]
-    if len(alive) < majority(len(voters)):
+    target = target_voter_count(sum(member.is_storage_node for member in members))
+    removed = [server for server in voters if server not in statuses]
+    ineligible = [
+        server
+        for server in voters
+        if server in statuses and (not statuses[server].is_storage_node or statuses[server].is_lost)
+    ]
+    leaving = removed + ineligible
+    vacancies = max(0, target - (len(voters) - len(leaving))) if len(voters) <= target else 0
+    with_learners = _update_learners(configuration, statuses, vacancies, replacing=len(voters) >= target)
+    if with_learners != configuration:
+        return with_learners
+    promotable = [
+        server
+        for server in learners
+        if statuses[server].is_storage_node and statuses[server].is_caught_up and statuses[server].is_alive
+    ]
+    needed = 2 if len(voters) % 2 and len(voters) < target else 1
+    if vacancies and len(promotable) >= needed:
+        return Configuration.of([*voters, promotable[0]], _without(learners, promotable[0]))
+    alive = [server for server in voters if server in statuses and statuses[server].is_alive]
+    if len(alive) < quorum_size(len(voters)):
         return None
-    too_many = len(voters) > wanted
+    too_many = len(voters) > target
     if not too_many:
-        leaving = gone if len(voters) > 1 else []  # who is gone never votes again: the rest fare no worse
-    order = sorted(leaving, key=lambda server: (server in alive, server.machine == leader))
+        leaving = removed if len(voters) > 1 else []  # Dropping a removed machine costs no availability.
+    removal_order = sorted(leaving, key=lambda server: (server in alive, server.machine == leader))
     if too_many:
-        order += [s for s in voters if s not in alive]
-        order += [s for s in reversed(voters) if s.machine != leader]
-    for server in order:
-        rest = _without(voters, server)
-        if len(_without(alive, server)) >= majority(len(rest)):
-            return Configuration.of(rest, [*learners, server] if server in known else learners)
+        removal_order += [server for server in voters if server not in alive]
+        removal_order += [server for server in reversed(voters) if server.machine != leader]
+    for server in removal_order:
+        remaining = _without(voters, server)
+        if len(_without(alive, server)) >= quorum_size(len(remaining)):
+            return Configuration.of(remaining, [*learners, server] if server in statuses else learners)
     return None
 
 
-def _enrol(
-    configuration: Configuration, known: Mapping[Server, Member], seats: int, *, replacing: bool
+def _update_learners(
+    configuration: Configuration, statuses: Mapping[Server, MemberStatus], vacancies: int, *, replacing: bool
 ) -> Configuration:
-    """Keepers that are whole become learners for the free seats; who is one without need leaves once it is
-    there to hear of it. An earlier incarnation leaves before the next comes."""
-    learners = [s for s in configuration.learners if s in known]
-    coming = [s for s in learners if known[s].keeper and known[s].alive][:seats]
-    staying = [s for s in learners if s in coming or not (known[s].alive and known[s].near)]
-    present = {s.machine for s in (*configuration.voters, *configuration.learners)}
-    fit = [
+    """Add caught-up storage nodes as learners to fill vacancies, and drop unneeded learners.
+
+    A learner is dropped only when it is online to learn of it. An old incarnation is removed before its
+    successor is added.
+    """
+    learners = [server for server in configuration.learners if server in statuses]
+    promoting = [
+        server for server in learners if statuses[server].is_storage_node and statuses[server].is_alive
+    ][:vacancies]
+    staying = [
         server
-        for server, member in known.items()
-        if member.keeper and member.whole and member.alive and (member.steady or not replacing)
+        for server in learners
+        if server in promoting or not (statuses[server].is_alive and statuses[server].has_recent_log)
     ]
-    fresh = [server for server in fit if server.machine not in present]
-    return Configuration.of(configuration.voters, [*staying, *fresh[: seats - len(coming)]])
+    present = {server.machine for server in (*configuration.voters, *configuration.learners)}
+    eligible = [
+        server
+        for server, member in statuses.items()
+        if member.is_storage_node
+        and member.is_caught_up
+        and member.is_alive
+        and (member.is_stable or not replacing)
+    ]
+    additions = [server for server in eligible if server.machine not in present]
+    return Configuration.of(configuration.voters, [*staying, *additions[: vacancies - len(promoting)]])
 
 
 def _without(servers: Sequence[Server], server: Server) -> list[Server]:
-    return [s for s in servers if s != server]
+    return [other for other in servers if other != server]

@@ -1,66 +1,69 @@
-"""The consensus core: `Raft.step(events, now) -> Update`, pure and deterministic. No clock, disk or socket.
+"""The Raft state machine: `Raft.step(events, now) -> Update`. Deterministic and free of I/O.
 
-**Starting.** Give it what the disk holds (`Stored`), the `chain` of heads, and `configuration_of(entry)`,
-which reads the configuration of an entry in `CONFIGURING`. A `Raft` lives from one start of the process to
-its end; no write, no event and no `seq` of an earlier one concerns it.
+**Construction.** Pass the state loaded from disk (`PersistedState`), the hash chain function, and a function
+that decodes the configuration of an entry whose type is in `CONFIG_ENTRY_TYPES`. An instance lasts for one
+boot. Never pass it writes, events or sequence numbers from an earlier instance.
 
-**Driving.** One call at a time. `now` is any monotonic clock in milliseconds. Call `step` with the events
-that came (many at once are cheaper than one by one: batches and the commit index are made once a step), and
-with none at `next_deadline`. After a gap between calls of more than an election timeout, the node listens for
-a full timeout before it may campaign.
+**Stepping.** Calls must not overlap. `now` is a monotonic time in milliseconds. Call `step` when events
+arrive, and with no events at `next_deadline`. Batching events is cheaper, because outgoing batches and the
+commit index are computed once per step. If more than an election timeout passes between calls, the node waits
+a full timeout before campaigning.
 
-**The caller's duties**, for every `Update`, in this order:
+**Handling an `Update`** (the equivalent of etcd's `Ready`). The caller must do the following, in order:
 
-1. Send `send` at once: a leader's appends leave before its own fsync, that is where the speed is. Messages
-   to several machines may be the same object: encode it once. Promises (votes, acknowledgements) are not
-   among them before their write is reported durable: the core holds them back.
-2. If `seq` is not 0, make durable in ONE transaction, in this order: `install` (if not None: let the segments
-   that were fetched stand for all entries up to that position, and drop the rows up to there), drop the
-   entries from `truncate_from` on (if not None), append `entries`, store `hard_state`. Transactions in the
-   order of the updates; several updates may share one. Then step `Persisted(seq)` of the last of them, and
-   only then: reported too late or out of order it does no harm, reported too early it loses what was
-   promised. If `seq` is 0, `hard_state` (if not None) holds nothing that a promise rests on (commit index,
-   matches): let it travel with the next transaction.
-3. Entries up to `commit` are decided: apply them in order, each once; `Raft.entries` reads them. A decided
-   entry may still wait for this node's own fsync: apply it after that, or in the same transaction. Never
-   apply what is not decided: it may be cut.
-4. `answers` holds one answer for each Propose, ProposeConfiguration, TransferLeadership and ReadIndex, in
-   their order. `Appended` is no promise: the command is done when the entry at that index commits *with
-   that term*. A read may be answered from tables that have applied the index given for its context in
-   `reads`; a context that never comes there was asked of a leader that leads no more: ask again.
-5. If `fetch` is not None, fetch the segments up to that position, from whomever has them, check them against
-   its head, make them durable beside the log, and step `Fetched`. It comes again with each heartbeat until
-   the log reaches there. Meanwhile the node votes and answers as ever.
-6. `configuration` is not None when another one is in force: reach its servers, and step `Unreachable` when
-   the transport loses one.
+1. Send `messages` immediately, so that a leader replicates in parallel with its own fsync. Several recipients
+   may share one message object, which need only be encoded once. Votes and acknowledgements are withheld by
+   the core until the state they depend on is durable.
+2. If `seq` is nonzero, persist in a single transaction and in this order: `install` (replace the log up to
+   that position with the downloaded segments), `truncate_from`, `entries` and `hard_state`. Updates must be
+   persisted in order and may share a transaction. Only then step `Persisted(seq)` for the last of them.
+   Reporting late or out of order is harmless; reporting early breaks safety. If `seq` is 0, `hard_state`
+   holds only advisory changes (commit index, voter matches) and can wait for the next transaction.
+3. Apply entries up to `commit_index`, in order and exactly once. `Raft.entries` reads them. A committed entry
+   may not be durable locally yet: apply it after its write or in the same transaction. Never apply an
+   uncommitted entry, as it may be truncated.
+4. Match `results`, in order, to the `Propose`, `ProposeConfiguration`, `TransferLeadership` and `ReadIndex`
+   events. `Appended` is not a guarantee: a proposal succeeds only if the entry at that index commits *with
+   that term*. Serve a read once the index given for its context in `read_states` has been applied. A context
+   that never appears was lost in a change of leader and must be retried.
+5. If `fetch` is set, download the segments up to that position from any peer, verify them against its head
+   hash, store them durably and step `SegmentsFetched`. The request repeats on every heartbeat until the log
+   reaches that position. The node continues to vote and respond meanwhile.
+6. If `configuration` is set, membership has changed. Connect to its servers, and step `Unreachable` when the
+   transport loses one.
 
-**Two tiers.** Entries that are applied and decided may move to segments: make these durable, then drop the
-rows and store the new base in one transaction, then step `Compacted`. From then on the core reads only what
-comes after; the `LogReader` gives `Raft.entries` the rest, for whoever applies or looks back.
+**Compaction.** Committed, applied entries may be moved into segments. Make the segments durable, delete the
+rows and store the new base in one transaction, then step `Compacted`. The core itself reads only above the
+base; `Raft.entries` serves older entries through the `LogReader`.
 
-**What comes in.** A message may be lost, doubled, late or reordered, never altered. Hand in only messages of
-authenticated senders with well-formed fields, after the host's own checks: stamps, configurations
-(`decode_configuration` passes), payloads (`chain` must not fail on them). An entry that the host refuses:
-hand in the append cut before it, then `Mute`. What a sender that is known to be set back or copied says is
-not handed in at all, nor what one says that may not lead, but for its answers: these count only where it was
-asked. Who may lead and stands in no configuration here is followed once no other leader is heard. Any later
-term is entered at once, however far ahead: one that leaves no room for others is not handed in. Of `Fed` the
-caller checks the announcement's signature, and the core that the entries lead to its head; of `Fetched`
-the caller checks that the leader or an announcement named the position and that the bytes lead to it, and
-the core that they hold what is decided here.
+**Input validation.** Messages may be lost, duplicated, delayed or reordered, but not modified. The caller
+must:
 
-**What goes wrong.** `divergence` is proof that this log is broken or that of the leader which it names, and
-not which of them: tell people, and delete nothing. The core follows that leader no more in that term: a
-majority that sees the same elects another, and a machine that alone sees it is as if switched off. So one
-machine's word stops nobody; whether this one is the broken one, the majority's heads tell the host.
-`regressed` names machines (this one perhaps) that forgot what they had acknowledged: they count for nothing
-until the log that they are sent makes them whole again. A `RaftError` from `step` is the caller's own breach
-of these duties: stop for good, for what was promised may not hold. After a write that failed nothing more may
-be promised: step nothing until it is done, or end the process.
+- Deliver only well-formed messages from authenticated senders, with valid timestamps, configurations that
+  `decode_configuration` accepts, and payloads that the hash chain function accepts.
+- On rejecting an entry, deliver the append truncated before that entry, followed by `IgnoreLeader`.
+- Drop everything from a sender known to be rolled back or cloned.
+- Drop everything but replies from a sender that is not allowed to lead. The core ignores unsolicited replies.
+  An allowed sender that is in no known configuration is followed once no other leader is active.
+- Drop terms so large that they could exhaust the term space. The core adopts any higher term immediately.
+- For `CommittedEntries`, verify the commit announcement's signature. The core checks that the entries hash to
+  the announced head.
+- For `SegmentsFetched`, verify that the leader or an announcement named the position and that the segments
+  hash to it. The core checks that they contain the locally committed log.
 
-**Where to read on**: `protocol.consensus` for messages and entries, `types` for all else that goes in and
-out; `election` (term, vote, role), `replication` (leader and follower), `replica` (what a server holds),
-`log` and `configuration` for the parts that this module joins.
+**Faults.** `divergence` proves that either this log or the named leader's is corrupt, but not which. Alert an
+administrator and delete nothing. The core ignores that leader for the rest of the term: if a majority does
+so, a new leader is elected, and otherwise this node merely appears to be offline. One machine therefore
+cannot halt the cluster. The host finds out which side is wrong by comparing head hashes with the majority.
+
+`regressed` lists machines, possibly including this one, that have lost entries they acknowledged. They are
+excluded from quorums until they have caught up again.
+
+A `RaftError` from `step` means that the caller broke this contract, and the node must stop. After a failed
+write, either retry it successfully before stepping again or exit.
+
+See `protocol.consensus` for messages and entries, and `types` for events and results. This module combines
+`election`, `replication`, `replica`, `log` and `configuration`.
 """
 
 from __future__ import annotations
@@ -68,33 +71,33 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 
 from lms_desktop.node.raft.election import Election
-from lms_desktop.node.raft.replica import Promises, Replica
+from lms_desktop.node.raft.replica import DeferredMessages, Replica
 from lms_desktop.node.raft.replication import Follower, Leader, PeerStatus
 from lms_desktop.node.raft.types import (
-    Answer,
     Appended,
-    Boot,
-    Chain,
+    BootId,
+    CommitReported,
+    CommittedEntries,
     Compacted,
-    Decided,
-    Eligible,
     Event,
-    Fed,
-    Fetched,
-    Mute,
+    HashChain,
+    IgnoreLeader,
     Persisted,
+    PersistedState,
     Propose,
     ProposeConfiguration,
     RaftError,
     RaftRole,
+    RaftSettings,
     RandomSource,
     ReadIndex,
     Receive,
     Rejected,
     RejectReason,
+    RequestResult,
+    SegmentsFetched,
     SetClock,
-    Settings,
-    Stored,
+    SetEligible,
     TransferLeadership,
     Unreachable,
     Update,
@@ -116,213 +119,229 @@ from lms_desktop.protocol.consensus import (
 
 
 class Raft:
-    """One server of the cluster."""
+    """The Raft state machine of one server. The module docstring describes the caller's contract."""
 
     def __init__(
         self,
         server: Server,
-        stored: Stored,
-        chain: Chain,
+        stored: PersistedState,
+        hash_chain: HashChain,
         configuration_of: Callable[[Entry], Configuration],
         random: RandomSource,
         now: int,
-        settings: Settings = Settings(),  # noqa: B008  # frozen
+        settings: RaftSettings = RaftSettings(),  # noqa: B008  # frozen
     ) -> None:
         self.server = server
-        self._replica = replica = Replica(stored, chain, configuration_of, settings)
+        self._replica = replica = Replica(stored, hash_chain, configuration_of, settings)
         self.log = replica.log
-        self._promises = Promises()
+        self._deferred = DeferredMessages()
         state = stored.hard_state
-        self._election = Election(server, state, replica, self._promises, random, settings, now)
-        self._follower = Follower(server, replica, self._election, self._promises)
-        self._leadership: Leader | None = None
-        self._boots: dict[int, Boot] = {}
+        self._election = Election(server, state, replica, self._deferred, random, settings, now)
+        self._follower = Follower(server, replica, self._election, self._deferred)
+        self._leader_state: Leader | None = None
+        self._boots: dict[int, BootId] = {}
         self._settings = settings
         self._seq = 0
         self._now = now
         self._update = Update()
 
-    # --- what callers ask ------------------------------------------------------------------------------
+    # --- Accessors ---
 
     @property
     def term(self) -> int:
-        """The latest term that this server knows."""
+        """The latest term this server has seen."""
         return self._election.term
 
     @property
     def role(self) -> RaftRole:
-        """What this server is in it."""
+        """This server's role in the current term."""
         return self._election.role
 
     @property
     def leader(self) -> int | None:
-        """The machine that leads in it, as far as known."""
+        """The machine ID of the current leader, if known."""
         return self._election.leader
 
     @property
-    def commit(self) -> int:
-        """How far the log is known to be decided."""
-        return self._replica.commit
+    def commit_index(self) -> int:
+        """The highest log index known to be committed."""
+        return self._replica.commit_index
 
     @property
     def configuration(self) -> Configuration:
-        """The configuration in force."""
+        """The latest configuration in the log, whether or not it is committed."""
         return self._replica.configurations.current
 
     @property
     def voters(self) -> tuple[int, ...]:
-        """The machines that vote by it, ascending."""
+        """The machine IDs of the current voters, in ascending order."""
         return self._replica.configurations.voters
 
     @property
-    def changing(self) -> bool:
-        """Whether a configuration waits to be committed."""
-        return self._replica.configurations.index > self._replica.commit
+    def has_pending_configuration(self) -> bool:
+        """Whether the latest configuration is still uncommitted."""
+        return self._replica.configurations.index > self._replica.commit_index
 
     def entries(self, lo: int, hi: int, max_bytes: int) -> Sequence[Entry]:
-        """The first of the entries lo .. hi - 1, about `max_bytes` of payload; at least one if lo < hi."""
+        """Return entries in [lo, hi), limited to about `max_bytes` of payload but at least one."""
         return self.log.entries(lo, hi, max_bytes)
 
-    def forget(self, index: int) -> None:
-        """Read the decided entries up to `index` from the `LogReader` from now on: a purge erased some."""
-        self.log.forget(min(index, self.commit))
+    def evict_entries(self, index: int) -> None:
+        """Drop cached committed entries up to `index`, so that purged ones are reread from storage."""
+        self.log.evict_through(min(index, self.commit_index))
 
-    def peers(self) -> list[PeerStatus]:
-        """What the leader knows of the others; empty elsewhere."""
-        return self._leadership.status(self._now) if self._leadership is not None else []
+    def peer_statuses(self) -> list[PeerStatus]:
+        """Return each peer's replication status, or an empty list if this server is not the leader."""
+        return self._leader_state.peer_statuses(self._now) if self._leader_state is not None else []
 
-    # --- a step ----------------------------------------------------------------------------------------
+    # --- Stepping ---
 
     def step(self, events: Iterable[Event], now: int) -> Update:
-        """Take in what happened, then what time brings; raises RaftError if the caller broke a rule."""
+        """Process events, then any expired timers.
+
+        Args:
+            events: Everything that happened since the last call, in order. May be empty.
+            now: Monotonic time in milliseconds.
+
+        Returns:
+            The messages to send, state to persist and entries to apply.
+
+        Raises:
+            RaftError: The caller broke the contract in the module docstring.
+        """
         if now - self._now > self._settings.election_ms:
-            self._stalled(now)
+            self._on_stall(now)
         self._now = max(now, self._now)
         for event in events:
-            self._take(event)
-        if self._replica.reconfigured:
-            self._configured()
-        self._elapse()
-        if self._leadership is not None:
-            self._lead(self._leadership)
-        return self._finish()
+            self._handle_event(event)
+        if self._replica.configuration_changed:
+            self._on_configuration_changed()
+        self._tick()
+        if self._leader_state is not None:
+            self._step_leader(self._leader_state)
+        return self._build_update()
 
-    def _take(self, event: Event) -> None:
+    def _handle_event(self, event: Event) -> None:
         match event:
             case Receive():
                 self._receive(event)
             case Persisted(seq):
-                self._persisted(seq)
+                self._on_persisted(seq)
             case Propose(proposals):
-                self._ask(lambda leadership: leadership.propose(proposals, self.commit))
+                self._run_as_leader(lambda leader_state: leader_state.propose(proposals, self.commit_index))
             case ReadIndex(context):
-                self._ask(lambda leadership: leadership.read(context, self.commit, self._now))
+                self._run_as_leader(
+                    lambda leader_state: leader_state.read_index(context, self.commit_index, self._now)
+                )
             case TransferLeadership(target):
-                self._ask(lambda leadership: leadership.transfer(target, self._now))
+                self._run_as_leader(lambda leader_state: leader_state.transfer_leadership(target, self._now))
             case ProposeConfiguration():
-                self._change(event)
-            case SetClock(stamp, payload):
-                if self._leadership is not None and self._leadership.target is None:
-                    self.log.extend(self.term, [(EntryType.CLOCK, stamp, payload)])
+                self._propose_configuration(event)
+            case SetClock(timestamp, payload):
+                if self._leader_state is not None and self._leader_state.transferee is None:
+                    self.log.append_proposals(self.term, [(EntryType.CLOCK, timestamp, payload)])
             case Compacted(base):
-                self._compacted(base)
-            case Fetched():
-                if self._leadership is None:
-                    self._follower.fetched(event, self._now)
-            case Fed():
-                if self._leadership is None:
-                    self._follower.fed(event, self._now)
+                self._on_compacted(base)
+            case SegmentsFetched():
+                if self._leader_state is None:
+                    self._follower.on_segments_fetched(event, self._now)
+            case CommittedEntries():
+                if self._leader_state is None:
+                    self._follower.on_committed_entries(event, self._now)
             case Unreachable(machine):
-                self._lost(machine)
-            case Mute(leader, term):
-                self._election.mute(leader, term)
-            case Eligible(eligible):
-                self._election.eligible = eligible
-            case Decided(term, index):
-                self._election.decided = index
+                self._on_unreachable(machine)
+            case IgnoreLeader(leader, term):
+                self._election.ignore_leader(leader, term)
+            case SetEligible(eligible):
+                self._election.is_eligible = eligible
+            case CommitReported(term, index):
+                self._election.announced_commit = index
                 if self.log.last.index < index:
-                    self._follow(max(self.term, term + 1), None)
+                    self._become_follower(max(self.term, term + 1), None)
 
-    def _stalled(self, now: int) -> None:
+    def _on_stall(self, now: int) -> None:
         self._now = now
-        self._election.listen(now)
-        if self._leadership is not None:
-            self._leadership.grace(now)
+        self._election.record_leader_contact(now)
+        if self._leader_state is not None:
+            self._leader_state.reset_contact_times(now)
 
-    def _elapse(self) -> None:
+    def _tick(self) -> None:
         now = self._now
-        leadership = self._leadership
-        if leadership is None:
+        leader_state = self._leader_state
+        if leader_state is None:
             if now >= self._election.deadline:
-                self._election.campaign(now, self._seq + 1, pre=True)
+                self._election.campaign(now, self._seq + 1, pre_vote=True)
             return
-        eligible = self._election.eligible
-        if not eligible and leadership.target is None:
-            leadership.transfer(None, now)
-        if now >= leadership.target_until:
-            leadership.give_up_transfer()
+        eligible = self._election.is_eligible
+        if not eligible and leader_state.transferee is None:
+            leader_state.transfer_leadership(None, now)
+        if now >= leader_state.transfer_deadline:
+            leader_state.abort_transfer()
             if not eligible:
-                self._follow(self.term, None)
+                self._become_follower(self.term, None)
                 return
-        if leadership.heartbeat_due(now) and not leadership.has_quorum(now):
-            self._follow(self.term, None)
+        if leader_state.is_heartbeat_due(now) and not leader_state.has_quorum(now):
+            self._become_follower(self.term, None)
 
-    def _finish(self) -> Update:
+    def _build_update(self) -> Update:
         update, self._update = self._update, Update()
         replica, log, election, follower = self._replica, self.log, self._election, self._follower
-        commit = replica.commit
-        update.install, update.truncate_from, update.entries = log.hand_over()
-        promised = election.promised or replica.promised
-        if update.entries or update.truncate_from is not None or update.install is not None or promised:
+        commit = replica.commit_index
+        update.install, update.truncate_from, update.entries = log.take_unwritten()
+        must_sync = election.must_sync or replica.must_sync
+        if update.entries or update.truncate_from is not None or update.install is not None or must_sync:
             self._seq += 1
             update.seq = self._seq
-            log.writing(self._seq)
-        if update.seq or replica.noted or replica.matches.news:
+            log.track_write(self._seq)
+        if update.seq or replica.commit_changed or replica.matches.is_dirty:
             matches = replica.matches.as_records()
-            update.hard_state = HardState(election.term, election.vote, commit, replica.match, matches)
-        election.promised = replica.promised = replica.noted = replica.matches.news = False
+            update.hard_state = HardState(election.term, election.voted_for, commit, replica.match, matches)
+        election.must_sync = replica.must_sync = replica.commit_changed = replica.matches.is_dirty = False
         if election.regressed:
             update.regressed, election.regressed = election.regressed, []
         update.fetch, follower.fetch = follower.fetch, None
         update.divergence, follower.divergence = follower.divergence, None
-        update.send += self._promises.settle(self._seq, log.idle)
-        log.shrink(commit)
-        update.commit = commit
+        update.messages += self._deferred.finish_step(self._seq, log.is_durable)
+        log.shrink_window(commit)
+        update.commit_index = commit
         update.term = election.term
         update.role = election.role
         update.leader = election.leader
-        if self._leadership is not None:
-            update.next_deadline = self._leadership.deadline
+        if self._leader_state is not None:
+            update.next_deadline = self._leader_state.deadline
         else:
             update.next_deadline = min(election.deadline, self._now + self._settings.election_ms // 2)
         return update
 
-    # --- roles -----------------------------------------------------------------------------------------
+    # --- Role transitions ---
 
-    def _follow(self, term: int, leader: int | None) -> None:
-        self._election.follow(term, leader, self._now)
-        self._leadership = None
+    def _become_follower(self, term: int, leader: int | None) -> None:
+        self._election.become_follower(term, leader, self._now)
+        self._leader_state = None
 
-    def _begin_to_lead(self) -> None:
-        self._leadership = Leader(self.server, self.term, self._replica, self._settings, self._now)
-        self._leadership.reconfigure(self.configuration, self._now)
-        self.log.extend(self.term, [(EntryType.NOOP, 0, b"")])
+    def _become_leader(self) -> None:
+        self._leader_state = Leader(self.server, self.term, self._replica, self._settings, self._now)
+        self._leader_state.reconfigure(self.configuration, self._now)
+        self.log.append_proposals(self.term, [(EntryType.NOOP, 0, b"")])
 
-    def _configured(self) -> None:
-        """A configuration came into force."""
-        self._replica.reconfigured = False
+    def _on_configuration_changed(self) -> None:
+        self._replica.configuration_changed = False
         self._update.configuration = self.configuration
-        if self._leadership is not None:
-            self._leadership.reconfigure(self.configuration, self._now)
+        if self._leader_state is not None:
+            self._leader_state.reconfigure(self.configuration, self._now)
 
-    # --- messages --------------------------------------------------------------------------------------
+    # --- Messages ---
 
     def _receive(self, event: Receive) -> None:
         message, machine, incarnation = event.message, event.sender.machine, event.sender.incarnation
-        leads = type(message) in (AppendEntries, InstallSegments)  # by others' votes: ours may be long ago
-        if not leads and self._replica.configurations.incarnations.get(machine, incarnation) != incarnation:
+        # A leader's incarnation is not checked, because others elected it and our configuration may be stale.
+        is_from_leader = type(message) in (AppendEntries, InstallSegments)
+        if (
+            not is_from_leader
+            and self._replica.configurations.incarnations.get(machine, incarnation) != incarnation
+        ):
             return
-        if not self._hears(machine, event.boot):
+        if not self._accept_boot(machine, event.boot):
             return
         match message:
             case AppendEntries():
@@ -333,84 +352,92 @@ class Raft:
                 self._election.on_request_vote(machine, message, self._now)
             case VoteReply():
                 if self._election.on_vote_reply(machine, message, self._now, self._seq + 1):
-                    self._begin_to_lead()
+                    self._become_leader()
             case InstallSegments():
-                self._follower.on_segments(machine, message, self._now)
+                self._follower.on_install_segments(machine, message, self._now)
             case TimeoutNow(term):
-                if term == self.term and self.leader == machine and self._leadership is None:
-                    self._election.campaign(self._now, self._seq + 1, pre=False, transfer=True)
-        if self._leadership is not None and self._election.role is not RaftRole.LEADER:
-            self._leadership = None
+                if term == self.term and self.leader == machine and self._leader_state is None:
+                    self._election.campaign(self._now, self._seq + 1, pre_vote=False, transfer=True)
+        if self._leader_state is not None and self._election.role is not RaftRole.LEADER:
+            self._leader_state = None
 
-    def _hears(self, machine: int, boot: Boot) -> bool:
-        """Whether what comes in this boot counts; if so it is the machine's current one from now on. What
-        an earlier boot sent may arrive late, and is void. Or it is of a disk that was set back or copied:
-        such a machine has to raise its counter, and come back in a new incarnation, before it is heard."""
+    def _accept_boot(self, machine: int, boot: BootId) -> bool:
+        """Record `boot` as the sender's latest and return True, or return False if it is stale.
+
+        A message from a stale boot was either delayed or sent from a rolled-back or cloned disk. Such a
+        machine is ignored until it raises its boot counter and takes a new incarnation.
+        """
         current = self._boots.get(machine)
         if current is not None and boot != current:
             if boot.boot <= current.boot:
                 return False
-            if self._leadership is not None:
-                self._leadership.restarted(machine)
+            if self._leader_state is not None:
+                self._leader_state.on_peer_restart(machine)
         self._boots[machine] = boot
         return True
 
     def _on_append_reply(self, sender: int, reply: AppendReply) -> None:
-        if self._leadership is None or sender not in self._leadership.peers:
-            return  # not asked: a term that it names ends nothing
+        if self._leader_state is None or sender not in self._leader_state.peers:
+            return  # An unsolicited reply must not force a step-down.
         if reply.term > self.term:
-            self._follow(reply.term, None)
-        elif self._leadership.on_append_reply(sender, reply, self._now):
+            self._become_follower(reply.term, None)
+        elif self._leader_state.on_append_reply(sender, reply, self._now):
             self._election.regressed.append(sender)
 
-    # --- the leader's part of a step -------------------------------------------------------------------
+    # --- Leader ---
 
-    def _lead(self, leadership: Leader) -> None:
-        if self.log.last.index > self.log.handed:
+    def _step_leader(self, leader_state: Leader) -> None:
+        if self.log.last.index > self.log.submitted_index:
             self._replica.acknowledge(self.log.last.index)
-        self._replica.commit_to(leadership.decided())
-        self._update.reads += leadership.confirmed_reads()
-        leaving = not leadership.votes and not self.changing
-        if leaving:
-            leadership.last_word(self._now)
-        leadership.replicate(self._replica.commit, self._now, self._update.send)
-        if leaving:
-            successor = leadership.successor(self._now)
+        self._replica.commit_to(leader_state.quorum_index())
+        self._update.read_states += leader_state.take_confirmed_reads()
+        is_removed = not leader_state.is_voter and not self.has_pending_configuration
+        if is_removed:
+            leader_state.force_heartbeat(self._now)
+        leader_state.replicate(self._replica.commit_index, self._now, self._update.messages)
+        if is_removed:
+            successor = leader_state.pick_successor(self._now)
             if successor is not None:
-                self._update.send.append((successor, TimeoutNow(self.term)))
-            self._follow(self.term, None)
+                self._update.messages.append((successor, TimeoutNow(self.term)))
+            self._become_follower(self.term, None)
 
-    # --- what the host asks for, and what it did -------------------------------------------------------
+    # --- Requests and notifications from the host ---
 
-    def _ask(self, answer: Callable[[Leader], Answer]) -> Answer:
-        """The answer of the leader, if this node is it."""
-        leadership = self._leadership
-        given = Rejected(RejectReason.NOT_LEADER, self.leader) if leadership is None else answer(leadership)
-        self._update.answers.append(given)
-        return given
+    def _run_as_leader(self, request: Callable[[Leader], RequestResult]) -> RequestResult:
+        """Run `request` and record its result, or reject it if this server is not the leader."""
+        leader_state = self._leader_state
+        result = (
+            Rejected(RejectReason.NOT_LEADER, self.leader) if leader_state is None else request(leader_state)
+        )
+        self._update.results.append(result)
+        return result
 
-    def _change(self, event: ProposeConfiguration) -> None:
+    def _propose_configuration(self, event: ProposeConfiguration) -> None:
         configurations = self._replica.configurations
-        answer = self._ask(lambda leadership: leadership.change(event, configurations, self.commit))
-        if isinstance(answer, Appended):
-            self._replica.configure(answer.first, event.configuration)
+        result = self._run_as_leader(
+            lambda leader_state: leader_state.propose_configuration(event, configurations, self.commit_index)
+        )
+        if isinstance(result, Appended):
+            self._replica.add_configuration(result.first_index, event.configuration)
 
-    def _persisted(self, seq: int) -> None:
+    def _on_persisted(self, seq: int) -> None:
         if seq > self._seq:
-            raise RaftError(f"write {seq} is reported durable; the last that was asked for is {self._seq}")
-        self.log.persisted(seq)
-        self._update.send += self._promises.persisted(seq)
-        if self._election.persisted(seq, self._now, self._seq + 1):
-            self._begin_to_lead()
+            raise RaftError(f"write {seq} was reported durable, but the last write requested is {self._seq}")
+        self.log.on_persisted(seq)
+        self._update.messages += self._deferred.release(seq)
+        if self._election.on_persisted(seq, self._now, self._seq + 1):
+            self._become_leader()
 
-    def _compacted(self, base: Position) -> None:
-        if base.index > min(self.commit, self.log.stable):
-            raise RaftError(f"entries up to {base.index} were compacted before they were decided and durable")
+    def _on_compacted(self, base: Position) -> None:
+        if base.index > min(self.commit_index, self.log.stable_index):
+            raise RaftError(
+                f"entries up to {base.index} were compacted before they were committed and durable"
+            )
         self.log.compact(base)
 
-    def _lost(self, machine: int) -> None:
-        if self._leadership is None:
+    def _on_unreachable(self, machine: int) -> None:
+        if self._leader_state is None:
             if machine == self.leader:
-                self._election.lose_leader(self._now)
-        elif machine in self._leadership.peers:
-            self._leadership.peers[machine].probe()
+                self._election.on_leader_unreachable(self._now)
+        elif machine in self._leader_state.peers:
+            self._leader_state.peers[machine].become_probe()

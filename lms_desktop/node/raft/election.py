@@ -1,8 +1,8 @@
-"""Term, vote and role of one server (§3.4): how it comes from following over a question and a campaign to
-leadership.
+"""Leader election (§3.4): transitions between follower, pre-candidate, candidate and leader.
 
-The question (PreVote, §9.6) is whether a campaign would be won: whoever hears a leader says nothing, so that
-nobody deposes a healthy one. Votes and questions leave as promises: not before what they rest on is durable.
+Pre-vote (§9.6) checks that an election could be won before incrementing the term. Servers that have a live
+leader ignore vote requests, so a healthy leader is not disrupted. Vote requests and replies are sent only
+after the state they depend on is durable.
 """
 
 from __future__ import annotations
@@ -10,258 +10,275 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Final
 
-from lms_desktop.node.raft.configuration import won
-from lms_desktop.node.raft.replica import Promises, Replica
-from lms_desktop.node.raft.types import RaftRole, RandomSource, Settings
+from lms_desktop.node.raft.configuration import is_quorum
+from lms_desktop.node.raft.replica import DeferredMessages, Replica
+from lms_desktop.node.raft.types import RaftRole, RaftSettings, RandomSource
 from lms_desktop.protocol.consensus import HardState, RequestVote, Server, VoteReply
 
-LONG_AGO: Final = -(1 << 62)
+DISTANT_PAST: Final = -(1 << 62)
 
 
 class Campaign:
-    """What a candidate asked for, and who said yes: one campaign, or (`request.pre`) the question whether it
-    would be won.
+    """The vote tally of one election or pre-vote.
 
-    `ballot` is the write that makes the candidate's vote for itself durable; before that it does not count.
+    `vote_seq` identifies the write that persists the candidate's vote for itself. That vote is not counted
+    until the write is durable.
     """
 
-    def __init__(self, request: RequestVote, ballot: int) -> None:
+    def __init__(self, request: RequestVote, vote_seq: int) -> None:
         self.request = request
-        self.ballot = ballot
-        self._yes: list[int] = []
+        self.vote_seq = vote_seq
+        self._granted: list[int] = []
 
-    def awaits(self, machine: int, reply: VoteReply) -> bool:
-        """Whether this is a vote in this campaign, and the machine's first."""
-        ours = reply.pre == self.request.pre and reply.term == self.request.term
-        return ours and machine not in self._yes
+    def is_new_vote(self, machine: int, reply: VoteReply) -> bool:
+        """Return whether `reply` belongs to this campaign and has not been counted yet."""
+        is_current = reply.pre_vote == self.request.pre_vote and reply.term == self.request.term
+        return is_current and machine not in self._granted
 
-    def add(self, machine: int) -> None:
-        """It said yes."""
-        if machine not in self._yes:
-            self._yes.append(machine)
+    def record_vote(self, machine: int) -> None:
+        """Record a granted vote."""
+        if machine not in self._granted:
+            self._granted.append(machine)
 
-    def won(self, voters: Collection[int]) -> bool:
-        """Whether a majority said yes."""
-        return won(voters, self._yes)
+    def has_quorum(self, voters: Collection[int]) -> bool:
+        """Return whether a majority of `voters` granted their vote."""
+        return is_quorum(voters, self._granted)
 
 
 class Election:
-    """Times are the caller's `now`, in milliseconds. `promised` tells that term or vote changed, `regressed`
-    who has forgotten what it acknowledged; both are for the owner to take back."""
+    """The term, vote, role and election timer of one server. Times are monotonic milliseconds.
+
+    Attributes:
+        must_sync: The term or vote changed. The core resets this after each step.
+        regressed: Machines found to have lost acknowledged entries. The core drains this after each step.
+    """
 
     def __init__(
         self,
         server: Server,
         state: HardState,
         replica: Replica,
-        promises: Promises,
+        deferred: DeferredMessages,
         random: RandomSource,
-        settings: Settings,
+        settings: RaftSettings,
         now: int,
     ) -> None:
         self.term = state.term
-        self.vote = state.vote
+        self.voted_for = state.vote
         self.role = RaftRole.FOLLOWER
         self.leader: int | None = None
-        self.eligible = True
-        self.decided = 0  # up to where others remember that the log is
-        self.deadline = now  # when to campaign
-        self.promised = False
+        self.is_eligible = True
+        self.announced_commit = 0  # Commit index reported by peers.
+        self.deadline = now  # When to start the next campaign.
+        self.must_sync = False
         self.regressed: list[int] = []
-        self._heard = now  # from a leader, or from nobody: a fresh node listens for a full timeout too
-        self._led = False  # whether anybody was seen to lead in this term, if only for a while
-        self._muted: tuple[int, int] | None = None
+        self._leader_contact_at = now  # A node that has just started also waits a full timeout.
+        self._term_had_leader = False
+        self._ignored_leader: tuple[int, int] | None = None
         self._campaign: Campaign | None = None
         self._server = server
-        self._alone = (server.machine,)
+        self._sole_voter = (server.machine,)
         self._replica = replica
-        self._promises = promises
+        self._deferred = deferred
         self._random = random
-        self._span = settings.election_ms
-        self._heartbeat = settings.heartbeat_ms
-        self.wait(now)
+        self._election_ms = settings.election_ms
+        self._heartbeat_ms = settings.heartbeat_ms
+        self.reset_timer(now)
 
     @property
-    def whole(self) -> bool:
-        """Whether this server still holds all that it is known to have acknowledged, and what was decided."""
+    def is_intact(self) -> bool:
+        """Whether the log still has everything known to be acknowledged by this server or committed."""
         replica = self._replica
-        known = replica.matches.of(self._server.machine)
-        return replica.match >= known and replica.log.last.index >= self.decided
+        acknowledged = replica.matches.get(self._server.machine)
+        return replica.match >= acknowledged and replica.log.last.index >= self.announced_commit
 
     @property
-    def _may_campaign(self) -> bool:
-        return self._replica.configurations.votes(self._server) and self.eligible and self.whole
+    def _can_campaign(self) -> bool:
+        return self._replica.configurations.is_voter(self._server) and self.is_eligible and self.is_intact
 
-    # --- following -------------------------------------------------------------------------------------
+    # --- Follower ---
 
-    def _hears_leader(self, now: int) -> bool:
-        """Whether a leader lives, as far as known here."""
-        return self.role is RaftRole.LEADER or now - self._heard < self._span
+    def _has_live_leader(self, now: int) -> bool:
+        return self.role is RaftRole.LEADER or now - self._leader_contact_at < self._election_ms
 
-    def wait(self, now: int) -> None:
-        """Draw the time of the next campaign. A sole voter has nobody to wait for but its disk."""
-        self.deadline = now + self._span + self._turn(self._span)
-        if self._replica.configurations.voters == self._alone and self.role is RaftRole.FOLLOWER:
-            self.deadline = now if self._may_campaign else self.deadline
+    def reset_timer(self, now: int) -> None:
+        """Pick a new randomised election deadline. A sole voter campaigns immediately."""
+        self.deadline = now + self._election_ms + self._campaign_delay(self._election_ms)
+        if self._replica.configurations.voters == self._sole_voter and self.role is RaftRole.FOLLOWER:
+            self.deadline = now if self._can_campaign else self.deadline
 
-    def _turn(self, span: int) -> int:
-        """A delay below `span`. The followers of a leader take turns, by their numbers and with a pause
-        between, so that they do not split the vote. Where nobody is followed, chance alone decides."""
-        me, voters = self._server.machine, self._replica.configurations.voters
-        if self.leader is None or self.leader not in voters or me not in voters:
-            return self._random.randrange(span)
-        slot = span // len(voters)
-        ahead = voters.index(me) - (self.leader < me)  # the voters ascend
-        return ahead * slot + self._random.randrange(slot // 2 + 1)
+    def _campaign_delay(self, window_ms: int) -> int:
+        """Return a delay shorter than `window_ms`.
 
-    def listen(self, now: int) -> None:
-        """Time has passed unnoticed: as if a leader had been heard just now."""
-        self._heard = now
-        self.wait(now)
+        Followers of a known leader get separate time slots in order of machine ID, which avoids split votes.
+        Otherwise the delay is uniformly random.
+        """
+        self_id, voters = self._server.machine, self._replica.configurations.voters
+        if self.leader is None or self.leader not in voters or self_id not in voters:
+            return self._random.randrange(window_ms)
+        slot_ms = window_ms // len(voters)
+        rank = voters.index(self_id) - (self.leader < self_id)  # `voters` is sorted.
+        return rank * slot_ms + self._random.randrange(slot_ms // 2 + 1)
 
-    def follow(self, term: int, leader: int | None, now: int) -> None:
-        """Be a follower in `term`, which is not below the present one."""
+    def record_leader_contact(self, now: int) -> None:
+        """Restart the election timeout after a message from the leader or a local stall."""
+        self._leader_contact_at = now
+        self.reset_timer(now)
+
+    def become_follower(self, term: int, leader: int | None, now: int) -> None:
+        """Become a follower in `term`, which must be at least the current term."""
         if term > self.term:
             self.term = term
-            self.vote = 0
-            self._led = False
-            self.promised = True
-            self._promises.void()
+            self.voted_for = 0
+            self._term_had_leader = False
+            self.must_sync = True
+            self._deferred.clear()
         if self.role is RaftRole.LEADER:
-            self._heard = LONG_AGO  # its leadership is over: nobody to protect
+            self._leader_contact_at = DISTANT_PAST  # There is no leader left to protect from disruption.
         self.role = RaftRole.FOLLOWER
         self.leader = leader
         self._campaign = None
-        self.wait(now)
+        self.reset_timer(now)
 
     def accept_leader(self, sender: int, term: int, now: int) -> bool:
-        """Follow whoever says that it leads in `term`, not below the present one; whether to believe it. A
-        machine that this log does not name may lead by a later configuration, once no other leader lives."""
-        if self._muted == (sender, term) or (term == self.term and self.role is RaftRole.LEADER):
+        """Follow `sender` if its claim to lead `term` is acceptable, and return whether it was.
+
+        `term` must be at least the current term. A sender in no known configuration may have been elected
+        under a newer one, so it is accepted when there is no other live leader.
+        """
+        if self._ignored_leader == (sender, term) or (term == self.term and self.role is RaftRole.LEADER):
             return False
         if (
             sender != self.leader
-            and self._hears_leader(now)
-            and not self._replica.configurations.knows(sender)
+            and self._has_live_leader(now)
+            and not self._replica.configurations.is_member(sender)
         ):
             return False
         if term > self.term or self.role is not RaftRole.FOLLOWER or self.leader is None:
-            self.follow(term, sender, now)
+            self.become_follower(term, sender, now)
         elif self.leader != sender:
             return False
-        self._led = True
-        self.listen(now)
+        self._term_had_leader = True
+        self.record_leader_contact(now)
         return True
 
-    def mute(self, leader: int, term: int) -> None:
-        """Hear nothing more of that leader in that term."""
-        self._muted = (leader, term)
+    def ignore_leader(self, leader: int, term: int) -> None:
+        """Ignore all further messages from `leader` in `term`."""
+        self._ignored_leader = (leader, term)
         if self.leader == leader and self.term == term:
             self.leader = None
-            self._heard = LONG_AGO
+            self._leader_contact_at = DISTANT_PAST
 
-    def lose_leader(self, now: int) -> None:
-        """The link to the leader broke. If it lives, its next heartbeat comes by another; if this link alone
-        is broken, the others hear it, and say nothing when they are asked."""
-        self._heard = LONG_AGO
-        soon = now + self._heartbeat + self._turn(self._span // 2)
-        self.deadline = min(self.deadline, soon)
+    def on_leader_unreachable(self, now: int) -> None:
+        """Bring the election deadline forward after losing the connection to the leader.
 
-    # --- campaigns -------------------------------------------------------------------------------------
+        A live leader reconnects in time for its next heartbeat. If only this connection is broken, the other
+        voters still hear from the leader and ignore the pre-vote.
+        """
+        self._leader_contact_at = DISTANT_PAST
+        early_deadline = now + self._heartbeat_ms + self._campaign_delay(self._election_ms // 2)
+        self.deadline = min(self.deadline, early_deadline)
 
-    def campaign(self, now: int, ballot: int, *, pre: bool, transfer: bool = False) -> None:
-        """Ask for votes, or (`pre`) whether they would be given. `ballot` is the write that this step will
-        ask for."""
-        if not self._may_campaign:
-            self.follow(self.term, self.leader, now)
+    # --- Candidate ---
+
+    def campaign(self, now: int, vote_seq: int, *, pre_vote: bool, transfer: bool = False) -> None:
+        """Start an election or a pre-vote. `vote_seq` is the sequence number of this step's write."""
+        if not self._can_campaign:
+            self.become_follower(self.term, self.leader, now)
             return
-        me, voters = self._server.machine, self._replica.configurations.voters
-        pre = pre and voters != (me,)
-        self.role = RaftRole.PRECANDIDATE if pre else RaftRole.CANDIDATE
+        self_id, voters = self._server.machine, self._replica.configurations.voters
+        pre_vote = pre_vote and voters != (self_id,)
+        self.role = RaftRole.PRECANDIDATE if pre_vote else RaftRole.CANDIDATE
         self.leader = None
-        if not pre:
+        if not pre_vote:
             self.term += 1
-            self.vote = me
-            self._led = False
-            self.promised = True
+            self.voted_for = self_id
+            self._term_had_leader = False
+            self.must_sync = True
         last = self._replica.log.last
-        term = self.term + 1 if pre else self.term
-        request = RequestVote(term, pre, transfer, last.index, last.term, self._replica.match)
-        self._campaign = Campaign(request, ballot)
-        if pre:
-            self._campaign.add(me)
+        term = self.term + 1 if pre_vote else self.term
+        request = RequestVote(term, pre_vote, transfer, last.index, last.term, self._replica.match)
+        self._campaign = Campaign(request, vote_seq)
+        if pre_vote:
+            self._campaign.record_vote(self_id)
         for machine in voters:
-            if machine != me:
-                self._promises.make(machine, request)
-        self.wait(now)
+            if machine != self_id:
+                self._deferred.add(machine, request)
+        self.reset_timer(now)
 
-    def persisted(self, seq: int, now: int, ballot: int) -> bool:
-        """Writes up to `seq` are durable, perhaps the own vote with them; whether that wins the election."""
+    def on_persisted(self, seq: int, now: int, vote_seq: int) -> bool:
+        """Count this server's own vote once it is durable. Return whether that wins the election."""
         campaign = self._campaign
-        if campaign is None or seq < campaign.ballot:
+        if campaign is None or seq < campaign.vote_seq:
             return False
-        campaign.add(self._server.machine)
-        return self._won(campaign, now, ballot)
+        campaign.record_vote(self._server.machine)
+        return self._tally_votes(campaign, now, vote_seq)
 
-    def on_vote_reply(self, sender: int, reply: VoteReply, now: int, ballot: int) -> bool:
-        """An answer; whether it wins the election. Only voters were asked."""
+    def on_vote_reply(self, sender: int, reply: VoteReply, now: int, vote_seq: int) -> bool:
+        """Handle a vote reply, ignoring non-voters. Return whether it wins the election."""
         if sender not in self._replica.configurations.voters:
             return False
         if not reply.granted:
             if reply.term > self.term:
-                self.follow(reply.term, None, now)
+                self.become_follower(reply.term, None, now)
             return False
         campaign = self._campaign
-        if campaign is None or not campaign.awaits(sender, reply):
+        if campaign is None or not campaign.is_new_vote(sender, reply):
             return False
-        if reply.match < self._replica.matches.of(sender):
-            if not reply.pre:  # a late answer to an earlier round would say less without a fault
+        if reply.match < self._replica.matches.get(sender):
+            if not reply.pre_vote:  # A delayed pre-vote reply can legitimately carry an old match.
                 self.regressed.append(sender)
             return False
-        campaign.add(sender)
-        return self._won(campaign, now, ballot)
+        campaign.record_vote(sender)
+        return self._tally_votes(campaign, now, vote_seq)
 
-    def _won(self, campaign: Campaign, now: int, ballot: int) -> bool:
-        if not campaign.won(self._replica.configurations.voters):
+    def _tally_votes(self, campaign: Campaign, now: int, vote_seq: int) -> bool:
+        if not campaign.has_quorum(self._replica.configurations.voters):
             return False
-        if campaign.request.pre:
-            self.campaign(now, ballot, pre=False)
+        if campaign.request.pre_vote:
+            self.campaign(now, vote_seq, pre_vote=False)
             return False
         self.role = RaftRole.LEADER
         self.leader = self._server.machine
         self._campaign = None
         return True
 
-    # --- votes -----------------------------------------------------------------------------------------
+    # --- Voting ---
 
     def on_request_vote(self, sender: int, request: RequestVote, now: int) -> None:
-        """Answer who asks for a vote, unless a leader lives (§4.2.3): nobody deposes it but whom it hands
-        over to, and that is a machine of the configuration."""
-        protects = self._hears_leader(now)
-        if protects and not request.transfer:
+        """Grant or reject a vote request.
+
+        While there is a live leader, requests are ignored (§4.2.3) unless they come from a cluster member as
+        part of a leadership transfer.
+        """
+        has_leader = self._has_live_leader(now)
+        if has_leader and not request.transfer:
             return
-        if protects and not self._replica.configurations.knows(sender):
+        if has_leader and not self._replica.configurations.is_member(sender):
             return
-        if request.term > self.term and not request.pre:
-            self.follow(request.term, None, now)
+        if request.term > self.term and not request.pre_vote:
+            self.become_follower(request.term, None, now)
         last = self._replica.log.last
-        if request.pre:
+        if request.pre_vote:
             granted = request.term > self.term
         else:
-            granted = request.term == self.term and not self._led and self.vote in (0, sender)
-        current = (request.last_term, request.last_index) >= (last.term, last.index)
-        silent = self.leader is not None and not protects
-        if silent and not current and sender in self._replica.configurations.voters:
-            self.deadline = now  # its turn is lost for its shorter log: do not wait for the own
-        granted = granted and current and self.whole
-        if granted and request.match < self._replica.matches.of(sender):
+            granted = (
+                request.term == self.term and not self._term_had_leader and self.voted_for in (0, sender)
+            )
+        is_up_to_date = (request.last_term, request.last_index) >= (last.term, last.index)
+        leader_timed_out = self.leader is not None and not has_leader
+        if leader_timed_out and not is_up_to_date and sender in self._replica.configurations.voters:
+            self.deadline = now  # The sender's log is too short to win, so campaign right away.
+        granted = granted and is_up_to_date and self.is_intact
+        if granted and request.match < self._replica.matches.get(sender):
             granted = False
-            if not request.pre and self.vote != sender:  # else perhaps a late copy of what was granted
+            # A pre-vote, or a duplicate of a granted request, may merely be delayed.
+            if not request.pre_vote and self.voted_for != sender:
                 self.regressed.append(sender)
-        if granted and not request.pre:
-            if self.vote != sender:
-                self.vote = sender
-                self.promised = True
-            self.wait(now)
+        if granted and not request.pre_vote:
+            if self.voted_for != sender:
+                self.voted_for = sender
+                self.must_sync = True
+            self.reset_timer(now)
         term = request.term if granted else self.term
-        self._promises.make(sender, VoteReply(term, request.pre, granted, self._replica.match))
+        self._deferred.add(sender, VoteReply(term, request.pre_vote, granted, self._replica.match))

@@ -1,9 +1,7 @@
-"""The log as the core sees it, a bounded window of recent entries over a durable rest; and how an append fits
-into it: nothing that agrees is cut, and nothing that is committed (§3.5).
+"""The Raft log and the AppendEntries consistency check (§3.5).
 
-Indexes run from 1. Four marks rise through it: `base` (up to there all lies in segments, and is not read
-here), `stable` (durable here), `handed` (given to the caller to make durable) and `last`. Only at a real
-conflict, where the log is cut, do the last three fall.
+Recent entries are cached in a bounded in-memory window; older ones are read from storage. Matching and
+committed entries are never truncated. Indexes start at 1.
 """
 
 from __future__ import annotations
@@ -14,299 +12,340 @@ from collections.abc import Sequence
 
 from msgspec import Struct, structs
 
-from lms_desktop.node.raft.types import Chain, LogReader, Settings
-from lms_desktop.protocol.consensus import AppendEntries, Entry, EntryType, Position, in_order
+from lms_desktop.node.raft.types import HashChain, LogReader, RaftSettings
+from lms_desktop.protocol.consensus import AppendEntries, Entry, EntryType, Position, is_timestamp_in_order
 
 
 class RaftLog:
-    """Entries from a `LogReader` and, the latest, from memory."""
+    """A log with its most recent entries in memory and the rest behind a `LogReader`.
+
+    Invariant: stable_index <= submitted_index <= last.index. These decrease only when conflicting entries are
+    discarded.
+
+    Attributes:
+        base: The last position compacted into segments. It never decreases.
+        stable_index: The highest index that is durable locally.
+        submitted_index: The highest index given to the caller to persist.
+        last: The position of the last entry.
+    """
 
     def __init__(
-        self, base: Position, last: Position, reader: LogReader, chain: Chain, settings: Settings
+        self, base: Position, last: Position, reader: LogReader, hash_chain: HashChain, settings: RaftSettings
     ) -> None:
         self._reader = reader
-        self._chain = chain
+        self._hash_chain = hash_chain
         self._settings = settings
-        self._before = last  # the position just before the window
+        self._window_base = last  # The position just before the window.
         self._entries: list[Entry] = []
-        self._ends: list[int] = []  # payload bytes of the window up to and including each entry
-        self._dropped_bytes = 0  # payload bytes that left the window at the front: `_ends` goes on counting
+        self._end_offsets: list[int] = []  # Cumulative payload bytes through each entry in the window.
+        self._evicted_bytes = 0  # Evicted payload bytes, which `_end_offsets` still includes.
         self.base = base
         self.last = last
-        self.stable = last.index
-        self.handed = last.index
-        self._writes: deque[tuple[int, int]] = deque()  # (seq, last index then), not yet durable
-        self._cut: int | None = None
+        self.stable_index = last.index
+        self.submitted_index = last.index
+        self._pending_writes: deque[tuple[int, int]] = deque()  # (seq, last index written)
+        self._truncate_from: int | None = None
         self._install: Position | None = None
 
-    # --- reading ---------------------------------------------------------------------------------------
+    # --- Reading ---
 
     def position(self, index: int) -> Position:
-        """Where the log stands after the entry at `index`, base <= index <= last."""
+        """Return the position of the entry at `index`. Requires base.index <= index <= last.index."""
         if index == self.last.index:
             return self.last
-        offset = index - self._before.index
+        offset = index - self._window_base.index
         if offset > 0:
             return self._entries[offset - 1].position
         if offset == 0:
-            return self._before
+            return self._window_base
         if index == self.base.index:
             return self.base
         return self._reader.entries(index, index + 1, 1)[0].position
 
     def entries(self, lo: int, hi: int, max_bytes: int) -> Sequence[Entry]:
-        """The first of the entries lo .. hi - 1, about `max_bytes` of payload; at least one if lo < hi."""
-        before_window = self._before.index
-        if lo <= before_window:
-            return self._reader.entries(lo, min(hi, before_window + 1), max_bytes)
-        start = lo - before_window - 1
-        stop = hi - before_window - 1
-        before = self._ends[start - 1] if start else self._dropped_bytes
-        if self._ends[stop - 1] - before > max_bytes:
-            stop = max(start + 1, bisect_right(self._ends, before + max_bytes, start, stop))
+        """Return entries in [lo, hi), limited to about `max_bytes` of payload but at least one."""
+        window_base = self._window_base.index
+        if lo <= window_base:
+            return self._reader.entries(lo, min(hi, window_base + 1), max_bytes)
+        start = lo - window_base - 1
+        stop = hi - window_base - 1
+        start_offset = self._end_offsets[start - 1] if start else self._evicted_bytes
+        if self._end_offsets[stop - 1] - start_offset > max_bytes:
+            stop = max(start + 1, bisect_right(self._end_offsets, start_offset + max_bytes, start, stop))
         return self._entries[start:stop]
 
     def bytes_after(self, index: int) -> int:
-        """Payload bytes in the window above `index`."""
-        if not self._ends:
+        """Return the total payload size of the in-memory entries after `index`."""
+        if not self._end_offsets:
             return 0
-        offset = index - self._before.index
-        return self._ends[-1] - (self._ends[offset - 1] if offset > 0 else self._dropped_bytes)
+        offset = index - self._window_base.index
+        return self._end_offsets[-1] - (self._end_offsets[offset - 1] if offset > 0 else self._evicted_bytes)
 
-    # --- writing ---------------------------------------------------------------------------------------
+    # --- Writing ---
 
-    def extend(self, term: int, proposals: Sequence[tuple[int, int, bytes]]) -> None:
-        """Append (type, stamp, payload) as the leader of `term`; stamps fall at a CLOCK entry alone."""
-        index, head, stamp = self.last.index, self.last.head, self.last.stamp
-        chain, entries, ends = self._chain, self._entries, self._ends
-        end = ends[-1] if ends else self._dropped_bytes
-        for type_, wanted, payload in proposals:
+    def append_proposals(self, term: int, proposals: Sequence[tuple[int, int, bytes]]) -> None:
+        """Append (type, timestamp, payload) proposals as the leader of `term`.
+
+        Timestamps are clamped so that they never decrease, except at a CLOCK entry.
+        """
+        index, head, timestamp = self.last.index, self.last.head, self.last.timestamp
+        hash_chain, entries, end_offsets = self._hash_chain, self._entries, self._end_offsets
+        end = end_offsets[-1] if end_offsets else self._evicted_bytes
+        for type_, proposed_timestamp, payload in proposals:
             index += 1
-            if wanted > stamp or type_ == EntryType.CLOCK:
-                stamp = wanted
-            head = chain(head, index, term, type_, stamp, payload)
-            entries.append(Entry(index, term, type_, stamp, payload, head))
+            if proposed_timestamp > timestamp or type_ == EntryType.CLOCK:
+                timestamp = proposed_timestamp
+            head = hash_chain(head, index, term, type_, timestamp, payload)
+            entries.append(Entry(index, term, type_, timestamp, payload, head))
             end += len(payload)
-            ends.append(end)
-        self.last = Position(index, term, head, stamp)
+            end_offsets.append(end)
+        self.last = Position(index, term, head, timestamp)
 
-    def holds(self, position: Position) -> bool:
-        """Whether this log leads to that position, which is not below the base."""
+    def contains(self, position: Position) -> bool:
+        """Return whether the log has the same head hash at `position`, which must not precede the base."""
         index = position.index
         return index <= self.last.index and self.position(index).head == position.head
 
-    def check(self, before: Position, entries: Sequence[Entry]) -> tuple[Entry, bytes] | None:
-        """The first of `entries`, which are to follow that position, that order, stamp or chain refutes; and
-        the head that it should have had."""
-        chain = self._chain
-        index, term, head, stamp = before.index, before.term, before.head, before.stamp
+    def find_invalid_entry(self, previous: Position, entries: Sequence[Entry]) -> tuple[Entry, bytes] | None:
+        """Verify the indexes, terms, timestamps and hash chain of entries that follow `previous`.
+
+        Returns:
+            The first invalid entry and its expected head hash, or None if all are valid.
+        """
+        hash_chain = self._hash_chain
+        index, term, head, timestamp = previous.index, previous.term, previous.head, previous.timestamp
         for entry in entries:
             index += 1
-            ordered = entry.index == index and entry.term >= term and in_order(entry.type, entry.stamp, stamp)
+            is_ordered = (
+                entry.index == index
+                and entry.term >= term
+                and is_timestamp_in_order(entry.type, entry.timestamp, timestamp)
+            )
             term = entry.term
-            stamp = entry.stamp
-            head = chain(head, index, term, entry.type, stamp, entry.payload)
-            if not ordered or head != entry.head:
+            timestamp = entry.timestamp
+            head = hash_chain(head, index, term, entry.type, timestamp, entry.payload)
+            if not is_ordered or head != entry.head:
                 return entry, head
         return None
 
     def append(self, entries: Sequence[Entry]) -> None:
-        """Append entries of a leader that passed `check`."""
-        ends = self._ends
-        end = ends[-1] if ends else self._dropped_bytes
+        """Append replicated entries, which must have been verified with `find_invalid_entry`."""
+        end_offsets = self._end_offsets
+        end = end_offsets[-1] if end_offsets else self._evicted_bytes
         for entry in entries:
             end += len(entry.payload)
-            ends.append(end)
+            end_offsets.append(end)
         self._entries.extend(entries)
         self.last = entries[-1].position
 
-    def truncate(self, cut: int) -> None:
-        """Drop the entries from `cut` on."""
-        keep = cut - 1 - self._before.index
+    def truncate(self, from_index: int) -> None:
+        """Delete the entries at and after `from_index`."""
+        keep = from_index - 1 - self._window_base.index
         if keep > 0:
             del self._entries[keep:]
-            del self._ends[keep:]
+            del self._end_offsets[keep:]
             self.last = self._entries[-1].position
         else:
-            self._restart(self.position(cut - 1))
-        if self.handed >= cut:
-            self.handed = cut - 1
-            self._cut = cut if self._cut is None else min(cut, self._cut)
-        self._unsettle(cut - 1)
+            self._reset_window(self.position(from_index - 1))
+        if self.submitted_index >= from_index:
+            self.submitted_index = from_index - 1
+            self._truncate_from = (
+                from_index if self._truncate_from is None else min(from_index, self._truncate_from)
+            )
+        self._mark_unstable_after(from_index - 1)
 
     def compact(self, base: Position) -> None:
-        """All up to `base`, which is durable here and decided, lies in segments only."""
+        """Record that the committed, durable entries up to `base` have moved into segments."""
         if base.index > self.base.index:
             self.base = base
 
     def install(self, base: Position, commit: int) -> None:
-        """Let segments stand for the whole log, up to `base`, which is decided, beyond `commit`, and not in
-        this log: what it holds there is void, with all that follows."""
-        if self.handed > base.index:
-            self._cut = base.index + 1
-        self.handed = base.index
+        """Replace the whole log with segments ending at `base`, like installing a snapshot.
+
+        `base` must be committed, beyond `commit` and absent from this log.
+        """
+        if self.submitted_index > base.index:
+            self._truncate_from = base.index + 1
+        self.submitted_index = base.index
         self._install = self.base = base
-        self._restart(base)
-        self._unsettle(commit)
+        self._reset_window(base)
+        self._mark_unstable_after(commit)
 
-    def _restart(self, last: Position) -> None:
-        """The log ends at `last`, and the window holds nothing."""
+    def _reset_window(self, last: Position) -> None:
+        """Empty the window and make `last` the end of the log."""
         self._entries.clear()
-        self._ends.clear()
-        self._dropped_bytes = 0
-        self.last = self._before = last
+        self._end_offsets.clear()
+        self._evicted_bytes = 0
+        self.last = self._window_base = last
 
-    def _unsettle(self, end: int) -> None:
-        """What comes after `end` is not what was: a write of entries that are gone must not, when it
-        completes, vouch for their replacements."""
-        self.stable = min(self.stable, end)
-        self._writes = deque((seq, min(at, end)) for seq, at in self._writes)
+    def _mark_unstable_after(self, index: int) -> None:
+        """Stop pending writes of truncated entries from marking their replacements as durable."""
+        self.stable_index = min(self.stable_index, index)
+        self._pending_writes = deque(
+            (seq, min(last_index, index)) for seq, last_index in self._pending_writes
+        )
 
-    # --- durability ------------------------------------------------------------------------------------
+    # --- Persistence ---
 
-    def hand_over(self) -> tuple[Position | None, int | None, Sequence[Entry]]:
-        """What the caller must now write: (base to install, truncate from, entries to append)."""
+    def take_unwritten(self) -> tuple[Position | None, int | None, Sequence[Entry]]:
+        """Return and clear the changes to persist: (base to install, index to truncate from, entries)."""
         install, self._install = self._install, None
-        cut, self._cut = self._cut, None
-        start = self.handed - self._before.index
-        self.handed = self.last.index
-        return install, cut, self._entries[start:]
+        truncate_from, self._truncate_from = self._truncate_from, None
+        start = self.submitted_index - self._window_base.index
+        self.submitted_index = self.last.index
+        return install, truncate_from, self._entries[start:]
 
-    def writing(self, seq: int) -> None:
-        """All handed over so far will be durable when write `seq` is."""
-        self._writes.append((seq, self.handed))
+    def track_write(self, seq: int) -> None:
+        """Record that write `seq` covers everything submitted so far."""
+        self._pending_writes.append((seq, self.submitted_index))
 
     @property
-    def idle(self) -> bool:
-        """Whether nothing waits to become durable."""
-        return not self._writes
+    def is_durable(self) -> bool:
+        """Whether all submitted writes have completed."""
+        return not self._pending_writes
 
-    def persisted(self, seq: int) -> None:
-        """Writes up to `seq` are durable. Completions that are late or out of order say nothing new."""
-        writes = self._writes
+    def on_persisted(self, seq: int) -> None:
+        """Mark writes up to `seq` as durable. Stale and out-of-order notifications have no effect."""
+        writes = self._pending_writes
         while writes and writes[0][0] <= seq:
-            self.stable = writes.popleft()[1]
+            self.stable_index = writes.popleft()[1]
 
-    def shrink(self, commit: int) -> None:
-        """Forget the older half of the window once it is too large, as far as it is durable and committed."""
-        size = self._ends[-1] - self._dropped_bytes if self._ends else 0
+    def shrink_window(self, commit: int) -> None:
+        """Evict the older half of an oversized window, keeping uncommitted and unstable entries."""
+        size = self._end_offsets[-1] - self._evicted_bytes if self._end_offsets else 0
         if len(self._entries) > self._settings.window_entries or size > self._settings.window_bytes:
-            self._leave(min(min(self.stable, commit) - self._before.index, len(self._entries) // 2 + 1))
+            self._evict(
+                min(min(self.stable_index, commit) - self._window_base.index, len(self._entries) // 2 + 1)
+            )
 
-    def forget(self, index: int) -> None:
-        """Keep no decided entry up to `index` in memory, as far as it is durable: what is stored of it is not
-        what it was, though of the same hash."""
-        self._leave(min(self.stable, index) - self._before.index)
+    def evict_through(self, index: int) -> None:
+        """Evict durable entries up to the committed `index` after a purge changed their payloads."""
+        self._evict(min(self.stable_index, index) - self._window_base.index)
 
-    def _leave(self, count: int) -> None:
-        """Drop the first entries of the window."""
+    def _evict(self, count: int) -> None:
         if count > 0:
-            self._before = self._entries[count - 1].position
-            self._dropped_bytes = self._ends[count - 1]
+            self._window_base = self._entries[count - 1].position
+            self._evicted_bytes = self._end_offsets[count - 1]
             del self._entries[:count]
-            del self._ends[:count]
+            del self._end_offsets[:count]
 
 
-# --- the consistency check of AppendEntries --------------------------------------------------------------
+# --- AppendEntries consistency check ---
 
 
-class Fits(Struct, frozen=True):
-    """The log agrees up to where `entries` go on; `cut` is where it was truncated for them. With them it
-    holds all that was sent, up to `verified`."""
+class LogMatch(Struct, frozen=True):
+    """The consistency check passed.
+
+    Attributes:
+        entries: The new entries, which the caller must append.
+        truncated_from: Where the log was truncated to make way for them, if anywhere.
+        match_index: The index up to which the log matches the sender's once they are appended.
+    """
 
     entries: Sequence[Entry]
-    cut: int | None
-    verified: int
+    truncated_from: int | None
+    match_index: int
 
 
-class Lacks(Struct, frozen=True):
-    """The log does not hold what comes before; `hint` is the last index that it may share with the leader."""
+class LogMismatch(Struct, frozen=True):
+    """The log lacks the preceding entry. `hint` is the highest index that may match the leader's."""
 
     hint: int
 
 
-class Contradicts(Struct, frozen=True):
-    """The append and the log cannot both come from honest servers: two heads at `index`."""
+class HashConflict(Struct, frozen=True):
+    """The head hashes at `index` differ in a way that is impossible between correct servers."""
 
     index: int
-    ours: bytes
-    theirs: bytes
+    local_head: bytes
+    remote_head: bytes
 
 
-def fit_append(log: RaftLog, append: AppendEntries, commit: int) -> Fits | Lacks | Contradicts:
-    """Compare an append with the log and cut the log at a real conflict. Up to `commit` it is committed."""
-    prev, entries = append.prev_index, append.entries
-    if prev < log.base.index:
-        return _fit_below(log, append, commit)
-    if prev > log.last.index:
-        return Lacks(log.last.index)
-    before = log.position(prev)
-    if before.term != append.prev_term and prev > commit:
-        return Lacks(commit)
-    if before.head != append.prev_head:
-        return Contradicts(prev, before.head, append.prev_head)
-    known = _agreeing(log, prev, entries)
-    conflict = prev + known + 1
-    if known < len(entries) and conflict <= log.last.index:
-        ours = log.position(conflict)
-        if ours.term == entries[known].term or conflict <= commit:
-            return Contradicts(conflict, ours.head, entries[known].head)
-    return _fit(log, prev, entries, known)
+def reconcile_append(
+    log: RaftLog, append: AppendEntries, commit: int
+) -> LogMatch | LogMismatch | HashConflict:
+    """Run the consistency check on `append`, and truncate any conflicting entries above `commit`."""
+    prev_index, entries = append.prev_index, append.entries
+    if prev_index < log.base.index:
+        return _reconcile_below_base(log, append, commit)
+    if prev_index > log.last.index:
+        return LogMismatch(log.last.index)
+    previous = log.position(prev_index)
+    if previous.term != append.prev_term and prev_index > commit:
+        return LogMismatch(commit)
+    if previous.head != append.prev_head:
+        return HashConflict(prev_index, previous.head, append.prev_head)
+    matched = _count_matching(log, prev_index, entries)
+    conflict = prev_index + matched + 1
+    if matched < len(entries) and conflict <= log.last.index:
+        local = log.position(conflict)
+        if local.term == entries[matched].term or conflict <= commit:
+            return HashConflict(conflict, local.head, entries[matched].head)
+    return _verify_and_truncate(log, prev_index, entries, matched)
 
 
-def fit_decided(log: RaftLog, entries: Sequence[Entry], commit: int) -> Fits | Contradicts | None:
-    """The same for entries, at least one, that are proven to be decided, whoever sent them: whatever else the
-    log holds above `commit` gives way. None if they do not follow from it."""
+def reconcile_committed(
+    log: RaftLog, entries: Sequence[Entry], commit: int
+) -> LogMatch | HashConflict | None:
+    """Check entries known to be committed, and truncate any conflicting entries above `commit`.
+
+    `entries` must not be empty. Returns None if they do not connect to this log.
+    """
     skip = max(log.base.index + 1 - entries[0].index, 0)
     entries = entries[skip:]
     if not entries or entries[0].index > log.last.index + 1:
         return None
-    prev = entries[0].index - 1
-    known = _agreeing(log, prev, entries)
-    conflict = prev + known + 1
-    if known < len(entries) and conflict <= commit:
-        return Contradicts(conflict, log.position(conflict).head, entries[known].head)
-    outcome = _fit(log, prev, entries, known)
-    return outcome if isinstance(outcome, Fits) else None
+    prev_index = entries[0].index - 1
+    matched = _count_matching(log, prev_index, entries)
+    conflict = prev_index + matched + 1
+    if matched < len(entries) and conflict <= commit:
+        return HashConflict(conflict, log.position(conflict).head, entries[matched].head)
+    result = _verify_and_truncate(log, prev_index, entries, matched)
+    return result if isinstance(result, LogMatch) else None
 
 
-def _fit_below(log: RaftLog, append: AppendEntries, commit: int) -> Fits | Lacks | Contradicts:
-    """An append that begins where all is decided and lies in segments: only what comes after is compared."""
+def _reconcile_below_base(
+    log: RaftLog, append: AppendEntries, commit: int
+) -> LogMatch | LogMismatch | HashConflict:
+    """Check an append that starts in the compacted prefix, comparing only the entries after it."""
     base = log.base
-    known = base.index - append.prev_index
-    if len(append.entries) < known:
-        return Fits((), None, base.index)
-    at_base = append.entries[known - 1]
-    rest = structs.replace(
+    compacted = base.index - append.prev_index
+    if len(append.entries) < compacted:
+        return LogMatch((), None, base.index)
+    at_base = append.entries[compacted - 1]
+    remainder = structs.replace(
         append,
         prev_index=base.index,
         prev_term=at_base.term,
         prev_head=at_base.head,
-        entries=append.entries[known:],
+        entries=append.entries[compacted:],
     )
-    return fit_append(log, rest, commit)
+    return reconcile_append(log, remainder, commit)
 
 
-def _agreeing(log: RaftLog, prev: int, entries: Sequence[Entry]) -> int:
-    """How many of `entries`, which follow the one at `prev`, the log holds. Heads that are equal stand for
-    all that comes before them."""
-    if not entries or prev == log.last.index:
+def _count_matching(log: RaftLog, prev_index: int, entries: Sequence[Entry]) -> int:
+    """Count the leading `entries` already in the log. Equal head hashes imply equal prefixes."""
+    if not entries or prev_index == log.last.index:
         return 0
-    overlap = min(len(entries), log.last.index - prev)
+    overlap = min(len(entries), log.last.index - prev_index)
     return bisect_left(
-        range(overlap), True, key=lambda place: log.position(prev + 1 + place).head != entries[place].head
+        range(overlap),
+        True,
+        key=lambda offset: log.position(prev_index + 1 + offset).head != entries[offset].head,
     )
 
 
-def _fit(log: RaftLog, prev: int, entries: Sequence[Entry], known: int) -> Fits | Contradicts:
-    """Check what follows the first `known` of `entries`, and make room for it."""
-    fresh = entries[known:]
-    wrong = log.check(log.position(prev + known), fresh) if fresh else None
-    if wrong is not None:
-        entry, head = wrong
-        return Contradicts(entry.index, head, entry.head)
-    cut = None
-    if fresh and fresh[0].index <= log.last.index:
-        cut = fresh[0].index
-        log.truncate(cut)
-    return Fits(fresh, cut, prev + len(entries))
+def _verify_and_truncate(
+    log: RaftLog, prev_index: int, entries: Sequence[Entry], matched: int
+) -> LogMatch | HashConflict:
+    """Verify the entries after the first `matched`, and truncate the log to make way for them."""
+    new_entries = entries[matched:]
+    invalid = log.find_invalid_entry(log.position(prev_index + matched), new_entries) if new_entries else None
+    if invalid is not None:
+        entry, head = invalid
+        return HashConflict(entry.index, head, entry.head)
+    truncated_from = None
+    if new_entries and new_entries[0].index <= log.last.index:
+        truncated_from = new_entries[0].index
+        log.truncate(truncated_from)
+    return LogMatch(new_entries, truncated_from, prev_index + len(entries))

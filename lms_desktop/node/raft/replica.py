@@ -1,6 +1,6 @@
-"""What one server holds: the log, how far it is decided, who is in the cluster, and what was acknowledged.
+"""One server's replicated state: log, commit index, configurations and acknowledged positions.
 
-The log grows in three ways: by a leader's appends, by whole segments, and by entries that are proven decided.
+The log grows through a leader's appends, installed segments, and committed entries from any peer.
 """
 
 from __future__ import annotations
@@ -9,11 +9,25 @@ from collections.abc import Callable, Collection, Sequence
 from itertools import starmap
 from typing import Final
 
-from lms_desktop.node.raft.configuration import Configurations
-from lms_desktop.node.raft.log import Contradicts, Fits, Lacks, RaftLog, fit_append, fit_decided
-from lms_desktop.node.raft.types import Chain, Fed, Fetched, RaftError, Settings, Stored
+from lms_desktop.node.raft.configuration import ConfigurationHistory
+from lms_desktop.node.raft.log import (
+    HashConflict,
+    LogMatch,
+    LogMismatch,
+    RaftLog,
+    reconcile_append,
+    reconcile_committed,
+)
+from lms_desktop.node.raft.types import (
+    CommittedEntries,
+    HashChain,
+    PersistedState,
+    RaftError,
+    RaftSettings,
+    SegmentsFetched,
+)
 from lms_desktop.protocol.consensus import (
-    CONFIGURING,
+    CONFIG_ENTRY_TYPES,
     NO_MATCH,
     AppendEntries,
     Configuration,
@@ -25,209 +39,226 @@ from lms_desktop.protocol.consensus import (
     VoterMatch,
 )
 
-MOST_HELD: Final = 1024
+MAX_DEFERRED_MESSAGES: Final = 1024
 
 
-class Matches:
-    """What each voter is known to have acknowledged: how a disk that was wiped or rolled back is found out.
+class MatchTracker:
+    """The highest position each voter has acknowledged, used to detect wiped or rolled-back disks.
 
-    A server makes its own match durable before it acknowledges, so an honest one never speaks with one below
-    what anybody knows of it. One that does has forgotten entries, and perhaps votes: it counts for nothing
-    until the log that it is sent again brings its match back up.
+    A server persists its own match before acknowledging, so a correct server never reports less than its
+    peers have recorded. One that does has lost entries and possibly votes. It is excluded from quorums until
+    replication restores its match.
     """
 
     def __init__(self, records: Sequence[VoterMatch]) -> None:
-        self._matches = {each.machine: each.match for each in records}
+        self._matches = {record.machine: record.match for record in records}
         self._records: tuple[VoterMatch, ...] | None = None
-        self.news = False  # something was learnt since whoever stores it looked
+        self.is_dirty = False  # Changed since it was last included in a hard state.
 
-    def of(self, machine: int) -> MatchIndex:
-        """The match of this machine, NO_MATCH if nothing is known."""
+    def get(self, machine: int) -> MatchIndex:
+        """Return the machine's match, or `NO_MATCH` if it is unknown."""
         return self._matches.get(machine, NO_MATCH)
 
-    def learn(self, machine: int, match: MatchIndex) -> None:
-        """It acknowledged this much."""
+    def advance(self, machine: int, match: MatchIndex) -> None:
+        """Record an acknowledgement if it is higher than the known one."""
         if match > self._matches.get(machine, NO_MATCH):
             self._matches[machine] = match
-            self._changed()
+            self._mark_dirty()
 
-    def learn_all(self, records: Sequence[VoterMatch], voters: Collection[int]) -> None:
-        """What a leader says of these voters."""
+    def merge(self, records: Sequence[VoterMatch], voters: Collection[int]) -> None:
+        """Merge the matches reported by the leader, ignoring non-voters."""
         if records != self._records:
-            for each in records:
-                if each.machine in voters:
-                    self.learn(each.machine, each.match)
+            for record in records:
+                if record.machine in voters:
+                    self.advance(record.machine, record.match)
 
-    def promote(self, before: Collection[Server], after: Collection[Server]) -> None:
-        """Who becomes a voter starts afresh: what is known was said of an earlier incarnation."""
-        for server in after:
-            if server not in before and self._matches.pop(server.machine, None) is not None:
-                self._changed()
+    def reset_promoted(self, old_voters: Collection[Server], new_voters: Collection[Server]) -> None:
+        """Clear the matches of new voters, which can only be those of an earlier incarnation."""
+        for server in new_voters:
+            if server not in old_voters and self._matches.pop(server.machine, None) is not None:
+                self._mark_dirty()
 
     def retain(self, voters: Collection[int]) -> None:
-        """Nobody else votes, or can come to vote again without starting afresh."""
+        """Drop the matches of all machines except `voters`."""
         for machine in self._matches.keys() - voters:
             del self._matches[machine]
-            self._changed()
+            self._mark_dirty()
 
     def as_records(self) -> tuple[VoterMatch, ...]:
-        """All that is known, as it travels and is stored."""
+        """Return all matches in their wire and storage format, sorted by machine ID."""
         if self._records is None:
             self._records = tuple(starmap(VoterMatch, sorted(self._matches.items())))
         return self._records
 
-    def _changed(self) -> None:
+    def _mark_dirty(self) -> None:
         self._records = None
-        self.news = True
+        self.is_dirty = True
 
 
 class Replica:
-    """Three flags tell what its owner has to act on, and to take back: `promised` (`match` rose), `noted`
-    (the commit index did) and `reconfigured` (another configuration is in force)."""
+    """The log and the state derived from it. The core resets the three flags in each step.
+
+    Attributes:
+        commit_index: Never decreases, and log.base.index <= commit_index <= log.last.index.
+        match: The highest position this server has acknowledged. It never decreases.
+        must_sync: `match` advanced and must be persisted before it is reported.
+        commit_changed: The commit index advanced.
+        configuration_changed: A different configuration took effect.
+    """
 
     def __init__(
         self,
-        stored: Stored,
-        chain: Chain,
+        stored: PersistedState,
+        hash_chain: HashChain,
         configuration_of: Callable[[Entry], Configuration],
-        settings: Settings,
+        settings: RaftSettings,
     ) -> None:
         state, base, last = stored.hard_state, stored.base, stored.last
-        self.commit = max(state.commit, base.index)
-        if self.commit > last.index:
-            raise RaftError(f"entries {last.index + 1} to {self.commit} were committed and are gone")
+        self.commit_index = max(state.commit, base.index)
+        if self.commit_index > last.index:
+            raise RaftError(f"committed entries {last.index + 1} to {self.commit_index} are missing")
         self.match = state.match
-        self.log = RaftLog(base, last, stored.log, chain, settings)
-        self.matches = Matches(state.matches)
-        self.configurations = Configurations(stored.history, self.commit)
-        self.promised = False
-        self.noted = False
-        self.reconfigured = True
+        self.log = RaftLog(base, last, stored.log, hash_chain, settings)
+        self.matches = MatchTracker(state.matches)
+        self.configurations = ConfigurationHistory(stored.history, self.commit_index)
+        self.must_sync = False
+        self.commit_changed = False
+        self.configuration_changed = True
         self._configuration_of = configuration_of
 
     def commit_to(self, index: int) -> None:
-        """Everything up to `index` is decided."""
-        if index > self.commit:
-            self.commit = index
-            if self.configurations.committed(index):
-                self.matches.retain(self.configurations.ever_voting())
-            self.noted = True
+        """Advance the commit index to `index` if that is higher."""
+        if index > self.commit_index:
+            self.commit_index = index
+            if self.configurations.commit_to(index):
+                self.matches.retain(self.configurations.all_voters())
+            self.commit_changed = True
 
     def acknowledge(self, index: int) -> None:
-        """This server is about to promise that it holds the log up to `index`, not below the base."""
+        """Advance this server's match to `index`, which must not precede the base."""
         match = MatchIndex(self.log.position(index).term, index)
         if match > self.match:
             self.match = match
-            self.promised = True
+            self.must_sync = True
 
-    def configure(self, index: int, configuration: Configuration) -> None:
-        """The entry at `index`, just appended, brings a configuration."""
-        self.matches.promote(self.configurations.current.voters, configuration.voters)
+    def add_configuration(self, index: int, configuration: Configuration) -> None:
+        """Switch to the configuration in the entry just appended at `index`."""
+        self.matches.reset_promoted(self.configurations.current.voters, configuration.voters)
         self.configurations.append(index, configuration)
-        self.reconfigured = True
+        self.configuration_changed = True
 
-    def take(self, append: AppendEntries) -> Fits | Lacks | Contradicts:
-        """A leader's append: fit it in, and commit what it verifies of what the leader has committed."""
-        outcome = fit_append(self.log, append, self.commit)
-        if isinstance(outcome, Fits):
-            self._adopt(outcome)
-            self.commit_to(min(append.commit, outcome.verified))
-        return outcome
+    def try_append(self, append: AppendEntries) -> LogMatch | LogMismatch | HashConflict:
+        """Append a leader's entries if they pass the consistency check, and advance the commit index."""
+        result = reconcile_append(self.log, append, self.commit_index)
+        if isinstance(result, LogMatch):
+            self._append_matched(result)
+            self.commit_to(min(append.commit, result.match_index))
+        return result
 
-    def take_decided(self, fed: Fed) -> Contradicts | None:
-        """Entries that a voter's announcement proves, and what it says of those that are here already."""
+    def append_committed(self, event: CommittedEntries) -> HashConflict | None:
+        """Append and commit the entries that a commit announcement proves. Return any conflict."""
         log = self.log
-        if fed.commit < log.base.index:
+        if event.commit < log.base.index:
             return None
-        entries = fed.entries
-        proven = entries[: max(fed.commit + 1 - entries[0].index, 0)] if entries else ()
-        if proven and (proven[-1].index, proven[-1].head) == (fed.commit, fed.head):
-            outcome = fit_decided(log, proven, self.commit)
-            if isinstance(outcome, Contradicts):
-                return outcome
-            if outcome is not None:
-                self._adopt(outcome)
-        if fed.commit <= log.last.index:
-            ours = log.position(fed.commit).head
-            if ours == fed.head:
-                self.commit_to(fed.commit)
-            elif fed.commit <= self.commit:
-                return Contradicts(fed.commit, ours, fed.head)
+        entries = event.entries
+        proven = entries[: max(event.commit + 1 - entries[0].index, 0)] if entries else ()
+        if proven and (proven[-1].index, proven[-1].head) == (event.commit, event.head):
+            result = reconcile_committed(log, proven, self.commit_index)
+            if isinstance(result, HashConflict):
+                return result
+            if result is not None:
+                self._append_matched(result)
+        if event.commit <= log.last.index:
+            local_head = log.position(event.commit).head
+            if local_head == event.head:
+                self.commit_to(event.commit)
+            elif event.commit <= self.commit_index:
+                return HashConflict(event.commit, local_head, event.head)
         return None
 
-    def take_position(self, position: Position) -> bool | Contradicts:
-        """A position that is decided: whether this server's log leads there too, or is decided beyond."""
+    def try_commit(self, position: Position) -> bool | HashConflict:
+        """Commit up to a position that is known to be committed.
+
+        Returns:
+            True if the log contains the position or is compacted past it, False if the log lacks it, or a
+            conflict if a different entry is committed there.
+        """
         index, log = position.index, self.log
         if index < log.base.index:
             return True
-        if log.holds(position):
+        if log.contains(position):
             self.commit_to(index)
             return True
-        if index <= self.commit:
-            return Contradicts(index, log.position(index).head, position.head)
+        if index <= self.commit_index:
+            return HashConflict(index, log.position(index).head, position.head)
         return False
 
-    def take_segments(self, fetched: Fetched) -> bool | Contradicts:
-        """As `take_position`, of segments that are here. Those of a school that forgot what is decided in
-        this log must not take its place: it may be the only copy."""
-        known = self.take_position(fetched.position)
-        if known is False and self.commit:
-            ours, theirs = self.log.position(self.commit).head, fetched.head_at(self.commit)
-            if ours != theirs:
-                return Contradicts(self.commit, ours, theirs)
-        return known
+    def check_segments(self, fetched: SegmentsFetched) -> bool | HashConflict:
+        """Like `try_commit`, but also check that the segments contain the locally committed log.
 
-    def install(self, fetched: Fetched) -> None:
-        """Begin anew with segments that `take_segments` did not find in this log."""
+        If the rest of the cluster has lost committed entries, this log may be their only copy and must not be
+        replaced.
+        """
+        result = self.try_commit(fetched.position)
+        if result is False and self.commit_index:
+            local_head, remote_head = (
+                self.log.position(self.commit_index).head,
+                fetched.head_at(self.commit_index),
+            )
+            if local_head != remote_head:
+                return HashConflict(self.commit_index, local_head, remote_head)
+        return result
+
+    def install(self, fetched: SegmentsFetched) -> None:
+        """Replace the log with segments for which `check_segments` returned False."""
         position = fetched.position
-        before = self.configurations.current
-        self.log.install(position, self.commit)
-        self.configurations = Configurations(fetched.history, position.index)
-        self.matches.promote(before.voters, self.configurations.current.voters)
-        self.matches.retain(self.configurations.ever_voting())
-        self.reconfigured = True
+        old_configuration = self.configurations.current
+        self.log.install(position, self.commit_index)
+        self.configurations = ConfigurationHistory(fetched.history, position.index)
+        self.matches.reset_promoted(old_configuration.voters, self.configurations.current.voters)
+        self.matches.retain(self.configurations.all_voters())
+        self.configuration_changed = True
         self.commit_to(position.index)
 
-    def _adopt(self, fits: Fits) -> None:
-        """The log was cut as `fits` says: append what goes on from there."""
-        if fits.cut is not None and self.configurations.truncate(fits.cut):
-            self.reconfigured = True
-        if fits.entries:
-            self.log.append(fits.entries)
-            for entry in fits.entries:
-                if entry.type in CONFIGURING:
-                    self.configure(entry.index, self._configuration_of(entry))
+    def _append_matched(self, result: LogMatch) -> None:
+        """Append the new entries and bring the configuration history in line with the log."""
+        if result.truncated_from is not None and self.configurations.truncate(result.truncated_from):
+            self.configuration_changed = True
+        if result.entries:
+            self.log.append(result.entries)
+            for entry in result.entries:
+                if entry.type in CONFIG_ENTRY_TYPES:
+                    self.add_configuration(entry.index, self._configuration_of(entry))
 
 
-class Promises:
-    """Votes and acknowledgements on their way out: none leaves before what it promises is durable. Those of
-    the current step, and of earlier ones whose write is under way."""
+class DeferredMessages:
+    """Outgoing votes and acknowledgements, held until the state they depend on is durable."""
 
     def __init__(self) -> None:
-        self._new: list[tuple[int, Message]] = []
-        self._held: list[tuple[int, int, Message]] = []  # (seq of the write, receiver, message)
+        self._current_step: list[tuple[int, Message]] = []
+        self._waiting: list[tuple[int, int, Message]] = []  # (write seq, recipient, message)
 
-    def make(self, machine: int, message: Message) -> None:
-        """Say this to that machine once all that was handed over in this step and before is durable."""
-        self._new.append((machine, message))
+    def add(self, machine: int, message: Message) -> None:
+        """Queue a message until the writes of this and all earlier steps are durable."""
+        self._current_step.append((machine, message))
 
-    def void(self) -> None:
-        """A later term may undo what was promised in an earlier one: what has not left never does."""
-        self._new.clear()
-        self._held.clear()
+    def clear(self) -> None:
+        """Drop all unsent messages, because a new term may invalidate them."""
+        self._current_step.clear()
+        self._waiting.clear()
 
-    def settle(self, seq: int, durable: bool) -> list[tuple[int, Message]]:
-        """The step ends, its last write is `seq`: what may leave at once, if all is `durable` already."""
-        new, self._new = self._new, []
-        if durable:
-            return new
-        self._held += [(seq, machine, message) for machine, message in new]
-        del self._held[:-MOST_HELD]  # a disk that hangs: what is lost here is asked for again
+    def finish_step(self, seq: int, is_durable: bool) -> list[tuple[int, Message]]:
+        """Return this step's messages if no write is pending; otherwise hold them for write `seq`."""
+        messages, self._current_step = self._current_step, []
+        if is_durable:
+            return messages
+        self._waiting += [(seq, machine, message) for machine, message in messages]
+        del self._waiting[:-MAX_DEFERRED_MESSAGES]  # Bounds memory if the disk hangs. Peers retry.
         return []
 
-    def persisted(self, seq: int) -> list[tuple[int, Message]]:
-        """Writes up to `seq` are durable: what may leave now."""
-        ready = [(machine, message) for at, machine, message in self._held if at <= seq]
+    def release(self, seq: int) -> list[tuple[int, Message]]:
+        """Remove and return the messages that were waiting for writes up to `seq`."""
+        ready = [(machine, message) for write_seq, machine, message in self._waiting if write_seq <= seq]
         if ready:
-            self._held = [held for held in self._held if held[0] > seq]
+            self._waiting = [item for item in self._waiting if item[0] > seq]
         return ready

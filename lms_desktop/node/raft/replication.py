@@ -1,5 +1,4 @@
-"""Log replication (§3.5): what a leader knows of every other server and sends it, and what a follower does
-with that."""
+"""Log replication (§3.5): the leader's progress tracking and flow control, and the follower's side."""
 
 from __future__ import annotations
 
@@ -9,22 +8,22 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
-from lms_desktop.node.raft.configuration import Configurations, agreed, check_change
+from lms_desktop.node.raft.configuration import ConfigurationHistory, quorum_value, validate_change
 from lms_desktop.node.raft.election import Election
-from lms_desktop.node.raft.log import Contradicts, Fits, Lacks
-from lms_desktop.node.raft.replica import Promises, Replica
+from lms_desktop.node.raft.log import HashConflict, LogMatch, LogMismatch
+from lms_desktop.node.raft.replica import DeferredMessages, Replica
 from lms_desktop.node.raft.types import (
-    Answer,
     Appended,
+    CommittedEntries,
     Divergence,
-    Fed,
-    Fetched,
     ProposeConfiguration,
     RaftError,
     RaftRole,
+    RaftSettings,
     Rejected,
     RejectReason,
-    Settings,
+    RequestResult,
+    SegmentsFetched,
 )
 from lms_desktop.protocol.consensus import (
     NO_MATCH,
@@ -43,506 +42,555 @@ from lms_desktop.protocol.consensus import (
     encode_configuration,
 )
 
-FOREVER: Final = 1 << 62
+NO_DEADLINE: Final = 1 << 62
 
 
-class FlowState(Enum):
-    """How a server is fed."""
+class ProgressState(Enum):
+    """How the leader replicates to a peer. SEGMENTS corresponds to etcd's StateSnapshot."""
 
-    PROBE = "one batch at a time, until one is acknowledged"
-    REPLICATE = "a window of batches, bounded in number and in bytes"
-    SEGMENTS = "nothing: it is to fetch segments, and is told so with each heartbeat"
+    PROBE = "send one batch at a time until one is acknowledged"
+    REPLICATE = "pipeline batches up to the in-flight limits"
+    SEGMENTS = "send no entries while the peer downloads segments"
 
 
 class Progress:
-    """What a leader knows of one other server: where it stands (`match`), what it is sent next, and what was
-    sent and is not answered."""
+    """A peer's replication progress, as seen by the leader.
+
+    Attributes:
+        next_index: The next entry to send. Invariant: match_index < next_index.
+        match_index: The peer's durable log is known to match the leader's up to this index.
+        is_paused: A probe is outstanding or the peer is downloading segments. Never set in REPLICATE.
+        inflight: (last index, payload bytes) of each unacknowledged batch. Empty except in REPLICATE.
+        inflight_bytes: The sum of the sizes in `inflight`.
+        last_contact: Monotonic time of the last reply, in milliseconds.
+        round: The highest heartbeat round that the peer has echoed.
+        sent_commit: The commit index last sent to the peer.
+        min_match: What the peer acknowledged in earlier terms and boots.
+        is_intact: The peer still has at least `min_match`. If not, it is excluded from quorums.
+    """
 
     __slots__ = (
-        "contact",
-        "floor",
-        "flow",
-        "flying",
         "inflight",
-        "match",
-        "next",
-        "paused",
+        "inflight_bytes",
+        "is_intact",
+        "is_paused",
+        "last_contact",
+        "match_index",
+        "min_match",
+        "next_index",
         "round",
         "sent_commit",
-        "whole",
+        "state",
     )
 
-    def __init__(self, next_index: int, floor: MatchIndex, now: int) -> None:
-        self.next = next_index
-        self.match = 0
-        self.flow = FlowState.PROBE
-        self.paused = False  # its one probe is out, or it fetches segments
-        self.inflight: deque[tuple[int, int]] = deque()  # last index and bytes of each batch in flight
-        self.flying = 0  # the bytes of all of them
-        self.contact = now  # when it last answered, ms
-        self.round = 0  # the highest round that it answered
+    def __init__(self, next_index: int, min_match: MatchIndex, now: int) -> None:
+        self.next_index = next_index
+        self.match_index = 0
+        self.state = ProgressState.PROBE
+        self.is_paused = False
+        self.inflight: deque[tuple[int, int]] = deque()
+        self.inflight_bytes = 0
+        self.last_contact = now
+        self.round = 0
         self.sent_commit = 0
-        self.floor = floor  # what it acknowledged in earlier terms and sessions
-        self.whole = True  # it holds at least that; otherwise it counts for nothing
+        self.min_match = min_match
+        self.is_intact = True
 
-    def sent(self, last_index: int, size: int) -> None:
-        """A batch up to `last_index` left, of `size` bytes of payload."""
-        if self.flow is FlowState.PROBE:
-            self.paused = True
+    def on_sent(self, last_index: int, size: int) -> None:
+        """Record a sent batch that ends at `last_index` and has `size` bytes of payload."""
+        if self.state is ProgressState.PROBE:
+            self.is_paused = True
         else:
             self.inflight.append((last_index, size))
-            self.flying += size
-            self.next = last_index + 1
+            self.inflight_bytes += size
+            self.next_index = last_index + 1
 
-    def acknowledged(self, index: int) -> None:
-        """Its log equals ours up to `index`, durably."""
+    def on_acknowledged(self, index: int) -> None:
+        """Record that the peer's durable log matches the leader's up to `index`."""
         inflight = self.inflight
         while inflight and inflight[0][0] <= index:
-            self.flying -= inflight.popleft()[1]
-        if self.flow is not FlowState.REPLICATE and index >= self.next - 1:
-            self.flow = FlowState.REPLICATE
-            self.paused = False
-            self.sent_commit = min(self.sent_commit, self.next - 1)  # what it was told could prove no more
-        if index > self.match:
-            self.match = index
-            if self.next <= index:
-                self.next = index + 1
+            self.inflight_bytes -= inflight.popleft()[1]
+        if self.state is not ProgressState.REPLICATE and index >= self.next_index - 1:
+            self.state = ProgressState.REPLICATE
+            self.is_paused = False
+            self.sent_commit = min(self.sent_commit, self.next_index - 1)  # It could not commit past this.
+        if index > self.match_index:
+            self.match_index = index
+            if self.next_index <= index:
+                self.next_index = index + 1
 
-    def rejected(self, prev_index: int, hint: int) -> None:
-        """It lacks what came before; stale rejections are recognised and ignored. One that fetches segments
-        lacks them until it has them."""
-        if prev_index <= self.match or self.flow is FlowState.SEGMENTS:
+    def on_rejected(self, prev_index: int, hint: int) -> None:
+        """Decrease `next_index` after a rejection, unless it is stale or segments are being downloaded."""
+        if prev_index <= self.match_index or self.state is ProgressState.SEGMENTS:
             return
-        if self.flow is FlowState.PROBE and prev_index != self.next - 1:
+        if self.state is ProgressState.PROBE and prev_index != self.next_index - 1:
             return
-        self.probe()
-        self.next = max(self.match, min(prev_index - 1, hint)) + 1
+        self.become_probe()
+        self.next_index = max(self.match_index, min(prev_index - 1, hint)) + 1
 
-    def probe(self) -> None:
-        """Forget what is in flight and find out where it stands."""
-        self._pause(FlowState.PROBE, False)
-        self.next = min(self.next, self.match + 1) if self.match else self.next
+    def become_probe(self) -> None:
+        """Discard in-flight batches and go back to probing for the peer's last matching entry."""
+        self._reset_state(ProgressState.PROBE, False)
+        self.next_index = min(self.next_index, self.match_index + 1) if self.match_index else self.next_index
 
-    def fetch(self, base: int) -> None:
-        """It needs entries that lie in segments only: nothing but these, up to `base`, brings it on."""
-        self._pause(FlowState.SEGMENTS, True)
-        self.next = base + 1
+    def await_segments(self, base_index: int) -> None:
+        """Pause replication until the peer has downloaded the segments up to `base_index`."""
+        self._reset_state(ProgressState.SEGMENTS, True)
+        self.next_index = base_index + 1
 
-    def restarted(self, floor: MatchIndex) -> None:
-        """It was started anew, and is known to have acknowledged `floor` before."""
-        self.floor = floor
+    def on_restart(self, min_match: MatchIndex) -> None:
+        """Reset progress after a restart of the peer, which had acknowledged `min_match`."""
+        self.min_match = min_match
         self.round = 0
-        self.match = 0
-        self.probe()
+        self.match_index = 0
+        self.become_probe()
 
-    def remembers(self, match: MatchIndex) -> bool:
-        """It says that it acknowledged `match`; whether this shows that it has just forgotten more."""
-        was_whole = self.whole
-        self.whole = match >= self.floor
-        if was_whole and not self.whole:
-            self.match = 0
-            self.probe()
+    def detect_regression(self, match: MatchIndex) -> bool:
+        """Update `is_intact` from the peer's reported match. Return True if it has just become False."""
+        was_intact = self.is_intact
+        self.is_intact = match >= self.min_match
+        if was_intact and not self.is_intact:
+            self.match_index = 0
+            self.become_probe()
             return True
         return False
 
-    def _pause(self, flow: FlowState, paused: bool) -> None:
-        self.flow = flow
-        self.paused = paused
+    def _reset_state(self, state: ProgressState, is_paused: bool) -> None:
+        self.state = state
+        self.is_paused = is_paused
         self.inflight.clear()
-        self.flying = 0
+        self.inflight_bytes = 0
 
 
 @dataclass(frozen=True, slots=True)
 class PeerStatus:
-    """A leader's view of another machine: `silent_ms` since its last answer; `whole`: it forgot nothing."""
+    """A snapshot of a peer's `Progress`. `silent_ms` is the time since its last reply."""
 
     machine: int
-    match: int
+    match_index: int
     silent_ms: int
-    whole: bool
+    is_intact: bool
 
 
 class Leader:
-    """One leadership: from the election, in `term`, to whatever ends it.
+    """The volatile state of a leader for one term.
 
-    `first` is the index of the entry that it began with: nothing before it is committed by counting (§3.6.2).
+    `term_start_index` is the index of the term's first entry. Earlier entries are never committed by counting
+    replicas (§3.6.2).
     """
 
-    def __init__(self, server: Server, term: int, replica: Replica, settings: Settings, now: int) -> None:
+    def __init__(self, server: Server, term: int, replica: Replica, settings: RaftSettings, now: int) -> None:
         self.term = term
-        self.first = replica.log.last.index + 1
+        self.term_start_index = replica.log.last.index + 1
         self.peers: dict[int, Progress] = {}
-        self.target: int | None = None  # the voter that leadership is being handed to
-        self._target_notified = False
-        self.target_until = FOREVER
-        self._me = server
+        self.transferee: int | None = None  # The target of a leadership transfer in progress.
+        self._timeout_now_sent = False
+        self.transfer_deadline = NO_DEADLINE
+        self._server = server
         self._log = replica.log
         self._matches = replica.matches
         self._settings = settings
         self._round = 0
-        self._reads: deque[tuple[int, int, int]] = deque()  # (round, context, index)
+        self._pending_reads: deque[tuple[int, int, int]] = deque()  # (round, context, index)
         self._heartbeat_at = now
-        self._notice_at = FOREVER
+        self._commit_notice_at = NO_DEADLINE
         self._servers: dict[int, Server] = {}
-        self._begun = False
+        self._is_initialized = False
         self._voters: tuple[int, ...] = ()
-        self.votes = False  # whether this leader is itself a voter
+        self.is_voter = False  # False for a leader that has been demoted or removed.
 
     def reconfigure(self, configuration: Configuration, now: int) -> None:
-        """This configuration is in force now."""
-        servers = {s.machine: s for s in configuration.voters + configuration.learners if s != self._me}
+        """Add and remove tracked peers to match a new configuration."""
+        servers = {
+            server.machine: server
+            for server in configuration.voters + configuration.learners
+            if server != self._server
+        }
         for machine in list(self.peers):
             if servers.get(machine) != self._servers[machine]:
                 del self.peers[machine]
         for machine in servers:
             if machine not in self.peers:
-                # What is known of a peer of this leadership may be newer than its answers on their way.
-                floor = NO_MATCH if self._begun else self._matches.of(machine)
-                self.peers[machine] = Progress(self._log.last.index + 1, floor, now)
-        self._begun = True
+                # For a peer added mid-term, the recorded match may be newer than replies still in flight.
+                min_match = NO_MATCH if self._is_initialized else self._matches.get(machine)
+                self.peers[machine] = Progress(self._log.last.index + 1, min_match, now)
+        self._is_initialized = True
         self._servers = servers
-        self._voters = tuple(s.machine for s in configuration.voters if s != self._me)
-        self.votes = self._me in configuration.voters
-        if self.target not in self._voters:
-            self.give_up_transfer()
+        self._voters = tuple(server.machine for server in configuration.voters if server != self._server)
+        self.is_voter = self._server in configuration.voters
+        if self.transferee not in self._voters:
+            self.abort_transfer()
 
-    # --- what the others answered ----------------------------------------------------------------------
+    # --- Replies and quorums ---
 
-    def restarted(self, machine: int) -> None:
-        """That machine speaks in a new session: it may have lost what it had not made durable, or more."""
+    def on_peer_restart(self, machine: int) -> None:
+        """Reset the progress of a restarted peer, which may have lost entries."""
         if machine in self.peers:
-            self.peers[machine].restarted(self._matches.of(machine))
+            self.peers[machine].on_restart(self._matches.get(machine))
 
     def on_append_reply(self, machine: int, reply: AppendReply, now: int) -> bool:
-        """Note a reply, if it is of this term; whether the machine has forgotten what it acknowledged."""
+        """Handle a reply from this term. Return whether it reveals the loss of acknowledged entries."""
         peer = self.peers.get(machine)
         if peer is None or reply.term != self.term:
             return False
         if reply.match > MatchIndex(self.term, self._log.last.index):
-            return False  # nobody acknowledged what no leader had yet: it would be held against it for ever
-        peer.contact = now
+            return False  # Impossible match. Recording it would mark the peer as regressed forever.
+        peer.last_contact = now
         if reply.round > peer.round:
             peer.round = reply.round
-        forgot = peer.remembers(reply.match)
+        has_regressed = peer.detect_regression(reply.match)
         if reply.ok:
             if reply.index <= self._log.last.index:
-                peer.acknowledged(reply.index)
+                peer.on_acknowledged(reply.index)
         else:
-            peer.rejected(reply.prev_index, reply.index)
-        if machine in self._voters and peer.whole:
-            self._matches.learn(machine, reply.match)
-        return forgot
+            peer.on_rejected(reply.prev_index, reply.index)
+        if machine in self._voters and peer.is_intact:
+            self._matches.advance(machine, reply.match)
+        return has_regressed
 
-    def decided(self) -> int:
-        """The highest index that a majority of the voters holds durably; 0 before that is of this term."""
-        matches = [peer.match if peer.whole else 0 for peer in self._voting()]
-        if self.votes:
-            stable = self._log.stable
+    def quorum_index(self) -> int:
+        """Return the highest index durable on a quorum, or 0 if that entry is from an earlier term."""
+        matches = [peer.match_index if peer.is_intact else 0 for peer in self._voter_progress()]
+        if self.is_voter:
+            stable = self._log.stable_index
             matches.append(stable)
-            if stable >= self.first:  # what holds it holds our own match too
-                self._matches.learn(self._me.machine, MatchIndex(self.term, stable))
-        index = agreed(matches)
-        return index if index >= self.first else 0
+            if stable >= self.term_start_index:  # Our own match was persisted in the same write.
+                self._matches.advance(self._server.machine, MatchIndex(self.term, stable))
+        index = quorum_value(matches)
+        return index if index >= self.term_start_index else 0
 
-    def _agreed_round(self) -> int:
-        """The last round that a majority of the voters answered."""
-        rounds = [peer.round if peer.whole else 0 for peer in self._voting()]
-        if self.votes:
+    def _quorum_round(self) -> int:
+        """Return the latest heartbeat round echoed by a quorum."""
+        rounds = [peer.round if peer.is_intact else 0 for peer in self._voter_progress()]
+        if self.is_voter:
             rounds.append(self._round)
-        return agreed(rounds)
+        return quorum_value(rounds)
 
     def has_quorum(self, now: int) -> bool:
-        """Whether a majority of the voters answered within an election timeout (§6.2)."""
-        contacts = [peer.contact if peer.whole else 0 for peer in self._voting()]
-        if self.votes:
+        """Return whether a quorum has responded within the election timeout (CheckQuorum, §6.2)."""
+        contacts = [peer.last_contact if peer.is_intact else 0 for peer in self._voter_progress()]
+        if self.is_voter:
             contacts.append(now)
-        return now - agreed(contacts) <= self._settings.election_ms
+        return now - quorum_value(contacts) <= self._settings.election_ms
 
-    def grace(self, now: int) -> None:
-        """After a stall of this node nobody's silence counts."""
+    def reset_contact_times(self, now: int) -> None:
+        """Treat all peers as just heard from, so that a local stall does not force a step-down."""
         for peer in self.peers.values():
-            peer.contact = now
+            peer.last_contact = now
 
-    def status(self, now: int) -> list[PeerStatus]:
-        """What is known of each."""
-        return [PeerStatus(m, peer.match, now - peer.contact, peer.whole) for m, peer in self.peers.items()]
+    def peer_statuses(self, now: int) -> list[PeerStatus]:
+        return [
+            PeerStatus(machine, peer.match_index, now - peer.last_contact, peer.is_intact)
+            for machine, peer in self.peers.items()
+        ]
 
-    def _voting(self) -> list[Progress]:
+    def _voter_progress(self) -> list[Progress]:
         return [self.peers[machine] for machine in self._voters]
 
-    # --- what they are sent ----------------------------------------------------------------------------
+    # --- Sending ---
 
     @property
     def deadline(self) -> int:
-        """When there is something to send even if nothing happens."""
-        return min(self._heartbeat_at, self._notice_at, self.target_until)
+        """The time at which the next leader timer expires."""
+        return min(self._heartbeat_at, self._commit_notice_at, self.transfer_deadline)
 
-    def heartbeat_due(self, now: int) -> bool:
-        """Whether it is time to prove to all that the leader lives."""
+    def is_heartbeat_due(self, now: int) -> bool:
         return now >= self._heartbeat_at
 
-    def last_word(self, now: int) -> None:
-        """Make this step a heartbeat: all are to learn the commit that ends this leadership."""
+    def force_heartbeat(self, now: int) -> None:
+        """Send a heartbeat in this step, so that peers learn the commit index before a step-down."""
         self._heartbeat_at = now
 
-    def replicate(self, commit: int, now: int, out: list[tuple[int, Message]]) -> None:
-        """Send each peer what its windows allow; a heartbeat or news of the commit if there is nothing."""
-        heartbeat = now >= self._heartbeat_at
-        notice = now >= self._notice_at
-        if heartbeat:
+    def replicate(self, commit: int, now: int, messages: list[tuple[int, Message]]) -> None:
+        """Add to `messages` the entries that flow control allows, or any due heartbeats or commit notices."""
+        heartbeat_due = now >= self._heartbeat_at
+        notice_due = now >= self._commit_notice_at
+        if heartbeat_due:
             self._heartbeat_at = now + self._settings.heartbeat_ms
-        made: dict[tuple[int, bool], AppendEntries] = {}
+        cache: dict[tuple[int, bool], AppendEntries] = {}
         base, last = self._log.base, self._log.last.index
         segments: InstallSegments | None = None
-        most, most_bytes = self._settings.inflight, self._settings.inflight_bytes
-        behind = False
+        max_inflight, max_inflight_bytes = (
+            self._settings.max_inflight_batches,
+            self._settings.max_inflight_bytes,
+        )
+        has_unsent_commit = False
         for machine, peer in self.peers.items():
-            quiet = True
-            if peer.next <= base.index:
-                peer.fetch(base.index)
-                quiet = False
-            if peer.flow is FlowState.SEGMENTS:
-                if heartbeat or not quiet:
+            is_idle = True
+            if peer.next_index <= base.index:
+                peer.await_segments(base.index)
+                is_idle = False
+            if peer.state is ProgressState.SEGMENTS:
+                if heartbeat_due or not is_idle:
                     segments = segments or InstallSegments(
                         self.term, self._round, base, self._matches.as_records()
                     )
-                    out.append((machine, segments))
+                    messages.append((machine, segments))
                 continue
             while (
-                peer.next <= last
-                and not peer.paused
-                and len(peer.inflight) < most
-                and peer.flying < most_bytes
+                peer.next_index <= last
+                and not peer.is_paused
+                and len(peer.inflight) < max_inflight
+                and peer.inflight_bytes < max_inflight_bytes
             ):
-                message = self._batch(peer.next, commit, made)
-                out.append((machine, message))
+                message = self._build_batch(peer.next_index, commit, cache)
+                messages.append((machine, message))
                 entries = message.entries
-                peer.sent(message.prev_index + len(entries), sum([len(entry.payload) for entry in entries]))
+                peer.on_sent(
+                    message.prev_index + len(entries), sum([len(entry.payload) for entry in entries])
+                )
                 peer.sent_commit = commit
-                quiet = False
-            if quiet and (heartbeat or (notice and peer.sent_commit < commit)):
-                out.append((machine, self._empty(peer.next - 1, commit, made)))
+                is_idle = False
+            if is_idle and (heartbeat_due or (notice_due and peer.sent_commit < commit)):
+                messages.append((machine, self._build_heartbeat(peer.next_index - 1, commit, cache)))
                 peer.sent_commit = commit
             if peer.sent_commit < commit:
-                behind = True
-        if not behind:
-            self._notice_at = FOREVER
-        elif notice or self._notice_at == FOREVER:
-            self._notice_at = now + self._settings.notice_ms
-        if self.target is not None and not self._target_notified and self.peers[self.target].match == last:
-            self._target_notified = True
-            out.append((self.target, TimeoutNow(self.term)))
+                has_unsent_commit = True
+        if not has_unsent_commit:
+            self._commit_notice_at = NO_DEADLINE
+        elif notice_due or self._commit_notice_at == NO_DEADLINE:
+            self._commit_notice_at = now + self._settings.commit_notice_ms
+        if (
+            self.transferee is not None
+            and not self._timeout_now_sent
+            and self.peers[self.transferee].match_index == last
+        ):
+            self._timeout_now_sent = True
+            messages.append((self.transferee, TimeoutNow(self.term)))
 
-    def _batch(self, start: int, commit: int, made: dict[tuple[int, bool], AppendEntries]) -> AppendEntries:
-        message = made.get((start - 1, True))
+    def _build_batch(
+        self, start: int, commit: int, cache: dict[tuple[int, bool], AppendEntries]
+    ) -> AppendEntries:
+        message = cache.get((start - 1, True))
         if message is None:
-            stop = min(start + self._settings.batch_entries, self._log.last.index + 1)
-            entries = self._log.entries(start, stop, self._settings.batch_bytes)
-            message = made[start - 1, True] = self._append(start - 1, commit, entries)
+            stop = min(start + self._settings.max_batch_entries, self._log.last.index + 1)
+            entries = self._log.entries(start, stop, self._settings.max_batch_bytes)
+            message = cache[start - 1, True] = self._build_append(start - 1, commit, entries)
         return message
 
-    def _empty(self, prev: int, commit: int, made: dict[tuple[int, bool], AppendEntries]) -> AppendEntries:
-        message = made.get((prev, False))
+    def _build_heartbeat(
+        self, prev_index: int, commit: int, cache: dict[tuple[int, bool], AppendEntries]
+    ) -> AppendEntries:
+        message = cache.get((prev_index, False))
         if message is None:
-            message = made[prev, False] = self._append(prev, commit, ())
+            message = cache[prev_index, False] = self._build_append(prev_index, commit, ())
         return message
 
-    def _append(self, prev: int, commit: int, entries: Sequence[Entry]) -> AppendEntries:
-        before, told = self._log.position(prev), self._matches.as_records()
+    def _build_append(self, prev_index: int, commit: int, entries: Sequence[Entry]) -> AppendEntries:
+        previous, matches = self._log.position(prev_index), self._matches.as_records()
         return AppendEntries(
-            self.term, self._round, prev, before.term, before.head, commit, told, tuple(entries)
+            self.term, self._round, prev_index, previous.term, previous.head, commit, matches, tuple(entries)
         )
 
-    # --- what the host asks for ------------------------------------------------------------------------
+    # --- Requests from the host ---
 
-    def propose(self, proposals: Sequence[tuple[int, int, bytes]], commit: int) -> Answer:
-        """Append commands; RaftError if they are anything else."""
+    def propose(self, proposals: Sequence[tuple[int, int, bytes]], commit: int) -> RequestResult:
+        """Append (type, timestamp, payload) proposals, unless busy or transferring leadership.
+
+        Raises:
+            RaftError: A proposal is not of type COMMAND.
+        """
         size = 0
         for type_, _, payload in proposals:
             if type_ != EntryType.COMMAND:
-                raise RaftError("only commands are proposed; configurations have an event of their own")
+                raise RaftError(
+                    "only commands can be proposed; use ProposeConfiguration for membership changes"
+                )
             size += len(payload)
-        if self.target is not None:
-            return self._refused(RejectReason.TRANSFERRING)
-        waiting = self._log.bytes_after(commit)
-        if waiting and waiting + size > self._settings.uncommitted_bytes:
-            return self._refused(RejectReason.BUSY)
+        if self.transferee is not None:
+            return self._reject(RejectReason.TRANSFERRING)
+        uncommitted_bytes = self._log.bytes_after(commit)
+        if uncommitted_bytes and uncommitted_bytes + size > self._settings.max_uncommitted_bytes:
+            return self._reject(RejectReason.BUSY)
         first = self._log.last.index + 1
-        self._log.extend(self.term, proposals)
+        self._log.append_proposals(self.term, proposals)
         return Appended(self.term, first, len(proposals))
 
-    def change(self, event: ProposeConfiguration, configurations: Configurations, commit: int) -> Answer:
-        """Append a configuration, if this is the time for it and the step is small enough (§4.1)."""
-        if self.target is not None:
-            return self._refused(RejectReason.TRANSFERRING)
-        if commit < self.first:
-            return self._refused(RejectReason.TERM_NOT_COMMITTED)
+    def propose_configuration(
+        self, event: ProposeConfiguration, configurations: ConfigurationHistory, commit: int
+    ) -> RequestResult:
+        """Append a single-server membership change (§4.1) if it is safe to do so now."""
+        if self.transferee is not None:
+            return self._reject(RejectReason.TRANSFERRING)
+        if commit < self.term_start_index:
+            return self._reject(RejectReason.TERM_NOT_COMMITTED)
         if configurations.index > commit:
-            return self._refused(RejectReason.CHANGE_PENDING)
+            return self._reject(RejectReason.CHANGE_PENDING)
         try:
-            check_change(configurations.current, event.configuration)
+            validate_change(configurations.current, event.configuration)
         except ConfigurationError as error:
-            return self._refused(RejectReason.NOT_ALLOWED, str(error))
+            return self._reject(RejectReason.NOT_ALLOWED, str(error))
         first = self._log.last.index + 1
-        payload = encode_configuration(event.configuration, event.admitted)
-        self._log.extend(self.term, [(EntryType.CONFIG, event.stamp, payload)])
+        payload = encode_configuration(event.configuration, event.admitted_index)
+        self._log.append_proposals(self.term, [(EntryType.CONFIG, event.timestamp, payload)])
         return Appended(self.term, first, 1)
 
-    def read(self, context: int, commit: int, now: int) -> Answer:
-        """Begin the round that confirms a read (§6.4); until this term commits, `commit` may be old."""
-        if commit < self.first:
-            return self._refused(RejectReason.TERM_NOT_COMMITTED)
+    def read_index(self, context: int, commit: int, now: int) -> RequestResult:
+        """Start a heartbeat round to confirm leadership for a linearizable read (§6.4).
+
+        The read is rejected until an entry of this term commits, because `commit` may be stale before then.
+        """
+        if commit < self.term_start_index:
+            return self._reject(RejectReason.TERM_NOT_COMMITTED)
         self._round += 1
         self._heartbeat_at = now
-        self._reads.append((self._round, context, commit))
+        self._pending_reads.append((self._round, context, commit))
         return Appended(self.term, commit, 0)
 
-    def confirmed_reads(self) -> list[tuple[int, int]]:
-        """(context, index) of the reads whose round, which began after the question, a majority answered."""
-        done: list[tuple[int, int]] = []
-        if self._reads:
-            agreed_round = self._agreed_round()
-            while self._reads and self._reads[0][0] <= agreed_round:
-                _, context, index = self._reads.popleft()
-                done.append((context, index))
-        return done
+    def take_confirmed_reads(self) -> list[tuple[int, int]]:
+        """Remove and return (context, index) for each read whose round a quorum has acknowledged."""
+        confirmed: list[tuple[int, int]] = []
+        if self._pending_reads:
+            quorum_round = self._quorum_round()
+            while self._pending_reads and self._pending_reads[0][0] <= quorum_round:
+                _, context, index = self._pending_reads.popleft()
+                confirmed.append((context, index))
+        return confirmed
 
-    def transfer(self, target: int | None, now: int) -> Answer:
-        """Stop proposing; tell `target` (None: whoever holds most) to campaign once it holds everything
-        (§3.10)."""
+    def transfer_leadership(self, target: int | None, now: int) -> RequestResult:
+        """Stop accepting proposals, and send `TimeoutNow` to `target` once it has caught up (§3.10).
+
+        If `target` is None, the most up-to-date voter is chosen.
+        """
         if target is None:
-            target = self.successor(now)
+            target = self.pick_successor(now)
         if target not in self._voters:
-            return self._refused(RejectReason.NO_TARGET)
-        self.target = target
-        self._target_notified = False
-        self.target_until = now + self._settings.election_ms
+            return self._reject(RejectReason.NO_TARGET)
+        self.transferee = target
+        self._timeout_now_sent = False
+        self.transfer_deadline = now + self._settings.election_ms
         return Appended(self.term, self._log.last.index, 0)
 
-    def give_up_transfer(self) -> None:
-        """The hand-over came to nothing: lead on."""
-        self.target = None
-        self.target_until = FOREVER
+    def abort_transfer(self) -> None:
+        """Cancel any leadership transfer and resume accepting proposals."""
+        self.transferee = None
+        self.transfer_deadline = NO_DEADLINE
 
-    def successor(self, now: int) -> int | None:
-        """The voter that holds most, among those that answered lately; None if there is none."""
+    def pick_successor(self, now: int) -> int | None:
+        """Return the most up-to-date voter that responded recently, if any."""
         recent = [
             machine
             for machine in self._voters
-            if self.peers[machine].whole and now - self.peers[machine].contact <= self._settings.election_ms
+            if self.peers[machine].is_intact
+            and now - self.peers[machine].last_contact <= self._settings.election_ms
         ]
-        return max(recent, key=lambda machine: (self.peers[machine].match, -machine), default=None)
+        return max(recent, key=lambda machine: (self.peers[machine].match_index, -machine), default=None)
 
-    def _refused(self, reason: RejectReason, detail: str = "") -> Rejected:
-        return Rejected(reason, self._me.machine, detail)
+    def _reject(self, reason: RejectReason, detail: str = "") -> Rejected:
+        return Rejected(reason, self._server.machine, detail)
 
 
-def _latest_term_in(message: AppendEntries | InstallSegments) -> int:
-    """Of those that a leader speaks of; its entries ascend."""
+def _highest_term_in(message: AppendEntries | InstallSegments) -> int:
+    """Return the highest term among the message's entries, position and matches."""
     if isinstance(message, AppendEntries):
-        latest = message.entries[-1].term if message.entries else 0
+        highest = message.entries[-1].term if message.entries else 0
     else:
-        latest = message.position.term
-    for each in message.matches:
-        if each.match.term > latest:
-            latest = each.match.term
-    return latest
+        highest = message.position.term
+    for record in message.matches:
+        if record.match.term > highest:
+            highest = record.match.term
+    return highest
 
 
 class Follower:
-    """What a server does with what it is given while it does not lead: appends, segments, and entries that
-    are proven decided. It answers the leader; `fetch` (the segments that it lacks) and `divergence` are for
-    the owner to take back."""
+    """Handles appends, segments and committed entries on a server that is not the leader.
 
-    def __init__(self, server: Server, replica: Replica, election: Election, promises: Promises) -> None:
+    Attributes:
+        fetch: The position up to which segments must be downloaded. The core resets it after each step.
+        divergence: A newly detected hash conflict. The core resets it after each step.
+    """
+
+    def __init__(
+        self, server: Server, replica: Replica, election: Election, deferred: DeferredMessages
+    ) -> None:
         self.fetch: Position | None = None
         self.divergence: Divergence | None = None
         self._server = server
         self._replica = replica
         self._election = election
-        self._promises = promises
+        self._deferred = deferred
 
     def on_append_entries(self, sender: int, append: AppendEntries, now: int) -> None:
-        """A leader's entries, or its heartbeat."""
-        if not self._is_led(sender, append, now):
+        """Handle a leader's entries or heartbeat, and queue the reply."""
+        if not self._accept_leader_message(sender, append, now):
             return
-        outcome = self._replica.take(append)
-        if isinstance(outcome, Fits):
-            self._replica.acknowledge(outcome.verified)
-            self._reply(sender, append.round, True, append.prev_index, outcome.verified)
-        elif isinstance(outcome, Lacks):
-            self._reply(sender, append.round, False, append.prev_index, outcome.hint)
+        result = self._replica.try_append(append)
+        if isinstance(result, LogMatch):
+            self._replica.acknowledge(result.match_index)
+            self._reply(sender, append.round, True, append.prev_index, result.match_index)
+        elif isinstance(result, LogMismatch):
+            self._reply(sender, append.round, False, append.prev_index, result.hint)
         else:
-            self._contradicted(sender, outcome)
+            self._report_divergence(sender, result)
 
-    def on_segments(self, sender: int, message: InstallSegments, now: int) -> None:
-        """A leader says that what comes next lies in segments."""
-        if not self._is_led(sender, message, now):
+    def on_install_segments(self, sender: int, message: InstallSegments, now: int) -> None:
+        """Handle a leader's notice that the entries this server needs have been compacted."""
+        if not self._accept_leader_message(sender, message, now):
             return
         position = message.position
-        known = self._replica.take_position(position)
-        if isinstance(known, Contradicts):
-            self._contradicted(sender, known)
-        elif known:
+        result = self._replica.try_commit(position)
+        if isinstance(result, HashConflict):
+            self._report_divergence(sender, result)
+        elif result:
             self._acknowledge_commit(sender, message.round, position.index)
         else:
             self.fetch = position
-            self._reply(sender, message.round, False, position.index, self._replica.commit)
+            self._reply(sender, message.round, False, position.index, self._replica.commit_index)
 
-    def fetched(self, event: Fetched, now: int) -> None:
-        """The segments are here. What is decided is never rolled back, so stale ones change nothing."""
+    def on_segments_fetched(self, event: SegmentsFetched, now: int) -> None:
+        """Install downloaded segments, unless the log already covers them."""
         position, election = event.position, self._election
-        known = self._replica.take_segments(event)
-        if isinstance(known, Contradicts):
-            self._contradicted(election.leader or 0, known)
+        result = self._replica.check_segments(event)
+        if isinstance(result, HashConflict):
+            self._report_divergence(election.leader or 0, result)
             return
-        if not known:
+        if not result:
             if position.term > election.term or election.role is not RaftRole.FOLLOWER:
-                election.follow(max(election.term, position.term), None, now)
+                election.become_follower(max(election.term, position.term), None, now)
             self._replica.install(event)
         if election.leader is not None:
             self._acknowledge_commit(election.leader, 0, position.index)
 
-    def fed(self, event: Fed, now: int) -> None:
-        """Entries that an announcement proves. Nobody is answered: whoever sent them leads nobody."""
-        found = self._replica.take_decided(event)
-        if found is not None:
-            self._contradicted(0, found)
-        elif self._replica.configurations.votes(self._server):
-            self._replica.acknowledge(self._replica.commit)  # so the others see that it has forgotten nothing
+    def on_committed_entries(self, event: CommittedEntries, now: int) -> None:
+        """Append entries proven by a commit announcement. No reply is sent."""
+        conflict = self._replica.append_committed(event)
+        if conflict is not None:
+            self._report_divergence(0, conflict)
+        elif self._replica.configurations.is_voter(self._server):
+            self._replica.acknowledge(self._replica.commit_index)  # Shows that no entries were lost.
         term = self._replica.log.last.term
         if term > self._election.term:
-            self._election.follow(term, None, now)
+            self._election.become_follower(term, None, now)
 
-    def _is_led(self, sender: int, message: AppendEntries | InstallSegments, now: int) -> bool:
-        """Follow whoever sent this, if it leads; whether what it says counts."""
+    def _accept_leader_message(self, sender: int, message: AppendEntries | InstallSegments, now: int) -> bool:
+        """Follow the sender if it is a valid leader. Return whether to process the message."""
         election, matches = self._election, self._replica.matches
         if message.term < election.term:
-            self._reply(sender, 0, False, 0, 0)  # tells the term, and answers no round of another term
+            self._reply(sender, 0, False, 0, 0)  # Round 0: report our term without confirming a read.
             return False
-        if _latest_term_in(message) > message.term:
-            return False  # nobody acknowledged, wrote or decided anything in a term to come
+        if _highest_term_in(message) > message.term:
+            return False  # A correct leader never refers to a future term.
         if not election.accept_leader(sender, message.term, now):
             return False
-        was_whole = election.whole
-        matches.learn_all(message.matches, self._replica.configurations.voters)
-        if was_whole and not election.whole:
+        was_intact = election.is_intact
+        matches.merge(message.matches, self._replica.configurations.voters)
+        if was_intact and not election.is_intact:
             election.regressed.append(self._server.machine)
         return True
 
     def _acknowledge_commit(self, leader: int, round_: int, prev_index: int) -> None:
-        """What is decided is in the leader's log as well."""
-        index = self._replica.commit
+        """Acknowledge up to the commit index, which by Leader Completeness matches the leader's log."""
+        index = self._replica.commit_index
         self._replica.acknowledge(index)
         self._reply(leader, round_, True, prev_index, index)
 
     def _reply(self, leader: int, round_: int, ok: bool, prev_index: int, index: int) -> None:
         match = self._replica.match
-        self._promises.make(leader, AppendReply(self._election.term, round_, ok, prev_index, index, match))
+        self._deferred.add(leader, AppendReply(self._election.term, round_, ok, prev_index, index, match))
 
-    def _contradicted(self, source: int, found: Contradicts) -> None:
-        """What `source` (0: a voter's announcement) says and this log cannot both be true."""
+    def _report_divergence(self, source: int, conflict: HashConflict) -> None:
+        """Record a conflict with the leader `source`, or with a commit announcement if `source` is 0."""
         term = self._election.term
-        self.divergence = Divergence(source, term, found.index, found.ours, found.theirs)
+        self.divergence = Divergence(source, term, conflict.index, conflict.local_head, conflict.remote_head)
         if source:
-            self._election.mute(source, term)
+            self._election.ignore_leader(source, term)

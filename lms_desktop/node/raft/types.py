@@ -1,8 +1,8 @@
-"""What goes into the consensus core and what comes out of it, beside the messages (`protocol.consensus`).
+"""Events, results and settings of the Raft core. Wire messages are in `protocol.consensus`.
 
-Nothing here knows a clock, a disk or a socket. Times are integers in milliseconds of any monotonic clock of
-the caller's; `stamp` alone is UTC milliseconds and is only carried. The records are `Struct`s: a step makes
-several, and a frozen dataclass takes longer to make.
+Times are monotonic milliseconds supplied by the caller. The exception is `timestamp`, which is UTC
+milliseconds and drives no timer. The types are msgspec structs because each step creates several, and frozen
+dataclasses are slower to construct.
 """
 
 from __future__ import annotations
@@ -13,100 +13,114 @@ from typing import NamedTuple, Protocol, TypeAlias
 
 from msgspec import Struct, field
 
-from lms_desktop.protocol.consensus import START, Configuration, Entry, HardState, Message, Position, Server
+from lms_desktop.protocol.consensus import (
+    LOG_START,
+    Configuration,
+    Entry,
+    HardState,
+    Message,
+    Position,
+    Server,
+)
 
 
 class RaftError(Exception):
-    """Input that the core refuses because its caller broke a rule; says which one."""
+    """The caller broke the contract of the Raft core."""
 
 
-class Settings(Struct, frozen=True):
-    """How fast and how much: times in milliseconds, sizes in bytes of payload.
+class RaftSettings(Struct, frozen=True):
+    """Timers and flow control limits. Sizes count payload bytes.
 
-    A pure Python node beside a busy app may be 300 ms late: shorter election timeouts would depose healthy
-    leaders. A bounded, shallow window of batches is as fast on a LAN as a deep pipeline, and recovers sooner.
+    A Python node that shares a computer with a busy app can be delayed by 300 ms, so a shorter election
+    timeout would depose healthy leaders. On a LAN, a small in-flight window is as fast as a deep pipeline and
+    recovers sooner.
     """
 
-    heartbeat_ms: int = 150  # three within the shortest election timeout
-    election_ms: int = 500  # a node campaigns after this much silence, and up to as much again
-    notice_ms: int = 10  # an idle cluster learns of a commit at the latest after this
-    batch_entries: int = 256
-    batch_bytes: int = 256 * 1024
-    inflight: int = 8  # batches sent to one peer and not answered
-    inflight_bytes: int = 1024 * 1024  # no further batch while so much is
-    window_entries: int = 4096  # recent entries held in memory
+    heartbeat_ms: int = 150  # Three heartbeats fit in the minimum election timeout.
+    election_ms: int = 500  # The timeout is randomised between this and twice this.
+    commit_notice_ms: int = 10  # Longest delay before idle followers are sent a new commit index.
+    max_batch_entries: int = 256
+    max_batch_bytes: int = 256 * 1024
+    max_inflight_batches: int = 8  # Per peer.
+    max_inflight_bytes: int = 1024 * 1024  # Per peer. The last batch may exceed it.
+    window_entries: int = 4096  # Recent entries cached in memory.
     window_bytes: int = 8 * 1024 * 1024
-    uncommitted_bytes: int = 8 * 1024 * 1024  # beyond this only what comes while nothing waits is taken
+    max_uncommitted_bytes: int = 8 * 1024 * 1024  # Not enforced if nothing is uncommitted.
 
 
-# --- events ----------------------------------------------------------------------------------------------
+# --- Events ---
 
 
-class Boot(NamedTuple):
-    """One boot of a machine: its counter, and a nonce that no other boot has."""
+class BootId(NamedTuple):
+    """Identifies one boot of a machine by its boot counter and a unique nonce."""
 
     boot: int
     nonce: bytes
 
 
 class Receive(Struct, frozen=True):
-    """A message of an authenticated sender, in one of its boots."""
+    """A message arrived from an authenticated peer."""
 
     sender: Server
-    boot: Boot
+    boot: BootId
     message: Message
 
 
 class Propose(Struct, frozen=True):
-    """Appends (type, stamp, payload) in order, all or none. Answered."""
+    """Append (type, timestamp, payload) proposals atomically and in order. Produces a result."""
 
     proposals: Sequence[tuple[int, int, bytes]]
 
 
 class SetClock(Struct, frozen=True):
-    """Appends a CLOCK entry if this server leads; nothing answers."""
+    """Append a CLOCK entry if this server is the leader. Produces no result."""
 
-    stamp: int
+    timestamp: int
     payload: bytes
 
 
 class ProposeConfiguration(Struct, frozen=True):
-    """Appends a configuration that differs by one voter at most. Answered."""
+    """Append a configuration that differs by at most one voter. Produces a result."""
 
     configuration: Configuration
-    admitted: int
-    stamp: int
+    admitted_index: int
+    timestamp: int
 
 
 class Persisted(Struct, frozen=True):
-    """Every write up to and including that of `Update.seq` is durable."""
+    """All writes up to and including this `Update.seq` are durable."""
 
     seq: int
 
 
 class Compacted(Struct, frozen=True):
-    """The entries up to `base`, all decided and applied, lie in segments only, durably."""
+    """The committed, applied entries up to `base` have been durably moved into segments."""
 
     base: Position
 
 
-class Fetched(Struct, frozen=True):
-    """The segments up to `position` are here, checked to `position.head` and durable, though not yet part of
-    this log: `Update.install` makes them that. `position` is decided: the leader asked for it by
-    `Update.fetch`, or a voter announced it. `history`: all configurations up to there, as in `Stored`.
-    `head_at` gives the head of one of their entries: they count only if they hold what is decided here."""
+class SegmentsFetched(Struct, frozen=True):
+    """Segments have been downloaded, verified and stored durably, but not installed yet.
+
+    Attributes:
+        position: Where the segments end. It must be committed: either requested through `Update.fetch` or
+            announced by a voter.
+        history: Every configuration up to `position`, with its log index.
+        head_at: Returns the segments' head hash at an index, to check that they contain the locally committed
+            log.
+    """
 
     position: Position
     history: Sequence[tuple[int, Configuration]]
     head_at: Callable[[int], bytes]
 
 
-class Fed(Struct, frozen=True):
-    """Entries in order, none perhaps, from a machine that need not lead; and what a voter announced under
-    its signature: that `head` is the head of the decided entry at `commit`.
+class CommittedEntries(Struct, frozen=True):
+    """Zero or more consecutive entries from any peer, with a voter's commit announcement.
 
-    Only what `head` proves is taken in, whoever sent it: of the entries those up to `commit`, if they lead
-    there. Anything else is ignored; a leader ignores all."""
+    The announcement states that the committed entry at index `commit` has the hash `head`. Entries are
+    accepted only up to that index, and only if they hash to it. A leader ignores this event.
+    """
 
     entries: Sequence[Entry]
     commit: int
@@ -114,42 +128,49 @@ class Fed(Struct, frozen=True):
 
 
 class TransferLeadership(Struct, frozen=True):
-    """Hand leadership to a voter, None: to the one that holds most. Answered."""
+    """Transfer leadership to `target`, by default the most up-to-date voter. Produces a result."""
 
     target: int | None = None
 
 
 class ReadIndex(Struct, frozen=True):
-    """Ask for an index that a linearizable read must wait for. Answered; then found in `Update.reads`."""
+    """Request the index that a linearizable read must wait for.
+
+    Produces a result immediately. The index appears in `Update.read_states` once a quorum confirms it.
+    """
 
     context: int
 
 
 class Unreachable(Struct, frozen=True):
-    """The transport lost a machine: go back to probing it."""
+    """The transport lost its connection to a machine."""
 
     machine: int
 
 
-class Mute(Struct, frozen=True):
-    """The host refused an entry of `leader` (and handed in the append cut before it): hear nothing more of
-    that leader in `term`."""
+class IgnoreLeader(Struct, frozen=True):
+    """Ignore `leader` for the rest of `term`, because the host rejected one of its entries."""
 
     leader: int
     term: int
 
 
-class Eligible(Struct, frozen=True):
-    """Whether this machine may lead; False where its clock is wrong, its state differs or its ledger stopped:
-    it does not campaign, and hands over."""
+class SetEligible(Struct, frozen=True):
+    """Set whether this server may lead.
+
+    A server is ineligible if its clock is wrong, its state has diverged or its ledger has halted. It does not
+    campaign, and transfers leadership if it has it.
+    """
 
     eligible: bool
 
 
-class Decided(Struct, frozen=True):
-    """Somebody remembers that a voter announced, in `term`, that the log is decided up to `index`. A server
-    that lacks this may have forgotten more, such as votes: it elects nobody in that term, nor before it is
-    fed what it lacks. An index that it has ends the waiting."""
+class CommitReported(Struct, frozen=True):
+    """A peer reported that a voter announced commit index `index` in `term`.
+
+    A server whose log is shorter may also have lost its votes. It skips that term and takes no part in
+    elections until it has caught up, or until an index that it already has is reported.
+    """
 
     term: int
     index: int
@@ -162,101 +183,112 @@ Event: TypeAlias = (
     | ProposeConfiguration
     | Persisted
     | Compacted
-    | Fetched
-    | Fed
+    | SegmentsFetched
+    | CommittedEntries
     | TransferLeadership
     | ReadIndex
     | Unreachable
-    | Mute
-    | Eligible
-    | Decided
+    | IgnoreLeader
+    | SetEligible
+    | CommitReported
 )
 
 
-# --- what the core wants done ----------------------------------------------------------------------------
+# --- Results ---
 
 
 class RaftRole(Enum):
+    """The role of a server in the current term."""
+
     FOLLOWER = "follower"
     PRECANDIDATE = "precandidate"
     CANDIDATE = "candidate"
     LEADER = "leader"
 
 
-class Stored(Struct, frozen=True):
-    """What a node finds on its disk. `log` reads the entries; `base` is the last that lies in segments only;
-    `history` holds the configurations of the whole log (of its GENESIS, CONFIG and RESTART entries), each
-    with its index.
+class PersistedState(Struct, frozen=True):
+    """The Raft state loaded from disk at startup.
 
-    A school is founded by writing entry 1 (GENESIS, term 1) and `HardState(term=1, commit=1)` before the
-    first start, and brought back from a backup by writing one RESTART entry after the last, in a later
-    term. A joining machine starts with nothing, and learns who votes from the log that it is sent.
+    To bootstrap a cluster, write entry 1 (GENESIS, term 1) and `HardState(term=1, commit=1)` before the first
+    boot. To restore from a backup, append a RESTART entry in a later term. A joining machine starts empty and
+    learns the configuration from the log it receives.
+
+    Attributes:
+        history: (index, configuration) for every GENESIS, CONFIG and RESTART entry in the log.
+        base: The last position compacted into segments.
     """
 
     log: LogReader
     hard_state: HardState = field(default_factory=HardState)
-    last: Position = START
+    last: Position = LOG_START
     history: Sequence[tuple[int, Configuration]] = ()
-    base: Position = START
+    base: Position = LOG_START
 
 
 class RejectReason(Enum):
-    """Why a request to the core was refused."""
+    """Why the core rejected a request."""
 
     NOT_LEADER = "not the leader"
-    BUSY = "too much is waiting to be committed"
-    TRANSFERRING = "leadership is being handed over"
-    TERM_NOT_COMMITTED = "nothing of this term is committed yet"
-    CHANGE_PENDING = "another configuration is not committed yet"
-    NOT_ALLOWED = "the change is not allowed"
-    NO_TARGET = "no such voter to hand over to"
+    BUSY = "too many uncommitted entries"
+    TRANSFERRING = "leadership transfer in progress"
+    TERM_NOT_COMMITTED = "no entry committed in this term yet"
+    CHANGE_PENDING = "a configuration change is pending"
+    NOT_ALLOWED = "invalid configuration change"
+    NO_TARGET = "no voter to transfer leadership to"
 
 
 class Appended(Struct, frozen=True):
-    """The proposals became entries `first` .. `first + count - 1` of `term`; committed is another matter: an
-    entry at that index counts only if its term is this one. `count` 0 for what makes no entry."""
+    """The request was accepted, and `count` entries (possibly 0) were appended from `first_index`.
+
+    They are not committed yet. An entry that later commits at one of these indexes is the proposed one only
+    if it has this `term`.
+    """
 
     term: int
-    first: int
+    first_index: int
     count: int
 
 
 class Rejected(Struct, frozen=True):
+    """The request was rejected. `leader` is the current leader, if known."""
+
     reason: RejectReason
     leader: int | None
     detail: str = ""
 
 
-Answer: TypeAlias = Appended | Rejected
+RequestResult: TypeAlias = Appended | Rejected
 
 
 class Divergence(Struct, frozen=True):
-    """Proof that two logs differ where Raft says they cannot: the heads at `index`, ours and theirs. `leader`
-    is the machine that said so, 0 where it was the voters' announcement."""
+    """Evidence that two logs differ at an index where Raft guarantees that they match.
+
+    `leader` is the machine that sent the conflicting hash, or 0 if it came from a commit announcement.
+    """
 
     leader: int
     term: int
     index: int
-    ours: bytes
-    theirs: bytes
+    local_head: bytes
+    remote_head: bytes
 
 
 class Update(Struct):
-    """What one step wants done; the duties that go with each field are in `core`'s docstring."""
+    """The output of one step, like etcd's `Ready`. The `core` module explains how to handle it."""
 
     seq: int = 0
     hard_state: HardState | None = None
     install: Position | None = None
     truncate_from: int | None = None
     entries: Sequence[Entry] = ()
-    send: list[tuple[int, Message]] = field(default_factory=list)
-    commit: int = 0
+    messages: list[tuple[int, Message]] = field(default_factory=list)
+    commit_index: int = 0
     term: int = 0
     role: RaftRole = RaftRole.FOLLOWER
     leader: int | None = None
     next_deadline: int = 0
-    answers: list[Answer] = field(default_factory=list)
-    reads: list[tuple[int, int]] = field(default_factory=list)
+    results: list[RequestResult] = field(default_factory=list)
+    read_states: list[tuple[int, int]] = field(default_factory=list)
     configuration: Configuration | None = None
     fetch: Position | None = None
     divergence: Divergence | None = None
@@ -264,18 +296,18 @@ class Update(Struct):
 
 
 class LogReader(Protocol):
-    """The part of the log that is already durable. The core itself reads only above the base."""
+    """Read access to the durable part of the log. The core itself reads only above the base."""
 
     def entries(self, lo: int, hi: int, max_bytes: int) -> Sequence[Entry]:
-        """Entries lo .. hi - 1, which exist, cut after about `max_bytes` of payload; at least one."""
+        """Return existing entries in [lo, hi), limited to about `max_bytes` but at least one."""
 
 
 class RandomSource(Protocol):
-    """Where election timeouts are drawn from: random.Random is one."""
+    """A source of randomness for election timeouts, such as `random.Random`."""
 
     def randrange(self, stop: int, /) -> int:
-        """A number from 0 up to, not including, `stop`."""
+        """Return a random integer in [0, stop)."""
 
 
-Chain: TypeAlias = Callable[[bytes, int, int, int, int, bytes], bytes]
-"""The head after an entry, from (head before, index, term, type, stamp, payload); pure."""
+HashChain: TypeAlias = Callable[[bytes, int, int, int, int, bytes], bytes]
+"""A pure function from (previous head, index, term, type, timestamp, payload) to the new head hash."""

@@ -1,1 +1,1 @@
-"""Coming back: from a disk set back, damaged records, a restored backup, a restarted school."""
+"""Recovery from disk rollbacks and corruption, restores from backup, and disaster recovery."""

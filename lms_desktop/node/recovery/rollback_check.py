@@ -1,16 +1,16 @@
-"""A voter whose disk was set back learns of it before it votes: others remember what was decided.
+"""The start-up check that keeps a rolled-back voter from voting before it has caught up.
 
-A row of computers may be put back to yesterday's image at once, a majority of the keepers among them. These
-would elect each other, and go on without what came since. So a voter that starts, and hears nobody lead, asks
-the other voters and some of the machines that do not vote for the last announcement whose entries they have,
-which bears a voter's signature. What it lacks of that it is fed, and until then it elects nobody.
+A majority of storage nodes may be re-imaged at once. They would elect each other and lose every later commit.
+A starting voter that finds no leader therefore asks the other voters and some non-voters for their latest
+signed commit announcement, and takes no part in elections until it has replicated that far.
 
-It waits some seconds for all voters, or a machine without a vote, and a minute for what is missing: where
-nobody is on who has it, or a voter lied, the voters go on alone, and `forgotten` tells what was lost. A voter
-that was set back alone gives up its vote instead (`renewal`): nobody may know all that it acknowledged.
+It waits a few seconds to hear from all voters or one non-voter, and a minute for the missing entries. If
+nobody supplies them, or a voter lied, the voters carry on and `majority_rollback` reports the loss. A voter
+that was rolled back alone gives up its vote instead (`boot_monitor`), because nobody may know everything that
+it acknowledged.
 
-Nor does it stand for election before it has heard another voter's clock: entries with a wrong time, which
-that one refuses, would stay in its log, and nobody who lacks them could be elected.
+It also does not campaign until it has compared clocks with another voter. Entries with a bad timestamp would
+be rejected by that voter yet stay in this log, and block the election of anyone who lacks them.
 """
 
 import asyncio
@@ -21,172 +21,195 @@ from pathlib import Path
 from random import Random
 from typing import Final
 
-from lms_desktop import files
-from lms_desktop.node.consensus.host import Host
+from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.errors import PeerError
-from lms_desktop.node.feed.feed import FeedServer
-from lms_desktop.node.links.school_file import ThisMachine
-from lms_desktop.node.links.transport import Sender
 from lms_desktop.node.machine import identity as identities
-from lms_desktop.node.machine.folder import replace_file
-from lms_desktop.node.machine.loop import end
-from lms_desktop.node.machine.runs import MAX_JUMP
-from lms_desktop.node.raft.configuration import majority
-from lms_desktop.node.raft.types import Decided
-from lms_desktop.protocol.peers import GetRemembered, Remembered
+from lms_desktop.node.machine.boots import MAX_BOOT_JUMP
+from lms_desktop.node.machine.data_dir import write_atomically
+from lms_desktop.node.machine.runtime import cancel_and_wait
+from lms_desktop.node.raft.configuration import quorum_size
+from lms_desktop.node.raft.types import CommitReported
+from lms_desktop.node.replication.learner import ReplicationServer
+from lms_desktop.node.transport.cluster_file import LocalMachine
+from lms_desktop.node.transport.peer_transport import Sender
+from lms_desktop.protocol.peers import GetRollbackEvidence, RollbackEvidence
+from lms_desktop.system import filesystem
 from lms_desktop.trust.errors import TrustError
-from lms_desktop.trust.signed import HeadAnnouncement
+from lms_desktop.trust.signed import CommitAnnouncement
 
-FILE: Final = "announced"
-ASKED: Final = 8
-ANSWER_S: Final = 1.0
-AGAIN_S: Final = 0.25
-LOOK_S: Final = 0.05
-FED_S: Final = 60.0
-SAVE_S: Final = 30.0
+FILE: Final = "commit-announcement"
+NON_VOTER_SAMPLE_SIZE: Final = 8
+REQUEST_TIMEOUT_S: Final = 1.0
+RETRY_DELAY_S: Final = 0.25
+POLL_INTERVAL_S: Final = 0.05
+CATCH_UP_TIMEOUT_S: Final = 60.0
+SAVE_INTERVAL_S: Final = 30.0
 _log = logging.getLogger(__name__)
 
 
-def remembered(folder: Path) -> HeadAnnouncement | None:
-    """The last announcement that was kept in this data folder. Raises OSError."""
+def load_announcement(folder: Path) -> CommitAnnouncement | None:
+    """Return the commit announcement saved in a data folder, or None if it is missing or corrupt.
+
+    Raises:
+        OSError: The file cannot be read.
+    """
     with contextlib.suppress(FileNotFoundError, TrustError):
-        return HeadAnnouncement.parse(files.read(folder / FILE))
+        return CommitAnnouncement.parse(filesystem.read(folder / FILE))
     return None
 
 
 class RollbackCheck:
-    """Both ends for one node, which `begin_again` lets open its folder anew."""
+    """Runs the start-up rollback check, and answers the same check for peers."""
 
     def __init__(
-        self, me: ThisMachine, host: Host, feed: FeedServer, begin_again: Callable[[], None]
+        self,
+        me: LocalMachine,
+        host: RaftHost,
+        replication: ReplicationServer,
+        restart_node: Callable[[], None],
     ) -> None:
         self._me = me
         self._host = host
-        self._feed = feed
-        self._begin_again = begin_again
-        self._saved = feed.latest
-        self._lacks = 0
-        self._forgot: set[int] = set()
-        """Machines that were heard from an earlier disk since anybody led, though they have caught up."""
+        self._replication = replication
+        self._restart_node = restart_node
+        self._saved = replication.latest
+        self._required_index = 0
+        self._rolled_back: set[int] = set()
+        """Machines seen rolled back since there was last a leader, even if they have caught up."""
         self._tasks: list[asyncio.Task[None]] = []
-        host.links.serve(GetRemembered, self._answer)
-        host.on_role_change(self._look_who_leads)
-        host.fitness.asks = host.votes and len(host.voters) > 1
+        host.transport.on_request(GetRollbackEvidence, self._handle_request)
+        host.on_role_change(self._on_role_change)
+        host.health.is_checking_rollback = host.is_voter and len(host.voters) > 1
 
     def start(self) -> None:
-        """Begin to ask, and to keep what is heard."""
-        self._tasks = [asyncio.create_task(self._ask_on()), asyncio.create_task(self._keep())]
+        """Start the check and the periodic saving of the latest announcement."""
+        self._tasks = [asyncio.create_task(self._run_check()), asyncio.create_task(self._save_loop())]
 
     async def close(self) -> None:
-        """Stop; what was heard is written."""
+        """Stop the tasks and save the latest announcement."""
         for task in self._tasks:
-            await end(task)
+            await cancel_and_wait(task)
         await self._save()
 
-    # --- who remembers ---
+    # --- Serving ---
 
-    def _look_who_leads(self) -> None:
+    def _on_role_change(self) -> None:
         if self._host.leader is not None:
-            self._forgot.clear()
+            self._rolled_back.clear()
 
-    def _answer(self, sender: Sender, _: GetRemembered) -> Remembered:
-        links, latest, voters = self._host.links, self._feed.latest, self._host.voters
-        run = links.latest_run(sender)
+    def _handle_request(self, sender: Sender, _: GetRollbackEvidence) -> RollbackEvidence:
+        transport, latest, voters = self._host.transport, self._replication.latest, self._host.voters
+        boot = transport.check_boot(sender)
         if self._host.leader is None:
-            self._forgot |= links.runs.set_back()
-        most_forgot = len(self._forgot.intersection(voters)) >= majority(len(voters))
-        return Remembered(run.boot, run.nonce, latest.raw if latest is not None else None, most_forgot)
+            self._rolled_back |= transport.boots.rolled_back_machines()
+        majority_rolled_back = len(self._rolled_back.intersection(voters)) >= quorum_size(len(voters))
+        return RollbackEvidence(
+            boot.boot, boot.nonce, latest.raw if latest is not None else None, majority_rolled_back
+        )
 
-    async def _keep(self) -> None:
+    async def _save_loop(self) -> None:
         while True:
-            await asyncio.sleep(SAVE_S)
+            await asyncio.sleep(SAVE_INTERVAL_S)
             await self._save()
 
     async def _save(self) -> None:
-        latest = self._feed.latest
+        latest = self._replication.latest
         if latest is None or latest is self._saved:
             return
         try:
-            await asyncio.to_thread(replace_file, self._me.folder / FILE, latest.raw, 0o600)
+            await asyncio.to_thread(write_atomically, self._me.folder / FILE, latest.raw, 0o600)
             self._saved = latest
         except OSError as error:
-            _log.warning("%s cannot be written: %s", FILE, error)
+            _log.warning("could not write %s: %s", FILE, error)
 
-    # --- who asks ---
+    # --- Checking ---
 
-    def _others(self) -> list[int]:
-        """The other voters, and some machines that do not vote."""
+    def _peers_to_ask(self) -> list[int]:
+        """Return the other voters and a random sample of non-voters."""
         host = self._host
-        voters = [each for each in host.voters if each != host.machine]
-        active = {each.number for each in host.ledger.machines() if each.active}
-        rest = sorted(active - set(host.voters))
-        return [*voters, *Random().sample(rest, min(ASKED, len(rest)))]
+        voters = [voter for voter in host.voters if voter != host.machine]
+        active = {record.number for record in host.ledger.machines() if record.active}
+        non_voters = sorted(active - set(host.voters))
+        return [*voters, *Random().sample(non_voters, min(NON_VOTER_SAMPLE_SIZE, len(non_voters)))]
 
-    async def _ask_on(self) -> None:
-        """Until it is clear what others remember, and another voter told the time; or somebody leads."""
-        if self._host.fitness.asks and not await self._is_led():
+    async def _run_check(self) -> None:
+        """Poll until there is a leader, or the evidence is conclusive and clocks have been compared."""
+        if self._host.health.is_checking_rollback and not await self._wait_for_leader():
             loop = asyncio.get_running_loop()
-            give_up = loop.time() + self._host.timeouts.rollback_check_timeout_s
-            while self._host.leader is None and loop.time() < give_up:
-                others = self._others()
-                answers = zip(others, await asyncio.gather(*map(self._ask, others)), strict=True)
-                told = {machine: answer for machine, answer in answers if answer is not None}
-                if self._was_set_back(told):
+            deadline = loop.time() + self._host.timeouts.rollback_check_timeout_s
+            while self._host.leader is None and loop.time() < deadline:
+                others = self._peers_to_ask()
+                results = zip(others, await asyncio.gather(*map(self._request_evidence, others)), strict=True)
+                responses = {machine: evidence for machine, evidence in results if evidence is not None}
+                if self._handle_rollback(responses):
                     return
-                if self._is_all(told) and self._host.fitness.clock.compared:
+                if self._is_conclusive(responses) and self._host.health.clock.has_voter_sample:
                     break
-                await asyncio.sleep(AGAIN_S)
-        self._host.fitness.asks = False
-        await asyncio.sleep(FED_S)
-        self._host.step(Decided(0, 0))
+                await asyncio.sleep(RETRY_DELAY_S)
+        self._host.health.is_checking_rollback = False
+        await asyncio.sleep(CATCH_UP_TIMEOUT_S)
+        self._host.step(CommitReported(0, 0))
 
-    async def _is_led(self) -> bool:
-        """Whether somebody leads, who has time to say so: a school that goes on is not disturbed."""
-        for _ in range(round(self._host.timeouts.rollback_leader_wait_s / LOOK_S)):
+    async def _wait_for_leader(self) -> bool:
+        """Wait briefly for a leader, so as not to disturb a healthy cluster. Return whether there is one."""
+        for _ in range(round(self._host.timeouts.rollback_leader_wait_s / POLL_INTERVAL_S)):
             if self._host.leader is not None:
                 return True
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(POLL_INTERVAL_S)
         return False
 
-    async def _ask(self, machine: int) -> Remembered | None:
+    async def _request_evidence(self, machine: int) -> RollbackEvidence | None:
         with contextlib.suppress(PeerError):
-            return await self._host.links.request(machine, GetRemembered(), ANSWER_S)
+            return await self._host.transport.request(machine, GetRollbackEvidence(), REQUEST_TIMEOUT_S)
         return None
 
-    def _is_all(self, told: Mapping[int, Remembered]) -> bool:
-        """Whether enough have answered, and none knows a later start of this machine."""
+    def _is_conclusive(self, responses: Mapping[int, RollbackEvidence]) -> bool:
+        """Return whether enough peers responded and none knows a later boot of this machine."""
         voters = set(self._host.voters)
-        enough = told.keys() - voters or told.keys() >= voters - {self._host.machine}
-        return bool(enough) and all(each.nonce == self._me.identity.nonce for each in told.values())
+        enough = responses.keys() - voters or responses.keys() >= voters - {self._host.machine}
+        return bool(enough) and all(
+            evidence.nonce == self._me.identity.nonce for evidence in responses.values()
+        )
 
-    def _was_set_back(self, told: Mapping[int, Remembered]) -> bool:
-        """Whether this machine's disk was, with those of most voters: it then begins again as a voter."""
+    def _handle_rollback(self, responses: Mapping[int, RollbackEvidence]) -> bool:
+        """Note any missing commits. After a majority rollback, restart as a voter and return True."""
         identity, last = self._me.identity, self._host.raft.log.last.index
         missing = [
-            (said, each)
-            for each in told.values()
-            if (said := self._host.ledger.announced(each.announced)) is not None and said.index > last
+            (announcement, evidence)
+            for evidence in responses.values()
+            if (announcement := self._host.ledger.verify_announcement(evidence.announcement)) is not None
+            and announcement.index > last
         ]
         if not missing:
             return False
-        said = max((said for said, _ in missing), key=lambda said: said.index)
-        if said.index > self._lacks:
-            self._lacks = said.index
-            _log.warning("this machine lacks what was decided, up to entry %d", said.index)
-            self._host.step(Decided(said.term, said.index))
-        boots = [each.boot for _, each in missing if each.most_forgot and each.nonce != identity.nonce]
-        later = [boot for boot in boots if boot <= identity.boot + MAX_JUMP]
-        if 2 * len(later) <= len(missing) or not self._do_voters_agree(told):
+        announcement = max(
+            (announcement for announcement, _ in missing), key=lambda announcement: announcement.index
+        )
+        if announcement.index > self._required_index:
+            self._required_index = announcement.index
+            _log.warning("this machine is missing committed entries up to %d", announcement.index)
+            self._host.step(CommitReported(announcement.term, announcement.index))
+        boots = [
+            evidence.boot
+            for _, evidence in missing
+            if evidence.majority_rolled_back and evidence.nonce != identity.nonce
+        ]
+        later = [boot for boot in boots if boot <= identity.boot + MAX_BOOT_JUMP]
+        if 2 * len(later) <= len(missing) or not self._do_voters_agree(responses):
             return False
-        _log.error("this machine's disk was set back, with those of most voters")
-        identities.catch_up(self._me.folder, identity, max(later))
-        self._begin_again()  # an earlier run is given nothing
+        _log.error("this machine's disk was rolled back, along with those of most voters")
+        identities.advance_boot_counter(self._me.folder, identity, max(later))
+        self._restart_node()  # peers do not replicate to a superseded boot
         return True
 
-    def _do_voters_agree(self, told: Mapping[int, Remembered]) -> bool:
-        """Whether a voter says that most forgot, or most know no later start of this machine, and could elect
-        it as it is. Else a pupil's machine could save the vote of one that was set back alone."""
+    def _do_voters_agree(self, responses: Mapping[int, RollbackEvidence]) -> bool:
+        """Return whether a voter reports a majority rollback, or a majority knows no later boot.
+
+        Without this check, a student's machine could preserve the vote of a voter that was rolled back alone.
+        """
         voters = self._host.voters
-        theirs = [told[voter] for voter in voters if voter in told]
-        unaware = 1 + sum(each.nonce == self._me.identity.nonce for each in theirs)
-        return any(each.most_forgot for each in theirs) or unaware >= majority(len(voters))
+        from_voters = [responses[voter] for voter in voters if voter in responses]
+        unaware = 1 + sum(evidence.nonce == self._me.identity.nonce for evidence in from_voters)
+        return any(evidence.majority_rolled_back for evidence in from_voters) or unaware >= quorum_size(
+            len(voters)
+        )

@@ -1,1 +1,1 @@
-"""The log on this machine's disk: `ledger.db`, checked at open; its old part moves to `segments`."""
+"""Durable storage of the Raft log: recent entries in `ledger.db`, older ones in segment files."""

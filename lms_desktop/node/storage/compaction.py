@@ -1,84 +1,99 @@
-"""Moving the oldest entries of `raft_log` into a segment, and purging segments: in small steps.
+"""Incremental log compaction into segments, and rewriting of segments after a purge.
 
-Both are generators. Each `yield` ends a step: None where the next may follow at once, or a job that blocks on
-files, to be run (in a thread, if need be) before the generator goes on; what it raises is thrown into the
-generator. What a step writes to the database lies in the open transaction. A crash between any two steps
-leaves everything readable, and beginning again ends the same.
+Both are generators that yield after each step. A step yields either None or a blocking file job. The driver
+runs the job, on a thread if needed, before resuming, and throws any exception back into the generator.
+Database writes go into the open transaction. A crash between steps leaves the log readable, and the
+operations are idempotent.
 """
 
 from collections.abc import Callable, Generator, Iterable
 from functools import partial
 
-from lms_desktop.node.storage import segment_format as layout
-from lms_desktop.node.storage.storage import Storage
-from lms_desktop.protocol.consensus import CONFIGURING, Configuration, Entry
+from lms_desktop.node.storage import segment_format
+from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.protocol.consensus import CONFIG_ENTRY_TYPES, Configuration, Entry
 
-Job = Callable[[], object]
-Steps = Generator[Job | None, None, None]
-READ_ROWS = 512
-DROP_ROWS = 512
+BlockingJob = Callable[[], object]
+Steps = Generator[BlockingJob | None, None, None]
+READ_BATCH_ROWS = 512
+DELETE_BATCH_ROWS = 512
 
 
-def due(storage: Storage, applied: int, wanted: int | None = None) -> bool:
-    """Whether a segment can leave `raft_log`: a whole one of applied entries stays there behind it, unless it
-    is the one of the number `wanted`, which another machine asked for."""
+def is_compaction_due(storage: LogStorage, applied: int, requested_segment: int | None = None) -> bool:
+    """Return whether the next segment should be compacted.
+
+    Args:
+        storage: The log.
+        applied: The applied index. A full segment's worth of applied entries normally stays in `raft_log`.
+        requested_segment: A segment that a peer asked for, which is due as soon as it is applied.
+    """
     base, size = storage.base.index, storage.segments.size
-    return applied >= base + (size if wanted == base // size else 2 * size)
+    return applied >= base + (size if requested_segment == base // size else 2 * size)
 
 
-def compact(storage: Storage, configuration_of: Callable[[Entry], Configuration]) -> Steps:
-    """Make the next segment of entries that are decided and applied here, then drop their rows. Raises
-    SegmentDamaged where the rows break the head chain. Commands are taken as they are: one that the disk
-    altered is found when the segment is checked, and comes anew from another machine."""
-    with storage.sealing(storage.base.index // storage.segments.size):
-        yield from _make(storage, configuration_of)
+def compact(storage: LogStorage, configuration_of: Callable[[Entry], Configuration]) -> Steps:
+    """Write the next segment of applied entries, then delete their rows.
+
+    Command payloads are not rehashed. Scrubbing later detects a corrupt one and repairs it from a peer.
+
+    Raises:
+        SegmentCorruptError: The rows break the hash chain.
+    """
+    with storage.compacting(storage.base.index // storage.segments.size):
+        yield from _write_segment(storage, configuration_of)
     yield None
-    yield from drop(storage)
+    yield from delete_compacted_rows(storage)
 
 
-def _make(storage: Storage, configuration_of: Callable[[Entry], Configuration]) -> Steps:
+def _write_segment(storage: LogStorage, configuration_of: Callable[[Entry], Configuration]) -> Steps:
     segments, base = storage.segments, storage.base
     number, last = base.index // segments.size, base.index + segments.size
-    sealing = layout.SpineWriter(number, segments.size, base.head)
+    builder = segment_format.SegmentIndexBuilder(number, segments.size, base.head)
     history: list[tuple[int, Configuration]] = []
-    with segments.drafted(number) as draft:
+    with segments.payload_writer(number) as writer:
         first = base.index + 1
         while first <= last:
-            if storage.base != base:  # a fetch was faster
+            if storage.base != base:  # The segment was downloaded in the meantime.
                 return
-            entries, hashes = storage.with_hashes(first, min(first + READ_ROWS, last + 1), layout.PIECE_BYTES)
-            sealing.add(entries, hashes)
-            yield partial(draft.add, [entry.payload for entry in entries])
-            history += configurations(entries, configuration_of)
+            entries, hashes = storage.entries_with_hashes(
+                first, min(first + READ_BATCH_ROWS, last + 1), segment_format.BATCH_BYTES
+            )
+            builder.add(entries, hashes)
+            yield partial(writer.add, [entry.payload for entry in entries])
+            history += extract_configurations(entries, configuration_of)
             first += len(entries)
-        sealed = sealing.sealed()
-        yield partial(segments.write_spine, sealed)
-        yield draft.keep
+        segment = builder.build()
+        yield partial(segments.write_index, segment)
+        yield writer.commit
     if storage.base == base:
-        storage.enter(sealed, history)
+        storage.append_segment(segment, history)
 
 
-def configurations(
+def extract_configurations(
     entries: Iterable[Entry], configuration_of: Callable[[Entry], Configuration]
 ) -> list[tuple[int, Configuration]]:
-    """The configurations that these entries bring, each with its index."""
-    return [(entry.index, configuration_of(entry)) for entry in entries if entry.type in CONFIGURING]
+    """Return (index, configuration) for each entry that contains a configuration."""
+    return [(entry.index, configuration_of(entry)) for entry in entries if entry.type in CONFIG_ENTRY_TYPES]
 
 
-def drop(storage: Storage) -> Steps:
-    """Drop the rows of entries that lie in segments."""
-    while storage.drop_moved(DROP_ROWS):
+def delete_compacted_rows(storage: LogStorage) -> Steps:
+    """Delete, in batches, the `raft_log` rows that segments now cover."""
+    while storage.delete_compacted(DELETE_BATCH_ROWS):
         yield None
 
 
-def purge(storage: Storage) -> Steps:
-    """Rewrite the bodies of one segment that hold what was purged. Raises SegmentDamaged."""
+def purge(storage: LogStorage) -> Steps:
+    """Rewrite the first segment whose file still contains purged data, if there is one.
+
+    Raises:
+        SegmentCorruptError: The segment cannot be read.
+    """
     segments = storage.segments
-    number = segments.to_rewrite()
+    number = segments.next_to_rewrite()
     if number is None:
         return
     first = number * segments.size + 1
     erasures = segments.erasures(first, first + segments.size)
     yield partial(segments.rewrite, number, erasures)
-    segments.erased(number, erasures)
+    segments.clear_erasures(number, erasures)
     yield None

@@ -1,7 +1,7 @@
-"""Opening `ledger.db`, finding damage in it, and the one row that consensus rests on.
+"""Open `ledger.db`, detect corruption in it, and store Raft's hard state.
 
-SQLite sees damage to the form of its pages; a bit that flips within a value it hands out as if nothing were.
-So what a promise rests on (term, vote, own pair) carries a hash, and the log its head chain.
+SQLite detects structural damage but not a flipped bit inside a value. The hard state (term, vote and match)
+is therefore stored with a hash, and the log is protected by its hash chain.
 """
 
 import os
@@ -14,26 +14,27 @@ from itertools import chain
 from pathlib import Path
 from typing import Final
 
-from lms_desktop import files
-from lms_desktop.node.errors import NewerDatabase
-from lms_desktop.node.machine.folder import replace_file
+from lms_desktop.errors import translatable
+from lms_desktop.node.errors import DatabaseTooNewError
+from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.node.storage.segments import SCHEMA as SEGMENTS_SCHEMA
 from lms_desktop.protocol.consensus import HardState
-from lms_desktop.translation import N_
-from lms_desktop.trust.primitives import hash_, tag
+from lms_desktop.system import filesystem
+from lms_desktop.trust.primitives import domain_tag, tagged_hash
 from lms_desktop.trust.wire import decode, encode
 
-FILE = "ledger.db"
-FORMAT = 1
+LEDGER_FILE = "ledger.db"
+FORMAT_VERSION = 1
 CHECKPOINT_PAGES = 4000
-CHECK_S: Final = 1.0
-ROWS_AT_ONCE: Final = 64
-_WAL_START: Final = struct.Struct(">8sI4x8s8s")  # mark and version, page size, salts, checksum
+STARTUP_CHECK_TIMEOUT_S: Final = 1.0
+MAX_ROWS_PER_INSERT: Final = 64
+_WAL_HEADER: Final = struct.Struct(">8sI4x8s8s")  # magic and version, page size, salts, checksum
 _WAL_BIG_ENDIAN: Final = 0x377F0683
-_FRAME: Final = struct.Struct(">II8s8s")  # page, pages after a commit (else 0), salts, checksum
+_FRAME_HEADER: Final = struct.Struct(">II8s8s")  # page, database size if a commit, salts, checksum
 _PAGE_BYTES: Final = 4096
-_DAMAGED: Final = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_TOOBIG)  # a length altered
-_DISTRUSTED: Final = "-distrusted"
+# TOOBIG results from a corrupt length field.
+_CORRUPTION_CODES: Final = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_TOOBIG)
+_CORRUPT_MARKER_SUFFIX: Final = "-corrupt"
 _SCHEMA = """
 CREATE TABLE raft_meta (
     id INTEGER PRIMARY KEY CHECK (id = 1),
@@ -49,102 +50,112 @@ CREATE TABLE raft_log (
     idx INTEGER PRIMARY KEY,
     term INTEGER NOT NULL,
     type INTEGER NOT NULL,
-    stamp INTEGER NOT NULL,
+    timestamp INTEGER NOT NULL,
     payload BLOB NOT NULL,
     head BLOB NOT NULL,
     hash BLOB NOT NULL
 ) STRICT;
 """
-"""`raft_state` holds a HardState and its hash: a vote that a disk altered must not be believed. The `hash` of
-an entry is H(payload), for the spine of its segment."""
+"""`raft_state` stores the `HardState` with a hash, so that a corrupt vote is never trusted.
+
+`raft_log.hash` caches H(payload) for building the segment index.
+"""
 _COLUMNS: Final = (
-    "idx, term, type, stamp, payload, head, hash FROM raft_log",
-    "number, term, stamp, heads, hash FROM raft_segments",
+    "idx, term, type, timestamp, payload, head, hash FROM raft_log",
+    "number, term, timestamp, checkpoints, hash FROM raft_segments",
     "idx, configuration FROM raft_history",
     "idx, payload FROM raft_erasures",
     "incarnation FROM raft_meta",
 )
-_STATE_TAG: Final = tag("raft-state")
+_STATE_TAG: Final = domain_tag("raft-state")
 
 
 def connect(path: Path) -> sqlite3.Connection:
-    """Open or make the database, check it, and begin its transaction. Raises NewerDatabase, and DatabaseError
-    with SQLite's code for damage where it is damaged."""
-    durable = _durable_frames(path.with_name(path.name + "-wal"))
-    # Python's module looks in vain for a way to adapt each bytes and None, as long as it takes to write them.
+    """Open or create the database, check its integrity and begin a write transaction.
+
+    Raises:
+        DatabaseTooNewError: A newer version of the program wrote it.
+        sqlite3.DatabaseError: It cannot be opened. Use `is_corruption` to find out whether it is corrupt.
+    """
+    durable = _last_durable_frame(path.with_name(path.name + "-wal"))
+    # Without these, sqlite3's failed adapter lookups for bytes and None take as long as the write itself.
     sqlite3.register_adapter(bytes, bytes.__bytes__)
     sqlite3.register_adapter(type(None), dict[None, None]().get)
     db = sqlite3.connect(path, isolation_level=None, cached_statements=256)
     try:
         db.execute("PRAGMA journal_mode=WAL")
-        _, read, _ = db.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchone()
-        if durable > max(read, 0):
-            raise damage(f"transactions after frame {read} of the write-ahead log are lost")
+        _, recovered, _ = db.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchone()
+        if durable > max(recovered, 0):
+            raise corruption_error(f"transactions after frame {recovered} of the write-ahead log are lost")
         truncate_wal(db)
-        begin(path, db)
+        prepare_connection(path, db)
     except BaseException:
         db.close()
         raise
     return db
 
 
-def _durable_frames(wal: Path) -> int:
-    """Where in a write-ahead log its last transaction ends that was surely durable: SQLite syncs each before
-    it writes the next. It reads only up to the first broken frame, and takes what comes after for what never
-    was; so the heads of all frames are looked at here (https://www.sqlite.org/fileformat2.html#walformat).
+def _last_durable_frame(wal: Path) -> int:
+    """Return the last frame of the last WAL transaction that must have been durable, or 0.
+
+    SQLite syncs each transaction before writing the next. On recovery it silently discards everything from
+    the first corrupt frame on, so this function scans all frame headers itself
+    (https://www.sqlite.org/fileformat2.html#walformat).
     """
     if not wal.exists():
         return 0
     commits: list[int] = []
-    last = number = 0
-    with files.patiently(wal.open, "rb") as file:
-        start = file.read(_WAL_START.size)
-        if len(start) < _WAL_START.size:
+    last_frame = frame_number = 0
+    with filesystem.retry_if_locked(wal.open, "rb") as file:
+        header = file.read(_WAL_HEADER.size)
+        if len(header) < _WAL_HEADER.size:
             return 0
-        page, run = _PAGE_BYTES, b""  # one run of the log is told from another by its salts
-        if _is_whole(start):
-            _, page, run, _ = _WAL_START.unpack(start)
-        while len(frame := file.read(_FRAME.size)) == _FRAME.size:
-            _, pages, salts, _ = _FRAME.unpack(frame)
-            number += 1
-            run = run or salts
-            if salts == run and any(salts):
-                last = number
+        page_size, current_salts = _PAGE_BYTES, b""  # The salts change whenever the WAL is reset.
+        if _is_wal_header_valid(header):
+            _, page_size, current_salts, _ = _WAL_HEADER.unpack(header)
+        while len(frame := file.read(_FRAME_HEADER.size)) == _FRAME_HEADER.size:
+            _, pages, salts, _ = _FRAME_HEADER.unpack(frame)
+            frame_number += 1
+            current_salts = current_salts or salts
+            if salts == current_salts and any(salts):
+                last_frame = frame_number
                 if pages:
-                    commits.append(number)
-            file.seek(page, os.SEEK_CUR)
-    if commits and commits[-1] == last:
-        commits.pop()  # the power may have failed while this one was written
+                    commits.append(frame_number)
+            file.seek(page_size, os.SEEK_CUR)
+    if commits and commits[-1] == last_frame:
+        commits.pop()  # The final transaction may have been torn by a power failure.
     return commits[-1] if commits else 0
 
 
-def _is_whole(start: bytes) -> bool:
-    """Whether a write-ahead log's first 32 bytes have their checksum."""
-    magic = int.from_bytes(start[:4], "big")
-    one = two = 0
-    for pair in struct.iter_unpack(">2I" if magic == _WAL_BIG_ENDIAN else "<2I", start[:24]):
-        one = (one + pair[0] + two) & 0xFFFFFFFF
-        two = (two + pair[1] + one) & 0xFFFFFFFF
-    return (one, two) == struct.unpack(">2I", start[24:])
+def _is_wal_header_valid(header: bytes) -> bool:
+    """Verify the checksum of the 32-byte WAL header."""
+    magic = int.from_bytes(header[:4], "big")
+    s0 = s1 = 0
+    for pair in struct.iter_unpack(">2I" if magic == _WAL_BIG_ENDIAN else "<2I", header[:24]):
+        s0 = (s0 + pair[0] + s1) & 0xFFFFFFFF
+        s1 = (s1 + pair[1] + s0) & 0xFFFFFFFF
+    return (s0, s1) == struct.unpack(">2I", header[24:])
 
 
-def begin(path: Path, db: sqlite3.Connection) -> None:
-    """`connect`, for a connection that is open. What is deleted is overwritten, or a purge would leave it in
-    free pages."""
+def prepare_connection(path: Path, db: sqlite3.Connection) -> None:
+    """Configure and check an open connection and begin its transaction. Raises as `connect` does.
+
+    Secure delete is enabled, so that purged data does not remain in free pages.
+    """
     try:
-        _begin(path, db)
-    except (ValueError, TypeError) as error:  # a name or value that is none any more
-        raise damage(f"it cannot be read: {error}") from error
+        _prepare(path, db)
+    except (ValueError, TypeError) as error:  # A corrupt name or value.
+        raise corruption_error(f"unreadable data: {error}") from error
     except sqlite3.OperationalError as error:
-        if error.sqlite_errorcode == sqlite3.SQLITE_READONLY and not _is_protected(path):
-            raise damage("its head says that this program is too old to write it") from error
+        if error.sqlite_errorcode == sqlite3.SQLITE_READONLY and not _is_write_protected(path):
+            raise corruption_error("the header specifies an unsupported write version") from error
         if error.sqlite_errorcode != sqlite3.SQLITE_ERROR:
             raise
-        raise damage(f"its tables are not as they were made: {error}") from error
+        raise corruption_error(f"unexpected schema: {error}") from error
 
 
-def _is_protected(path: Path) -> bool:
-    """Whether the file is there and this account, the disk or another program lets nobody write it."""
+def _is_write_protected(path: Path) -> bool:
+    """Return whether the file exists but cannot be opened for writing."""
     try:
         path.open("r+b").close()
     except FileNotFoundError:
@@ -154,26 +165,28 @@ def _is_protected(path: Path) -> bool:
     return False
 
 
-def _begin(path: Path, db: sqlite3.Connection) -> None:
+def _prepare(path: Path, db: sqlite3.Connection) -> None:
     db.execute("PRAGMA synchronous=FULL")
     db.execute(f"PRAGMA wal_autocheckpoint={CHECKPOINT_PAGES}")
     db.execute("PRAGMA secure_delete=ON")
-    _make_tables(path, db)
-    _check_form(db)
-    read_state(db)
+    _ensure_schema(path, db)
+    _check_integrity(db)
+    read_hard_state(db)
     for columns in _COLUMNS:
         db.execute(f"SELECT {columns} LIMIT 0")
     db.execute("BEGIN IMMEDIATE")
-    db.execute("UPDATE raft_meta SET format = format")  # SQLite begins even where it will refuse to write
+    db.execute("UPDATE raft_meta SET format = format")  # BEGIN alone succeeds on a read-only database.
 
 
-def _check_form(db: sqlite3.Connection) -> None:
-    """Check the tables that consensus rests on, then the others for as long as a start may take: a year's
-    database takes many seconds, and the upkeep checks it while the node runs."""
+def _check_integrity(db: sqlite3.Connection) -> None:
+    """Check the Raft tables fully, then the rest until the startup time limit.
+
+    A full check of a year's data takes many seconds, so background maintenance completes it.
+    """
     for table in ("raft_meta", "raft_state", "raft_log", "raft_segments", "raft_history", "raft_erasures"):
         _quick_check(db, f"'{table}'")
-    give_up = time.monotonic() + CHECK_S
-    db.set_progress_handler(lambda: time.monotonic() > give_up, 10_000)
+    deadline = time.monotonic() + STARTUP_CHECK_TIMEOUT_S
+    db.set_progress_handler(lambda: time.monotonic() > deadline, 10_000)
     try:
         _quick_check(db, "1")
     except sqlite3.OperationalError as error:
@@ -183,96 +196,102 @@ def _check_form(db: sqlite3.Connection) -> None:
         db.set_progress_handler(None, 0)
 
 
-def _quick_check(db: sqlite3.Connection, what: str) -> None:
-    (found,) = db.execute(f"PRAGMA quick_check({what})").fetchone()
-    if found != "ok":
-        raise damage(str(found))
+def _quick_check(db: sqlite3.Connection, argument: str) -> None:
+    (result,) = db.execute(f"PRAGMA quick_check({argument})").fetchone()
+    if result != "ok":
+        raise corruption_error(str(result))
 
 
-def _make_tables(path: Path, db: sqlite3.Connection) -> None:
-    """Make what a new database, or one of an earlier format, lacks. Raises NewerDatabase."""
+def _ensure_schema(path: Path, db: sqlite3.Connection) -> None:
+    """Create the tables of a new database, and check the format version."""
     if not db.execute("SELECT 1 FROM sqlite_master WHERE name = 'raft_meta'").fetchone():
         db.executescript(f"BEGIN IMMEDIATE; {_SCHEMA} {SEGMENTS_SCHEMA}")
-        db.execute("INSERT INTO raft_meta VALUES (1, ?, NULL)", (FORMAT,))
+        db.execute("INSERT INTO raft_meta VALUES (1, ?, NULL)", (FORMAT_VERSION,))
         db.execute("INSERT INTO raft_state VALUES (1, x'', x'')")
-        write_state(db, HardState())
+        write_hard_state(db, HardState())
         db.execute("COMMIT")
     row = db.execute("SELECT format FROM raft_meta").fetchone()
     if row is None:
-        raise damage("it does not say its format")
+        raise corruption_error("the format version is missing")
     (version,) = row
-    if version > FORMAT:
-        raise NewerDatabase(
-            f"This ledger was written by a newer version (format {version})",
-            where=str(path),
-            next_step=N_("Update LMS Desktop on this machine."),
+    if version > FORMAT_VERSION:
+        raise DatabaseTooNewError(
+            f"This database was created by a newer version of LMS Desktop (format {version})",
+            location=str(path),
+            hint=translatable("Update LMS Desktop on this computer."),
         )
 
 
 def insert_all(db: sqlite3.Connection, table: str, rows: Sequence[Sequence[object]]) -> None:
-    """Add whole rows, many with each statement: `executemany` lets go of the interpreter's lock for each
-    row, and the thread that checks signatures takes it. Where one fails, those before it stay."""
+    """Insert complete rows with multi-row statements. If a row fails, earlier rows are kept.
+
+    This is faster than `executemany`, which loses the GIL to the signature verification thread on every row.
+    """
     start = 0
-    while left := len(rows) - start:
-        count = min(ROWS_AT_ONCE, 1 << left.bit_length() - 1)  # few lengths: each is compiled and kept
+    while remaining := len(rows) - start:
+        # Powers of two keep the statement cache small.
+        count = min(MAX_ROWS_PER_INSERT, 1 << remaining.bit_length() - 1)
         values = tuple(chain.from_iterable(rows[start : start + count]))
-        db.execute(_insertion(table, len(rows[0]), count), values)
+        db.execute(_insert_sql(table, len(rows[0]), count), values)
         start += count
 
 
 @cache
-def _insertion(table: str, columns: int, rows: int) -> str:
+def _insert_sql(table: str, columns: int, rows: int) -> str:
     row = f"({', '.join('?' * columns)})"
     return f"INSERT OR FAIL INTO {table} VALUES {', '.join([row] * rows)}"
 
 
-def write_state(db: sqlite3.Connection, state: HardState) -> None:
-    """Replace the hard state, in the open transaction."""
+def write_hard_state(db: sqlite3.Connection, state: HardState) -> None:
+    """Store the hard state and its hash in the open transaction."""
     encoded = encode(state)
-    db.execute("UPDATE raft_state SET state = ?, hash = ?", (encoded, hash_(_STATE_TAG, encoded)))
+    db.execute("UPDATE raft_state SET state = ?, hash = ?", (encoded, tagged_hash(_STATE_TAG, encoded)))
 
 
-def read_state(db: sqlite3.Connection) -> HardState:
-    """The hard state. Raises DatabaseError where it was altered on the disk."""
+def read_hard_state(db: sqlite3.Connection) -> HardState:
+    """Load the hard state.
+
+    Raises:
+        sqlite3.DatabaseError: It is missing or does not match its hash.
+    """
     row = db.execute("SELECT state, hash FROM raft_state").fetchone()
-    if row is None or hash_(_STATE_TAG, row[0]) != row[1]:
-        raise damage("the hard state was altered")
+    if row is None or tagged_hash(_STATE_TAG, row[0]) != row[1]:
+        raise corruption_error("the hard state is corrupt")
     return decode(HardState, row[0])
 
 
-def damage(what: str) -> sqlite3.DatabaseError:
-    """The error for a database whose content was altered, as SQLite's own for one whose form was."""
-    error = sqlite3.DatabaseError(what)
+def corruption_error(message: str) -> sqlite3.DatabaseError:
+    """Build an SQLITE_CORRUPT error for corruption that SQLite cannot detect itself."""
+    error = sqlite3.DatabaseError(message)
     error.sqlite_errorcode = sqlite3.SQLITE_CORRUPT
     return error
 
 
-def is_damage(error: sqlite3.DatabaseError) -> bool:
-    """Whether SQLite says so, or `damage`; not that a disk was full or a file locked."""
-    return error.sqlite_errorcode & 0xFF in _DAMAGED
+def is_corruption(error: sqlite3.DatabaseError) -> bool:
+    """Return whether the error indicates corruption, as opposed to a full disk or a locked file."""
+    return error.sqlite_errorcode & 0xFF in _CORRUPTION_CODES
 
 
-def distrust(path: Path) -> None:
-    """Have the database set aside at the next start: damage was found in it while it was open."""
-    replace_file(path.with_name(path.name + _DISTRUSTED), b"", 0o600)
+def mark_corrupt(path: Path) -> None:
+    """Leave a marker file, so that the database at `path` is quarantined on the next boot."""
+    write_atomically(path.with_name(path.name + _CORRUPT_MARKER_SUFFIX), b"", 0o600)
 
 
-def is_distrusted(path: Path) -> bool:
-    """Whether that was asked for; asked for once."""
-    mark = path.with_name(path.name + _DISTRUSTED)
-    if not mark.exists():
+def consume_corrupt_marker(path: Path) -> bool:
+    """Remove the marker left by `mark_corrupt`. Return True if it and the database both existed."""
+    marker = path.with_name(path.name + _CORRUPT_MARKER_SUFFIX)
+    if not marker.exists():
         return False
-    files.remove(mark)
+    filesystem.remove(marker)
     return path.exists()
 
 
 def truncate_wal(db: sqlite3.Connection) -> bool:
-    """Fold SQLite's write-ahead log back and empty its file, without waiting for readers; whether it is
-    empty."""
-    (waits,) = db.execute("PRAGMA busy_timeout").fetchone()
+    """Checkpoint and truncate the write-ahead log. Return False immediately if a reader prevents it."""
+    (busy_timeout_ms,) = db.execute("PRAGMA busy_timeout").fetchone()
     db.execute("PRAGMA busy_timeout=0")
     try:
         busy, _, _ = db.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
     finally:
-        db.execute(f"PRAGMA busy_timeout={waits}")
+        db.execute(f"PRAGMA busy_timeout={busy_timeout_ms}")
     return not busy

@@ -1,5 +1,8 @@
-"""Where segments lie: a folder of files that are replaced whole and durably, each by a draft that is written
-piece by piece, so that few payloads lie in memory."""
+"""File operations for segments.
+
+Files are written incrementally under a temporary name, which bounds memory use, and are then renamed
+atomically and durably.
+"""
 
 import os
 from collections.abc import Iterator, Sequence
@@ -8,156 +11,169 @@ from itertools import accumulate, count
 from pathlib import Path
 from typing import Final, Protocol
 
-from lms_desktop import files
-from lms_desktop.node.machine.folder import dated, sync_folder
-from lms_desktop.node.storage import segment_format as layout
+from lms_desktop.node.machine.data_dir import fsync_directory, unique_timestamped_path
+from lms_desktop.node.storage import segment_format
+from lms_desktop.system import filesystem
 
-FOLDER: Final = "segments"
-_DAMAGED: Final = ".damaged"
-_DRAFT: Final = ".draft-"
+SEGMENTS_DIR: Final = "segments"
+_QUARANTINE_SUFFIX: Final = ".damaged"
+_TEMP_SUFFIX: Final = ".tmp-"
 
 
-class Files(Protocol):
-    """Files by name. Every method blocks on the disk, is safe from any thread, and raises OSError."""
+class SegmentFileSystem(Protocol):
+    """A flat directory of files. All methods block, are thread-safe and may raise `OSError`."""
 
     def read(self, name: str, start: int = 0, length: int = -1) -> bytes:
-        """`length` bytes from `start` on (-1: all), fewer where the file ends before."""
+        """Read up to `length` bytes from offset `start`, or to the end if `length` is -1."""
 
-    def draft(self, name: str) -> str:
-        """Make an empty file that may take the place of `name`; returns its own name, which no other has."""
+    def create_temp(self, name: str) -> str:
+        """Create an empty temporary file that can later replace `name`. Return its unique name."""
 
-    def write(self, draft: str, start: int, data: bytes) -> None:
-        """Write into a draft, from its byte `start` on."""
+    def write(self, temp_name: str, start: int, data: bytes) -> None:
+        """Write to a temporary file at offset `start`."""
 
-    def keep(self, draft: str, name: str) -> None:
-        """Put a draft in the place of `name`: after any crash that holds the old or the new bytes; durable on
-        return."""
+    def commit(self, temp_name: str, name: str) -> None:
+        """Atomically and durably replace `name` with a temporary file."""
 
-    def remove(self, draft: str) -> None:
-        """Delete a draft, unless it was kept."""
+    def discard(self, temp_name: str) -> None:
+        """Delete a temporary file, unless it has been committed."""
 
     def zero(self, name: str, ranges: Sequence[tuple[int, int]]) -> None:
-        """Overwrite these (start, length) with zeros, durably."""
+        """Durably overwrite the (offset, length) ranges with zeros."""
 
-    def set_aside(self, name: str) -> str:
-        """Keep a damaged file under another name; returns that."""
+    def quarantine(self, name: str) -> str:
+        """Rename a corrupt file and return its new name."""
 
-    def remove_aside(self, name: str) -> None:
-        """Delete what was set aside of that file."""
+    def remove_quarantined(self, name: str) -> None:
+        """Delete the quarantined copies of a file."""
 
     def remove_all(self) -> None:
-        """Delete every file, those set aside excepted."""
+        """Delete all files except quarantined ones."""
 
 
-class FolderFiles:
-    """Files of a real folder, made when the first is written."""
+class SegmentDirectory:
+    """A `SegmentFileSystem` on disk. The directory is created on the first write."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self._numbers = count(1)
+        self._temp_ids = count(1)
 
     def read(self, name: str, start: int = 0, length: int = -1) -> bytes:
-        with files.patiently((self._folder / name).open, "rb") as file:
+        with filesystem.retry_if_locked((self._folder / name).open, "rb") as file:
             file.seek(start)
             return file.read(length)
 
-    def draft(self, name: str) -> str:
+    def create_temp(self, name: str) -> str:
         if not self._folder.is_dir():
             self._folder.mkdir(mode=0o700)
-            sync_folder(self._folder.parent)
-        draft = f"{name}{_DRAFT}{next(self._numbers)}"
-        (self._folder / draft).touch(0o600)
-        return draft
+            fsync_directory(self._folder.parent)
+        temp_name = f"{name}{_TEMP_SUFFIX}{next(self._temp_ids)}"
+        (self._folder / temp_name).touch(0o600)
+        return temp_name
 
-    def write(self, draft: str, start: int, data: bytes) -> None:
-        with files.patiently((self._folder / draft).open, "r+b") as file:
+    def write(self, temp_name: str, start: int, data: bytes) -> None:
+        with filesystem.retry_if_locked((self._folder / temp_name).open, "r+b") as file:
             file.seek(start)
             file.write(data)
 
-    def keep(self, draft: str, name: str) -> None:
-        path = self._folder / draft
-        with files.patiently(path.open, "r+b") as file:
+    def commit(self, temp_name: str, name: str) -> None:
+        path = self._folder / temp_name
+        with filesystem.retry_if_locked(path.open, "r+b") as file:
             os.fsync(file.fileno())
-        path.chmod(0o600)  # the process's umask may have taken bits away
-        files.replace(path, self._folder / name)
-        sync_folder(self._folder)
+        path.chmod(0o600)  # The umask may have cleared some of the bits.
+        filesystem.replace(path, self._folder / name)
+        fsync_directory(self._folder)
 
-    def remove(self, draft: str) -> None:
-        files.remove(self._folder / draft, missing_ok=True)
+    def discard(self, temp_name: str) -> None:
+        filesystem.remove(self._folder / temp_name, missing_ok=True)
 
-    def remove_drafts(self) -> None:
-        """Delete the drafts that an earlier process left. Raises OSError."""
-        for path in self._folder.glob(f"*{_DRAFT}*"):
-            files.remove(path)
+    def remove_temp_files(self) -> None:
+        """Delete temporary files left by an earlier process."""
+        for path in self._folder.glob(f"*{_TEMP_SUFFIX}*"):
+            filesystem.remove(path)
 
-    def kept_bytes(self) -> int:
-        """The size of its files, without drafts and what was set aside: a running node renames and deletes
-        those. Raises OSError."""
-        kept = (path for path in self._folder.glob("*") if not path.suffix.startswith((_DRAFT, _DAMAGED)))
-        return sum(path.stat().st_size for path in kept)
+    def size_bytes(self) -> int:
+        """Return the total size, excluding temporary and quarantined files, which may vanish at any time."""
+        paths = (
+            path
+            for path in self._folder.glob("*")
+            if not path.suffix.startswith((_TEMP_SUFFIX, _QUARANTINE_SUFFIX))
+        )
+        return sum(path.stat().st_size for path in paths)
 
     def zero(self, name: str, ranges: Sequence[tuple[int, int]]) -> None:
-        with files.patiently((self._folder / name).open, "r+b") as file:
+        with filesystem.retry_if_locked((self._folder / name).open, "r+b") as file:
             for start, length in ranges:
                 file.seek(start)
                 file.write(bytes(length))
             file.flush()
             os.fsync(file.fileno())
 
-    def set_aside(self, name: str) -> str:
-        aside = dated(self._folder / (name + _DAMAGED))
-        files.replace(self._folder / name, aside)
-        sync_folder(self._folder)
-        return aside.name
+    def quarantine(self, name: str) -> str:
+        target = unique_timestamped_path(self._folder / (name + _QUARANTINE_SUFFIX))
+        filesystem.replace(self._folder / name, target)
+        fsync_directory(self._folder)
+        return target.name
 
-    def remove_aside(self, name: str) -> None:
-        for path in self._folder.glob(f"{name}{_DAMAGED}*"):
-            files.remove(path)
+    def remove_quarantined(self, name: str) -> None:
+        for path in self._folder.glob(f"{name}{_QUARANTINE_SUFFIX}*"):
+            filesystem.remove(path)
 
     def remove_all(self) -> None:
         for path in self._folder.glob("*"):
-            if _DAMAGED not in path.name:
-                files.remove(path)
+            if _QUARANTINE_SUFFIX not in path.name:
+                filesystem.remove(path)
 
 
-class SegmentDraft:
-    """The bodies of a segment of `size` entries. `add` and `keep` work on files alone, in one thread at a
-    time."""
+class PayloadWriter:
+    """Streams the payload file of a segment with `size` entries.
 
-    def __init__(self, files: Files, name: str, number: int, size: int) -> None:
+    It does not use the database and may be called from any thread, one at a time.
+    """
+
+    def __init__(self, files: SegmentFileSystem, name: str, number: int, size: int) -> None:
         self._files = files
         self._name = name
         self._number = number
         self._size = size
-        self._draft: str | None = None
+        self._temp_name: str | None = None
         self._offsets = [0]
 
     def add(self, payloads: Sequence[bytes]) -> None:
-        """Write the next payloads. Raises OSError."""
-        if self._draft is None:
-            self._draft = self._files.draft(self._name)
-        place = layout.payloads_start(self._size) + self._offsets[-1]
+        """Append payloads to the temporary file."""
+        if self._temp_name is None:
+            self._temp_name = self._files.create_temp(self._name)
+        offset = segment_format.payloads_start(self._size) + self._offsets[-1]
         self._offsets += accumulate(map(len, payloads), initial=self._offsets.pop())
-        self._files.write(self._draft, place, b"".join(payloads))
+        self._files.write(self._temp_name, offset, b"".join(payloads))
 
-    def keep(self) -> None:
-        """All payloads came: make the file durable. Raises OSError, SegmentDamaged where it is too large."""
-        if self._draft is None:
-            raise ValueError("a segment has entries")
-        self._files.write(self._draft, 0, layout.bodies_start(self._number, self._size, self._offsets))
-        self._files.keep(self._draft, self._name)
+    def commit(self) -> None:
+        """Write the offset table and durably move the file into place.
 
-    def remove(self) -> None:
-        """Leave nothing behind, where it was not kept. Raises OSError."""
-        if self._draft is not None:
-            self._files.remove(self._draft)
+        Raises:
+            SegmentCorruptError: The payloads exceed 4 GiB.
+            OSError: The file cannot be written.
+        """
+        if self._temp_name is None:
+            raise ValueError("cannot commit an empty segment")
+        self._files.write(
+            self._temp_name, 0, segment_format.encode_payloads_header(self._number, self._size, self._offsets)
+        )
+        self._files.commit(self._temp_name, self._name)
+
+    def discard(self) -> None:
+        """Delete the temporary file, unless it has been committed."""
+        if self._temp_name is not None:
+            self._files.discard(self._temp_name)
 
 
 @contextmanager
-def drafted(files: Files, name: str, number: int, size: int) -> Iterator[SegmentDraft]:
-    """A draft that is gone at the end unless it was kept. Raises OSError."""
-    draft = SegmentDraft(files, name, number, size)
+def open_payload_writer(
+    files: SegmentFileSystem, name: str, number: int, size: int
+) -> Iterator[PayloadWriter]:
+    """Yield a `PayloadWriter` whose output is discarded on exit unless it was committed."""
+    writer = PayloadWriter(files, name, number, size)
     try:
-        yield draft
+        yield writer
     finally:
-        draft.remove()
+        writer.discard()

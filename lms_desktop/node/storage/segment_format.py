@@ -1,19 +1,20 @@
-"""What a segment's two files hold. Integers are big-endian.
+"""The on-disk format of a log segment, which consists of two files. Integers are big-endian.
 
-A *spine* is the same bytes on every machine, for ever:
+The *index* (`.index`) is immutable and identical on every machine. The head hash of its last entry
+authenticates all of it:
 
-    "LMSS\\x01" + first index u64 + count u32 + head before (32)
-    then of each entry   term u64 + type u8 + stamp i64 + H(payload) (32)
+    header:     magic "LMSS" 0x01, first index u64, count u32, previous head hash (32 bytes)
+    per entry:  term u64, type u8, timestamp i64, H(payload) (32 bytes)
 
-so that whoever knows the head after its last entry knows that all of it is right: the chain runs through it.
+The *payload file* (`.data`) can change, because a purge replaces payloads with tombstones that have the
+same H(payload):
 
-*Bodies* are the payloads; a purge replaces some by what it leaves of them, whose H(payload) is the same:
+    header:     magic "LMSB" 0x01, first index u64, count u32
+    offsets:    count + 1 u32 values, starting at 0
+    payloads:   concatenated
 
-    "LMSB\\x01" + first index u64 + count u32
-    then count + 1 offsets u32, the first 0, into the payloads that follow end to end
-
-Beside both, each machine keeps the *heads* of a segment in its database: the head before it, after each 64th
-entry, and after the last. A reader starts at the nearest and goes on by the chain.
+Each machine also stores a segment's *checkpoints* in its database: the head hashes before the segment, after
+every 64th entry and after the last. Readers recompute the chain from the nearest checkpoint.
 """
 
 import struct
@@ -25,200 +26,242 @@ from typing import Final, NamedTuple, TypeVar
 
 from msgspec.structs import astuple
 
+from lms_desktop.errors import translatable
 from lms_desktop.node.errors import NodeError
-from lms_desktop.protocol.consensus import CONFIGURING, Entry, Position
-from lms_desktop.translation import N_
-from lms_desktop.trust.envelope import COMMAND, next_head, payload_hash
+from lms_desktop.protocol.consensus import CONFIG_ENTRY_TYPES, Entry, Position
+from lms_desktop.trust.envelope import COMMAND_ENTRY_TYPE, next_head, payload_hash
 from lms_desktop.trust.primitives import HASH_BYTES
 
-SIZE: Final = 10_000
-"""Entries in a segment, unless a test asks for fewer."""
-STRIDE: Final = 64
-"""Entries between two of the heads that are kept."""
-MAX_BODIES_BYTES: Final = (1 << 32) - 1
+SEGMENT_SIZE: Final = 10_000
+"""Entries per segment. Tests use smaller segments."""
+CHECKPOINT_INTERVAL: Final = 64
+"""Entries between two checkpoints."""
+MAX_TOTAL_PAYLOAD_BYTES: Final = (1 << 32) - 1
 MAX_PAYLOAD_BYTES: Final = 2 << 20
-"""No message holds a larger one."""
-PIECE_BYTES: Final = 1 << 20
-"""Payload that is read, checked or written at a time, but for the last of it: a segment can have 640 MB."""
-PIECE_ENTRIES: Final = 1024
+"""No message can carry a larger payload."""
+BATCH_BYTES: Final = 1 << 20
+"""A soft limit on the payload processed at a time. A whole segment can reach 640 MB."""
+BATCH_ENTRIES: Final = 1024
 
 _Item = TypeVar("_Item")
-_SPINE: Final = b"LMSS\x01"
-_BODIES: Final = b"LMSB\x01"
-_spine_start = struct.Struct(">5sQI32s")
-_bodies_start = struct.Struct(">5sQI")
+_INDEX_MAGIC: Final = b"LMSS\x01"
+_PAYLOADS_MAGIC: Final = b"LMSB\x01"
+_index_header = struct.Struct(">5sQI32s")
+_payloads_header = struct.Struct(">5sQI")
 _record = struct.Struct(">QBq32s")
-SPINE_START: Final = _spine_start.size
-BODIES_START: Final = _bodies_start.size
-RECORD: Final = _record.size
+INDEX_HEADER_BYTES: Final = _index_header.size
+PAYLOADS_HEADER_BYTES: Final = _payloads_header.size
+RECORD_BYTES: Final = _record.size
 
 
-class SegmentDamaged(NodeError):
-    """A segment's bytes are not what they must be; `number` says of which."""
+class SegmentCorruptError(NodeError):
+    """Segment `number` is missing or failed verification."""
 
-    def __init__(self, number: int, what: str) -> None:
+    def __init__(self, number: int, problem: str) -> None:
         super().__init__(
-            f"Segment {number} of this machine's ledger {what}",
-            next_step=N_("It is fetched again from another machine by itself."),
+            f"Log segment {number} on this computer {problem}",
+            hint=translatable("It will be downloaded again from another computer automatically."),
         )
         self.number = number
 
 
-class SegmentUnreadable(SegmentDamaged):
-    """The disk or the system does not give a segment's bytes now, which proves nothing against them."""
+class SegmentReadError(SegmentCorruptError):
+    """An I/O error prevented reading a segment, which may still be intact."""
 
 
-class SpineRecord(NamedTuple):
-    """What a spine says of one entry."""
+class IndexRecord(NamedTuple):
+    """The metadata of one entry in a segment index."""
 
     term: int
     type: int
-    stamp: int
+    timestamp: int
     payload_hash: bytes
 
 
 @dataclass(frozen=True, slots=True)
-class Spine:
-    """A segment that was made or proven: `spine` as in its file, `heads` as in the database, and where the
-    log stands after its last entry."""
+class SegmentIndex:
+    """A newly built or verified segment index.
+
+    Attributes:
+        number: The segment number, starting at 0.
+        data: The contents of the index file.
+        checkpoints: The concatenated checkpoint hashes.
+        last: The position of the segment's last entry.
+    """
 
     number: int
-    spine: bytes
-    heads: bytes
+    data: bytes
+    checkpoints: bytes
     last: Position
 
-    def records(self) -> Sequence[SpineRecord]:
-        """What the spine says of each entry."""
-        return list(records(self.spine[SPINE_START:]))
+    def records(self) -> Sequence[IndexRecord]:
+        """Decode the record of every entry."""
+        return list(decode_records(self.data[INDEX_HEADER_BYTES:]))
 
 
-def spine_bytes(size: int) -> int:
-    """How long the spine of a segment of that size is."""
-    return SPINE_START + size * RECORD
+def index_file_size(size: int) -> int:
+    """Return the size in bytes of the index of a segment with `size` entries."""
+    return INDEX_HEADER_BYTES + size * RECORD_BYTES
 
 
-class SpineWriter:
-    """Makes the segment of that number, which follows the head `before`, of its entries as they come."""
+class SegmentIndexBuilder:
+    """Builds a segment's index incrementally, continuing the hash chain from `previous_head`."""
 
-    def __init__(self, number: int, size: int, before: bytes) -> None:
+    def __init__(self, number: int, size: int, previous_head: bytes) -> None:
         self._number = number
         self._size = size
-        self._spine = bytearray(_spine_start.pack(_SPINE, number * size + 1, size, before))
-        self._heads = bytearray(before)
-        self._last = Position(number * size, 0, before, 0)
+        self._data = bytearray(_index_header.pack(_INDEX_MAGIC, number * size + 1, size, previous_head))
+        self._checkpoints = bytearray(previous_head)
+        self._last = Position(number * size, 0, previous_head, 0)
 
     def add(self, entries: Sequence[Entry], hashes: Sequence[bytes]) -> None:
-        """Take the next entries, and what is known as H(payload) of each: that is believed of a command where
-        it leads to the head. Raises SegmentDamaged where entries break the chain."""
-        before = self._last.head
-        for entry, hashed in zip(entries, hashes, strict=True):
-            index, term, type_, stamp, payload, head = astuple(entry)
-            if type_ != COMMAND or next_head(before, index, term, type_, stamp, hashed) != head:
-                hashed = payload_hash(type_, payload)
-                if next_head(before, index, term, type_, stamp, hashed) != head:
-                    raise SegmentDamaged(self._number, f"cannot be made: entry {index} breaks the head chain")
-            self._spine += _record.pack(term, type_, stamp, hashed)
-            place, before = index - self._number * self._size, head
-            if place % STRIDE == 0 or place == self._size:
-                self._heads += head
+        """Append entries, given their cached payload hashes.
+
+        A command's cached hash is trusted if it yields the entry's head. Other payloads are rehashed.
+
+        Raises:
+            SegmentCorruptError: An entry breaks the hash chain.
+        """
+        previous_head = self._last.head
+        for entry, digest in zip(entries, hashes, strict=True):
+            index, term, type_, timestamp, payload, head = astuple(entry)
+            if (
+                type_ != COMMAND_ENTRY_TYPE
+                or next_head(previous_head, index, term, type_, timestamp, digest) != head
+            ):
+                digest = payload_hash(type_, payload)
+                if next_head(previous_head, index, term, type_, timestamp, digest) != head:
+                    raise SegmentCorruptError(
+                        self._number, f"cannot be created: entry {index} breaks the hash chain"
+                    )
+            self._data += _record.pack(term, type_, timestamp, digest)
+            offset, previous_head = index - self._number * self._size, head
+            if offset % CHECKPOINT_INTERVAL == 0 or offset == self._size:
+                self._checkpoints += head
         self._last = entries[-1].position
 
-    def sealed(self) -> Spine:
-        """The whole, once all of its entries came."""
-        return Spine(self._number, bytes(self._spine), bytes(self._heads), self._last)
+    def build(self) -> SegmentIndex:
+        """Return the finished index. All entries must have been added."""
+        return SegmentIndex(self._number, bytes(self._data), bytes(self._checkpoints), self._last)
 
 
-def prove(number: int, size: int, spine: bytes, head: bytes) -> Spine:
-    """Return the segment that the bytes of a spine stand for. Raises SegmentDamaged unless it is that one,
-    and `head` the head after it."""
-    before = head_before(number, size, spine)
-    heads, after, index = [before], before, number * size
-    record = SpineRecord(0, 0, 0, b"")
-    for count, record in enumerate(_breathing(records(spine[SPINE_START:])), 1):
-        after = next_head(after, index + count, *record)
-        if count % STRIDE == 0 or count == size:
-            heads.append(after)
-    if after != head:
-        raise SegmentDamaged(number, "has a spine that its head does not prove")
-    last = Position(index + size, record.term, after, record.stamp)
-    return Spine(number, spine, b"".join(heads), last)
+def verify_index(number: int, size: int, index_data: bytes, head: bytes) -> SegmentIndex:
+    """Parse an untrusted index file and verify its hash chain.
+
+    Args:
+        number: The expected segment number.
+        size: Entries per segment.
+        index_data: The contents of the file.
+        head: The trusted head hash of the segment's last entry.
+
+    Raises:
+        SegmentCorruptError: The data is not that segment's index.
+    """
+    previous_head = read_previous_head(number, size, index_data)
+    checkpoints, current_head, index = [previous_head], previous_head, number * size
+    record = IndexRecord(0, 0, 0, b"")
+    for count, record in enumerate(
+        _yield_gil_periodically(decode_records(index_data[INDEX_HEADER_BYTES:])), 1
+    ):
+        current_head = next_head(current_head, index + count, *record)
+        if count % CHECKPOINT_INTERVAL == 0 or count == size:
+            checkpoints.append(current_head)
+    if current_head != head:
+        raise SegmentCorruptError(number, "has an index that does not match its head hash")
+    last = Position(index + size, record.term, current_head, record.timestamp)
+    return SegmentIndex(number, index_data, b"".join(checkpoints), last)
 
 
-def head_before(number: int, size: int, spine: bytes) -> bytes:
-    """Return the head before the first entry, as the spine claims. Raises SegmentDamaged."""
-    if len(spine) != spine_bytes(size):
-        raise SegmentDamaged(number, "has a spine of another length")
-    mark, first, count, before = _spine_start.unpack_from(spine)
-    if (mark, first, count) != (_SPINE, number * size + 1, size):
-        raise SegmentDamaged(number, "has a spine of something else")
-    return bytes(before)
+def read_previous_head(number: int, size: int, index_data: bytes) -> bytes:
+    """Return the unverified head hash that precedes the segment, from its index header.
+
+    Raises:
+        SegmentCorruptError: The length or header is wrong.
+    """
+    if len(index_data) != index_file_size(size):
+        raise SegmentCorruptError(number, "has an index of the wrong length")
+    magic, first, count, previous_head = _index_header.unpack_from(index_data)
+    if (magic, first, count) != (_INDEX_MAGIC, number * size + 1, size):
+        raise SegmentCorruptError(number, "has an invalid index header")
+    return bytes(previous_head)
 
 
-def records(data: bytes) -> Iterator[SpineRecord]:
-    """What whole records, without a start, say."""
-    return map(SpineRecord._make, _record.iter_unpack(data))
+def decode_records(data: bytes) -> Iterator[IndexRecord]:
+    """Decode consecutive index records. `data` must not include the header."""
+    return map(IndexRecord._make, _record.iter_unpack(data))
 
 
-def bodies_start(number: int, size: int, offsets: Sequence[int]) -> bytes:
-    """Return what a bodies' file has before its payloads. Raises SegmentDamaged where they are too large for
-    one."""
-    if offsets[-1] > MAX_BODIES_BYTES:
-        raise SegmentDamaged(number, "cannot be made: its payloads are over 4 GiB")
-    start = _bodies_start.pack(_BODIES, number * size + 1, size)
-    return start + struct.pack(f">{len(offsets)}I", *offsets)
+def encode_payloads_header(number: int, size: int, offsets: Sequence[int]) -> bytes:
+    """Encode the header and offset table of a payload file.
+
+    Raises:
+        SegmentCorruptError: The payloads exceed 4 GiB.
+    """
+    if offsets[-1] > MAX_TOTAL_PAYLOAD_BYTES:
+        raise SegmentCorruptError(number, "cannot be created: its payloads exceed 4 GiB")
+    header = _payloads_header.pack(_PAYLOADS_MAGIC, number * size + 1, size)
+    return header + struct.pack(f">{len(offsets)}I", *offsets)
 
 
-def check_bodies_start(number: int, size: int, data: bytes) -> None:
-    """Raise SegmentDamaged unless these bytes begin the bodies of that segment."""
-    if data[:BODIES_START] != _bodies_start.pack(_BODIES, number * size + 1, size):
-        raise SegmentDamaged(number, "has bodies of something else")
+def check_payloads_header(number: int, size: int, data: bytes) -> None:
+    """Raise `SegmentCorruptError` unless `data` starts with this segment's payload file header."""
+    if data[:PAYLOADS_HEADER_BYTES] != _payloads_header.pack(_PAYLOADS_MAGIC, number * size + 1, size):
+        raise SegmentCorruptError(number, "has an invalid payload file header")
 
 
-def offsets_place(size: int, start: int, stop: int) -> tuple[int, int]:
-    """Where in a bodies' file the offsets of entries start .. stop lie: (place, bytes)."""
-    return BODIES_START + 4 * start, 4 * (stop - start + 1)
+def offset_table_range(size: int, start: int, stop: int) -> tuple[int, int]:
+    """Return the (file offset, length) of offset table slots `start` to `stop` inclusive."""
+    return PAYLOADS_HEADER_BYTES + 4 * start, 4 * (stop - start + 1)
 
 
 def payloads_start(size: int) -> int:
-    """Where in a bodies' file the payloads begin."""
-    return BODIES_START + 4 * (size + 1)
+    """Return the file offset of the first payload in a segment with `size` entries."""
+    return PAYLOADS_HEADER_BYTES + 4 * (size + 1)
 
 
 def decode_offsets(number: int, count: int, data: bytes) -> tuple[int, ...]:
-    """The `count` offsets in these bytes. Raises SegmentDamaged where some are missing, one falls, or a
-    payload would be too large."""
+    """Decode `count` slots of an offset table.
+
+    Raises:
+        SegmentCorruptError: The table is truncated, decreases or implies an oversized payload.
+    """
     if len(data) != 4 * count:
-        raise SegmentDamaged(number, "has bodies that end early")
+        raise SegmentCorruptError(number, "has a truncated payload file")
     offsets = struct.unpack(f">{count}I", data)
     if not all(0 <= end - start <= MAX_PAYLOAD_BYTES for start, end in pairwise(offsets)):
-        raise SegmentDamaged(number, "has bodies with a broken table")
+        raise SegmentCorruptError(number, "has an invalid offset table")
     return offsets
 
 
-def first_false(spine_records: Iterable[SpineRecord], payloads: Sequence[bytes]) -> int | None:
-    """Return the place of the first payload that is not what its record says, None where all are."""
-    for place, (record, payload) in enumerate(_breathing(zip(spine_records, payloads, strict=True))):
+def find_invalid_payload(index_records: Iterable[IndexRecord], payloads: Sequence[bytes]) -> int | None:
+    """Return the list index of the first payload that does not match its record's hash, if any."""
+    for offset, (record, payload) in enumerate(
+        _yield_gil_periodically(zip(index_records, payloads, strict=True))
+    ):
         if payload_hash(record.type, payload) != record.payload_hash:
-            return place
+            return offset
     return None
 
 
-def of_configurations(
-    start: int, spine_records: Sequence[SpineRecord], payloads: Sequence[bytes]
+def configuration_payloads(
+    start: int, index_records: Sequence[IndexRecord], payloads: Sequence[bytes]
 ) -> list[tuple[int, bytes]]:
-    """The payloads of the types in CONFIGURING, each with its place; the first's is `start`."""
-    pairs = enumerate(zip(spine_records, payloads, strict=True), start)
-    return [(place, payload) for place, (record, payload) in pairs if record.type in CONFIGURING]
+    """Return (offset in segment, payload) for each configuration entry, counting from `start`."""
+    pairs = enumerate(zip(index_records, payloads, strict=True), start)
+    return [(offset, payload) for offset, (record, payload) in pairs if record.type in CONFIG_ENTRY_TYPES]
 
 
-def head_at(heads: bytes, place: int) -> bytes:
-    """The kept head number `place`: 0 is the one before the segment."""
-    return heads[place * HASH_BYTES : (place + 1) * HASH_BYTES]
+def checkpoint_at(checkpoints: bytes, ordinal: int) -> bytes:
+    """Return one hash from the concatenated checkpoints. Checkpoint 0 precedes the segment."""
+    return checkpoints[ordinal * HASH_BYTES : (ordinal + 1) * HASH_BYTES]
 
 
-def _breathing(items: Iterable[_Item]) -> Iterator[_Item]:
-    """The items, letting other threads have the interpreter every few: they would get it only each 5 ms, and
-    the node's thread asks for it again after every statement of SQLite's."""
+def _yield_gil_periodically(items: Iterable[_Item]) -> Iterator[_Item]:
+    """Iterate over `items`, releasing the GIL every 16 items.
+
+    The event loop thread reacquires the GIL after every SQLite statement, and would otherwise wait 5 ms each
+    time.
+    """
     for count, item in enumerate(items, 1):
         if count % 16 == 0:
             time.sleep(0)

@@ -1,1 +1,1 @@
-"""The node's part in the tutor: its worker process, whose question may be asked, and where it is answered."""
+"""The node's side of the tutor: worker supervision, authorisation, and routing of questions."""

@@ -1,8 +1,8 @@
-"""Questions of this machine's apps: handed to a machine that answers, their streams read from there.
+"""Relays local apps' questions to an answering machine, possibly this one, and streams updates back.
 
-That may be this machine itself. One long poll for each machine brings the news of all its questions; a new
-question begins it anew. A question whose machine has lost it or handed it back, is lost or answers no more is
-handed over again, byte for byte, wherever questions are answered then.
+One long poll per machine carries the updates of all its questions, and restarts when one is added. If that
+machine forgets or releases a question, goes offline or stops being a host, the same bytes are resent to
+whichever machine answers then.
 """
 
 import asyncio
@@ -11,204 +11,231 @@ import time
 from collections.abc import Callable, Collection, Coroutine, Sequence
 from dataclasses import dataclass
 
+from lms_desktop.errors import as_text, translatable
 from lms_desktop.node.errors import PeerError
-from lms_desktop.node.links.transport import PeerLinks
-from lms_desktop.node.tutoring.streams import Stream, Streams
-from lms_desktop.protocol.peers import GetQuestionNews, RelayAsk, WithdrawAsk
-from lms_desktop.protocol.tutor import Failed, Restarted, Token
-from lms_desktop.translation import N_
-from lms_desktop.trust.asks import Ask
+from lms_desktop.node.transport.peer_transport import PeerTransport
+from lms_desktop.node.tutoring.streams import AnswerStream, StreamRegistry
+from lms_desktop.protocol.peers import CancelRelayedQuestion, PollQuestionUpdates, RelayQuestion
+from lms_desktop.protocol.tutor import AnswerFailed, AnswerRestarted, TextDelta
+from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.trust.wire import encode
 
-ELSEWHERE = ("timeout", "unreachable", "no_tutor")
-"""Codes that say nothing of the question: another machine may answer it."""
-POLL_MS = 5_000
-AGAIN_S = 0.25
-VANISHED_S = 30.0
-STREAM_BYTES = 1 << 20
-_MESSAGE_BYTES = 64  # of memory, beside what it says
+FAILOVER_CODES = ("timeout", "unreachable", "no_tutor")
+"""Errors that concern the machine rather than the question, so another machine may succeed."""
+LONG_POLL_MS = 5_000
+RETRY_DELAY_S = 0.25
+ABANDONED_AFTER_S = 30.0
+MAX_STREAM_BYTES = 1 << 20
+_MESSAGE_OVERHEAD_BYTES = 64
 
 
 @dataclass(slots=True)
-class Errand:
-    """A question under way at a machine (0: none has it now), until `deadline` (monotonic seconds). `read`
-    counts its messages there, `size` the bytes of all that came; `written`: words of an answer came."""
+class RelayedQuestion:
+    """A question in flight.
+
+    Attributes:
+        machine: The answering machine, or 0 while it awaits reassignment.
+        deadline: In monotonic seconds.
+        cursor: The number of updates received from that machine.
+        size: The bytes received from all machines.
+        has_text: Part of an answer has been streamed.
+    """
 
     raw: bytes
     author: int
     machine: int
-    stream: Stream
+    stream: AnswerStream
     deadline: float
-    read: int = 0
+    cursor: int = 0
     size: int = 0
-    written: bool = False
+    has_text: bool = False
 
 
-class Relay:
-    """Create on the node's loop; `close` ends it. `me` is this machine, whose apps ask; `answerers` names
-    those that may answer a person now, the first to be asked first."""
+class QuestionRelay:
+    """Routes questions to tutors, with failover. Create it on the event loop.
 
-    def __init__(self, me: int, links: PeerLinks, answerers: Callable[[int], Sequence[int]]) -> None:
+    Args:
+        me: This machine's number.
+        candidates: Returns the machines that may answer a person, in order of preference.
+    """
+
+    def __init__(self, me: int, transport: PeerTransport, candidates: Callable[[int], Sequence[int]]) -> None:
         self._me = me
-        self._links = links
-        self._answerers = answerers
-        self._errands: dict[bytes, Errand] = {}
-        self._polls: dict[int, asyncio.Task[None]] = {}  # the present one of each machine
-        self._placing: asyncio.Task[None] | None = None
+        self._transport = transport
+        self._candidates = candidates
+        self._questions: dict[bytes, RelayedQuestion] = {}
+        self._polls: dict[int, asyncio.Task[None]] = {}  # by machine
+        self._reassign_task: asyncio.Task[None] | None = None
         self._tasks: set[asyncio.Task[None]] = set()
-        self.streams = Streams()
+        self.streams = StreamRegistry()
 
-    async def ask(self, raw: bytes, machine: int = 0) -> None:
-        """Hand a question over, to that machine or (0) to whoever answers. Raises PeerError with the refusal,
-        or where none answers; WireError."""
-        ask = Ask.parse(raw)
-        if ask.ask_id in self.streams:
+    async def submit(self, raw: bytes, machine: int = 0) -> None:
+        """Relay a signed question to `machine`, or to any tutor if that is 0. Idempotent.
+
+        Raises:
+            PeerError: It was rejected, or no tutor is reachable.
+            WireError: It is malformed.
+        """
+        request = TutorQuestion.parse(raw)
+        if request.question_id in self.streams:
             return
-        machines = (machine,) if machine else self._answerers(ask.author)
-        machine = await self._hand_over(raw, machines, names=not machine)
-        if ask.ask_id in self.streams:  # it was handed in twice at once
+        machines = (machine,) if machine else self._candidates(request.author)
+        machine = await self._send(raw, machines, allow_redirect=not machine)
+        if request.question_id in self.streams:  # a concurrent duplicate
             return
-        stream = self.streams.open(ask.ask_id, self._me)
-        self._errands[ask.ask_id] = Errand(
-            raw, ask.author, machine, stream, time.monotonic() + self._links.timeouts.relay_deadline_s
+        stream = self.streams.open(request.question_id, self._me)
+        self._questions[request.question_id] = RelayedQuestion(
+            raw, request.author, machine, stream, time.monotonic() + self._transport.timeouts.relay_deadline_s
         )
-        self._listen(machine)
+        self._restart_poll(machine)
 
-    def cancel(self, ask_id: bytes) -> None:
-        """End a question early."""
-        errand = self._errands.get(ask_id)
-        if errand is not None:
-            self._end(errand, Failed("cancelled", N_("The question was stopped."), True))
-            self._begin(self._withdraw(errand.machine, ask_id))
+    def cancel(self, question_id: bytes) -> None:
+        """Fail a question locally and cancel it on the answering machine."""
+        question = self._questions.get(question_id)
+        if question is not None:
+            self._fail(question, AnswerFailed("cancelled", translatable("The question was cancelled."), True))
+            self._spawn(self._cancel_remote(question.machine, question_id))
 
-    def tick(self, gone: Collection[int]) -> None:
-        """Each second; `gone` are the machines that are lost or answer for others no more."""
+    def tick(self, unavailable: Collection[int]) -> None:
+        """Expire questions and reassign those on `unavailable` machines. Call this once a second."""
         now = time.monotonic()
-        for ask_id, errand in list(self._errands.items()):
-            if now > errand.deadline:
-                self._end(errand, Failed("deadline", N_("The answer took too long. Ask again later."), True))
-            elif now - errand.stream.polled > VANISHED_S:
-                self.cancel(ask_id)
-            elif errand.machine in gone:
-                errand.machine = 0
-        if any(not each.machine for each in self._errands.values()) and (
-            self._placing is None or self._placing.done()
+        for question_id, question in list(self._questions.items()):
+            if now > question.deadline:
+                self._fail(
+                    question,
+                    AnswerFailed(
+                        "deadline", translatable("The tutor took too long to answer. Try again later."), True
+                    ),
+                )
+            elif now - question.stream.polled_at > ABANDONED_AFTER_S:
+                self.cancel(question_id)
+            elif question.machine in unavailable:
+                question.machine = 0
+        if any(not question.machine for question in self._questions.values()) and (
+            self._reassign_task is None or self._reassign_task.done()
         ):
-            self._placing = self._begin(self._place())
+            self._reassign_task = self._spawn(self._reassign())
         self.streams.sweep()
 
     @property
     def machines(self) -> set[int]:
-        """Those that have questions of ours."""
-        return {errand.machine for errand in self._errands.values()}
+        """The machines that are answering questions from this relay."""
+        return {question.machine for question in self._questions.values()}
 
     async def close(self) -> None:
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    def _begin(self, work: Coroutine[None, None, None]) -> asyncio.Task[None]:
+    def _spawn(self, work: Coroutine[None, None, None]) -> asyncio.Task[None]:
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
 
-    # --- there ---
+    # --- Sending ---
 
-    async def _hand_over(self, raw: bytes, machines: Sequence[int], *, names: bool = True) -> int:
-        """Give a question to the first of these machines that takes it, or (`names`) to the less busy one
-        that it names instead; returns which that was. Raises PeerError."""
-        refusal = PeerError(
+    async def _send(self, raw: bytes, machines: Sequence[int], *, allow_redirect: bool = True) -> int:
+        """Try machines in order, following one redirect, and return the one that accepts."""
+        last_error = PeerError(
             "no_tutor",
-            N_("The tutor's machine cannot be reached just now"),
-            next_step=N_("Ask again in a few seconds: this computer then answers by itself."),
+            translatable("The tutor cannot be reached right now"),
+            hint=translatable("Try again in a few seconds, when this computer's own tutor takes over."),
         )
         for machine in machines:
             try:
-                taker = await self._links.request(
-                    machine, RelayAsk(raw, names), self._links.timeouts.relay_request_timeout_s
+                assignee = await self._transport.request(
+                    machine,
+                    RelayQuestion(raw, allow_redirect),
+                    self._transport.timeouts.relay_request_timeout_s,
                 )
-                if taker == machine or not names:
+                if assignee == machine or not allow_redirect:
                     return machine
-                with contextlib.suppress(PeerError):  # whatever that one says: this one may still take it
-                    return await self._hand_over(raw, (taker,), names=False)
-                return await self._hand_over(raw, (machine,), names=False)
+                with contextlib.suppress(PeerError):  # fall back to the redirecting machine
+                    return await self._send(raw, (assignee,), allow_redirect=False)
+                return await self._send(raw, (machine,), allow_redirect=False)
             except PeerError as error:
-                # The other's words, not its address.
-                refusal = PeerError(error.code, error.what.rstrip("."), next_step=error.next_step)
-                if error.code not in ELSEWHERE:
+                # Keep the peer's message but omit its address.
+                last_error = PeerError(error.code, error.message_text, hint=error.hint_text)
+                if error.code not in FAILOVER_CODES:
                     break
-        raise refusal
+        raise last_error
 
-    async def _place(self) -> None:
-        """Hand over again what no machine has."""
-        for errand in [each for each in self._errands.values() if not each.machine]:
+    async def _reassign(self) -> None:
+        """Resend the questions that have no machine."""
+        for question in [question for question in self._questions.values() if not question.machine]:
             try:
-                machine = await self._hand_over(errand.raw, self._answerers(errand.author))
+                machine = await self._send(question.raw, self._candidates(question.author))
             except PeerError as error:
-                if error.code not in ELSEWHERE and self._is_under_way(errand):
-                    self._end(errand, Failed("interrupted", str(error), True))
+                if error.code not in FAILOVER_CODES and self._is_in_flight(question):
+                    self._fail(question, AnswerFailed("interrupted", as_text(error), True))
                 continue
-            if self._is_under_way(errand):
-                if errand.written:
-                    words = N_("The machine that answered has stopped; the answer begins again.")
-                    errand.stream.add(Restarted(words))
-                errand.machine, errand.read, errand.written = machine, 0, False
-                self._listen(machine)
-        await asyncio.sleep(AGAIN_S)  # a machine may forget it at once
+            if self._is_in_flight(question):
+                if question.has_text:
+                    message = translatable("The connection to the tutor was lost. Starting the answer again.")
+                    question.stream.add(AnswerRestarted(message))
+                question.machine, question.cursor, question.has_text = machine, 0, False
+                self._restart_poll(machine)
+        await asyncio.sleep(RETRY_DELAY_S)  # avoid spinning if a machine drops it immediately
 
-    async def _withdraw(self, machine: int, ask_id: bytes) -> None:
-        with contextlib.suppress(PeerError):  # unpolled, it is cancelled there all the same
-            await self._links.request(
-                machine, WithdrawAsk(ask_id), self._links.timeouts.relay_request_timeout_s
+    async def _cancel_remote(self, machine: int, question_id: bytes) -> None:
+        with contextlib.suppress(PeerError):  # it also expires there once polling stops
+            await self._transport.request(
+                machine, CancelRelayedQuestion(question_id), self._transport.timeouts.relay_request_timeout_s
             )
 
-    # --- back ---
+    # --- Receiving ---
 
-    def _listen(self, machine: int) -> None:
+    def _restart_poll(self, machine: int) -> None:
         if machine in self._polls:
             self._polls[machine].cancel()
-        self._polls[machine] = self._begin(self._poll(machine))
+        self._polls[machine] = self._spawn(self._poll(machine))
 
     async def _poll(self, machine: int) -> None:
-        """Read on while this machine has questions of ours."""
-        while errands := [each for each in self._errands.values() if each.machine == machine]:
-            read, began = sum(each.read for each in errands), time.monotonic()
-            await self._read(machine, errands)
-            if sum(each.read for each in errands) <= read and time.monotonic() - began < AGAIN_S:
-                await asyncio.sleep(AGAIN_S)  # it failed at once, or has nothing to say and says so at once
+        """Poll a machine for as long as it has questions from this relay."""
+        while questions := [question for question in self._questions.values() if question.machine == machine]:
+            received, started_at = sum(question.cursor for question in questions), time.monotonic()
+            await self._poll_once(machine, questions)
+            if (
+                sum(question.cursor for question in questions) <= received
+                and time.monotonic() - started_at < RETRY_DELAY_S
+            ):
+                await asyncio.sleep(RETRY_DELAY_S)  # avoid spinning on immediate errors or empty responses
 
-    async def _read(self, machine: int, errands: Sequence[Errand]) -> None:
-        question = GetQuestionNews(tuple((each.stream.id, each.read) for each in errands), POLL_MS)
+    async def _poll_once(self, machine: int, questions: Sequence[RelayedQuestion]) -> None:
+        request = PollQuestionUpdates(
+            tuple((question.stream.id, question.cursor) for question in questions), LONG_POLL_MS
+        )
         try:
-            answer = await self._links.request(
-                machine, question, POLL_MS / 1000 + self._links.timeouts.relay_request_timeout_s
+            response = await self._transport.request(
+                machine, request, LONG_POLL_MS / 1000 + self._transport.timeouts.relay_request_timeout_s
             )
         except PeerError:
-            return  # `tick` is told whether the machine is lost
-        news = {each.ask_id: each.updates for each in answer}
-        for errand in errands:
-            if not self._is_under_way(errand) or errand.machine != machine:
+            return  # `tick` handles lost machines
+        updates = {item.question_id: item.updates for item in response}
+        for question in questions:
+            if not self._is_in_flight(question) or question.machine != machine:
                 continue
-            messages = news.get(errand.stream.id, ())
+            messages = updates.get(question.stream.id, ())
             if messages is None:
-                errand.machine = 0
+                question.machine = 0
                 continue
             for message in messages:
-                errand.read += 1
-                errand.size += _MESSAGE_BYTES + len(encode(message))
-                errand.written |= isinstance(message, Token)
-                errand.stream.add(message)
-            if errand.stream.ended is not None:
-                del self._errands[errand.stream.id]
-            elif errand.size > STREAM_BYTES:
-                self._end(
-                    errand, Failed("interrupted", N_("The machine that answers is not in order."), True)
+                question.cursor += 1
+                question.size += _MESSAGE_OVERHEAD_BYTES + len(encode(message))
+                question.has_text |= isinstance(message, TextDelta)
+                question.stream.add(message)
+            if question.stream.ended_at is not None:
+                del self._questions[question.stream.id]
+            elif question.size > MAX_STREAM_BYTES:
+                self._fail(
+                    question,
+                    AnswerFailed("interrupted", translatable("The tutor sent an invalid response."), True),
                 )
 
-    def _is_under_way(self, errand: Errand) -> bool:
-        return self._errands.get(errand.stream.id) is errand
+    def _is_in_flight(self, question: RelayedQuestion) -> bool:
+        return self._questions.get(question.stream.id) is question
 
-    def _end(self, errand: Errand, end: Failed) -> None:
-        del self._errands[errand.stream.id]
-        errand.stream.add(end)
+    def _fail(self, question: RelayedQuestion, update: AnswerFailed) -> None:
+        del self._questions[question.stream.id]
+        question.stream.add(update)

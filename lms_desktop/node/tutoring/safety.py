@@ -9,12 +9,12 @@ import itertools
 from collections.abc import Callable, Sequence
 
 from lms_desktop.node.errors import PeerError
-from lms_desktop.node.links.transport import PeerLinks
-from lms_desktop.node.tutoring.supervisor import Supervisor
+from lms_desktop.node.transport.peer_transport import PeerTransport
+from lms_desktop.node.tutoring.supervisor import WorkerSupervisor
 from lms_desktop.protocol.peers import RelaySafetyCheck
 from lms_desktop.protocol.tutor import SAFETY_TIMEOUT_S, SafetyCheck, SafetyResult
 
-PER_MACHINE = 4
+MAX_CHECKS_PER_MACHINE = 4
 _RETRY_S = 0.25
 
 
@@ -22,10 +22,10 @@ class SafetyChecks:
     """Both ends of a check: `route` on the student's machine, `classify` on the one that runs the worker."""
 
     def __init__(
-        self, links: PeerLinks, supervisor: Supervisor, machines: Callable[[], Sequence[int]]
+        self, transport: PeerTransport, supervisor: WorkerSupervisor, machines: Callable[[], Sequence[int]]
     ) -> None:
         """`machines` returns the machines that may run a check now, in order of preference."""
-        self._links = links
+        self._transport = transport
         self._supervisor = supervisor
         self._machines = machines
         self._numbers = itertools.count()
@@ -38,14 +38,14 @@ class SafetyChecks:
         Raises:
             PeerError: `no_tutor` if every worker is down, `timeout` after `SAFETY_TIMEOUT_S`.
         """
-        timeout_s = self._links.timeouts.safety_request_timeout_s
+        timeout_s = self._transport.timeouts.safety_request_timeout_s
         try:
             async with asyncio.timeout(SAFETY_TIMEOUT_S):
                 while True:
                     errors = []
                     for machine in self._machines():
                         try:
-                            return await self._links.request(machine, RelaySafetyCheck(text), timeout_s)
+                            return await self._transport.request(machine, RelaySafetyCheck(text), timeout_s)
                         except PeerError as error:
                             errors.append(error)
                     if errors and all(error.code == "no_tutor" for error in errors):
@@ -64,7 +64,7 @@ class SafetyChecks:
             raise PeerError("no_tutor", "The tutor is down")
         number = next(self._numbers)
         queued = sum(machine == sender for machine, _ in self._pending.values())
-        if queued >= PER_MACHINE or not self._supervisor.send(SafetyCheck(number, text)):
+        if queued >= MAX_CHECKS_PER_MACHINE or not self._supervisor.send(SafetyCheck(number, text)):
             raise PeerError("busy", "The tutor is busy")
         future: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         self._pending[number] = sender, future
@@ -76,7 +76,7 @@ class SafetyChecks:
         if future is not None and not future.done():
             future.set_result(result.detected)
 
-    def worker_ended(self) -> None:
+    def on_worker_exit(self) -> None:
         """Fail the pending checks, so that their senders retry."""
         for _, future in self._pending.values():
             if not future.done():

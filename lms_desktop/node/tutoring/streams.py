@@ -1,93 +1,96 @@
-"""What each question has led to so far: a list of messages that one app, or one other machine, reads at its
-pace.
+"""In-memory streams of answer updates, each read at its own pace by one app or peer.
 
-The last one, and no other, ends the question.
+A stream ends with exactly one terminal update.
 """
 
 import asyncio
 import time
 from collections.abc import Sequence
 
-from lms_desktop.protocol.tutor import Answered, Busy, Failed, Update
+from lms_desktop.protocol.tutor import AnswerFailed, AnswerSigned, AnswerUpdate, WorkerBusy
 
-ENDS = (Answered, Failed, Busy)
-KEPT_S = 600.0
-KEPT = 512
+TERMINAL_UPDATES = (AnswerSigned, AnswerFailed, WorkerBusy)
+RETENTION_S = 600.0
+MAX_ENDED_STREAMS = 512
 
 
-class Stream:
-    """The messages of one question for `owner`, the machine that asked. `polled` is when it last looked,
-    `ended` when the last one came (monotonic seconds)."""
+class AnswerStream:
+    """The updates of one question, readable only by machine `owner`.
 
-    def __init__(self, ask_id: bytes, owner: int) -> None:
-        self.id = ask_id
+    Attributes:
+        polled_at: When it was last read, in monotonic seconds.
+        ended_at: When its terminal update arrived, or None.
+    """
+
+    def __init__(self, question_id: bytes, owner: int) -> None:
+        self.id = question_id
         self.owner = owner
-        self.polled = time.monotonic()
-        self.ended: float | None = None
-        self._messages: list[Update] = []
+        self.polled_at = time.monotonic()
+        self.ended_at: float | None = None
+        self._messages: list[AnswerUpdate] = []
         self._readers: set[asyncio.Event] = set()
 
-    def add(self, message: Update) -> None:
-        """One more message. Nothing follows the last: it is not added."""
-        if self.ended is not None:
+    def add(self, message: AnswerUpdate) -> None:
+        """Append an update, unless the stream has ended."""
+        if self.ended_at is not None:
             return
         self._messages.append(message)
-        if isinstance(message, ENDS):
-            self.ended = time.monotonic()
+        if isinstance(message, TERMINAL_UPDATES):
+            self.ended_at = time.monotonic()
         self.wake()
 
     def wake(self) -> None:
-        """Let who waits for news look again."""
+        """Wake all waiting readers."""
         for reader in self._readers:
             reader.set()
 
-    def after(self, number: int) -> tuple[Update, ...]:
-        """The messages that follow the first `number`."""
-        self.polled = time.monotonic()
-        return tuple(self._messages[number:])
+    def after(self, cursor: int) -> tuple[AnswerUpdate, ...]:
+        """Return all but the first `cursor` updates, and mark the stream as polled."""
+        self.polled_at = time.monotonic()
+        return tuple(self._messages[cursor:])
 
 
-class Streams:
-    """The streams by the id of their question; those that ended are kept for ten minutes, the latest 512."""
+class StreamRegistry:
+    """Streams by question ID. The newest 512 ended streams are retained for ten minutes."""
 
     def __init__(self) -> None:
-        self._streams: dict[bytes, Stream] = {}
+        self._streams: dict[bytes, AnswerStream] = {}
 
-    def open(self, ask_id: bytes, owner: int) -> Stream:
-        """A new stream."""
-        stream = self._streams[ask_id] = Stream(ask_id, owner)
+    def open(self, question_id: bytes, owner: int) -> AnswerStream:
+        """Create and register a stream."""
+        stream = self._streams[question_id] = AnswerStream(question_id, owner)
         return stream
 
-    def get(self, ask_id: bytes, owner: int) -> Stream | None:
-        """The stream of that question, if that machine asked it: the ids are its secrets."""
-        stream = self._streams.get(ask_id)
+    def get(self, question_id: bytes, owner: int) -> AnswerStream | None:
+        """Return a question's stream, or None unless it belongs to `owner`."""
+        stream = self._streams.get(question_id)
         return stream if stream is not None and stream.owner == owner else None
 
-    def forget(self, ask_id: bytes) -> None:
-        """Know this one no more; who reads it is told at once."""
-        self._streams.pop(ask_id).wake()
+    def remove(self, question_id: bytes) -> None:
+        """Remove a stream and wake its readers."""
+        self._streams.pop(question_id).wake()
 
-    def __contains__(self, ask_id: bytes) -> bool:
-        return ask_id in self._streams
+    def __contains__(self, question_id: bytes) -> bool:
+        return question_id in self._streams
 
     def sweep(self) -> None:
-        """Forget what ended long ago."""
+        """Remove ended streams that exceed the retention limits."""
         now = time.monotonic()
         ended = sorted(
-            (stream.ended, stream.id) for stream in self._streams.values() if stream.ended is not None
+            (stream.ended_at, stream.id) for stream in self._streams.values() if stream.ended_at is not None
         )
-        for place, (when, ask_id) in enumerate(ended):
-            if now - when > KEPT_S or len(ended) - place > KEPT:
-                del self._streams[ask_id]
+        for position, (ended_at, question_id) in enumerate(ended):
+            if now - ended_at > RETENTION_S or len(ended) - position > MAX_ENDED_STREAMS:
+                del self._streams[question_id]
 
 
-async def news(streams: Sequence[tuple[Stream, int]], wait_s: float) -> None:
-    """Return when one of the streams has more than that many messages, or after `wait_s`."""
+async def wait_for_updates(streams: Sequence[tuple[AnswerStream, int]], wait_s: float) -> None:
+    """Wait up to `wait_s` seconds for any (stream, cursor) pair to have unread updates."""
     reader = asyncio.Event()
     for stream, _ in streams:
         stream._readers.add(reader)
     try:
-        if any(stream.after(number) for stream, number in streams):
+        if any(stream.after(cursor) for stream, cursor in streams):
             return
         async with asyncio.timeout(wait_s):
             await reader.wait()
@@ -96,4 +99,4 @@ async def news(streams: Sequence[tuple[Stream, int]], wait_s: float) -> None:
     finally:
         for stream, _ in streams:
             stream._readers.discard(reader)
-            stream.polled = time.monotonic()
+            stream.polled_at = time.monotonic()

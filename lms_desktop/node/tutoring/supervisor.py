@@ -1,8 +1,8 @@
-"""Keeps one worker of the tutor running while one is wanted, whatever becomes of it.
+"""Supervises the tutor worker, restarting it when it fails.
 
-A worker is asked for a sign of life each second. One that ended, is silent for 5 s, is in one step for more
-than 30 s or holds more memory than it may is killed, and another is started after 1, 2, 4 ... 60 s. After
-three such ends within 5 minutes the next ones go without a language model.
+The worker is pinged every second. It is replaced if it exits, is silent for 5 s, spends over 30 s in one
+inference step or exceeds its memory limit, with exponential backoff from 1 s to 60 s. After three failures
+within five minutes it runs without a language model.
 """
 
 import asyncio
@@ -16,237 +16,252 @@ from pathlib import Path
 import psutil
 import zmq
 
-from lms_desktop import files
+from lms_desktop.errors import Text, translatable
 from lms_desktop.node.errors import NodeError
-from lms_desktop.node.links.admission import Admission
-from lms_desktop.node.links.sockets import Context
-from lms_desktop.node.machine.loop import end
+from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
-from lms_desktop.node.tutoring.process import WorkerProcess
-from lms_desktop.protocol.tutor import FAULT, Order, Ping, Pong, Ready, Report
-from lms_desktop.translation import N_
+from lms_desktop.node.transport.authenticator import Authenticator
+from lms_desktop.node.transport.sockets import Context
+from lms_desktop.node.tutoring.worker_process import WorkerProcess
+from lms_desktop.protocol.tutor import FAULT_PREFIX, Ping, Pong, Ready, WorkerCommand, WorkerReport
+from lms_desktop.system import filesystem
 
-LOOK_S = 0.2
-PING_S = 1.0
-STARTING_S = 60.0
-STEP_MS = 30_000
-CRASHES = 3
-CRASHES_WITHIN_S = 300.0
-STILLBORN = 3
-LIGHT_BYTES = 1 << 30
-SILENT = Pong(0, 0, 0, 0, 0, 0)
+POLL_INTERVAL_S = 0.2
+PING_INTERVAL_S = 1.0
+STARTUP_TIMEOUT_S = 60.0
+MAX_STEP_MS = 30_000
+MAX_CRASHES = 3
+CRASH_WINDOW_S = 300.0
+MAX_FAILED_STARTS = 3
+LIGHT_MEMORY_LIMIT_BYTES = 1 << 30
+NO_LOAD = Pong(0, 0, 0, 0, 0, 0)
 LOADING = "loading"
-"""The engine of a worker that takes questions already while it loads its language model."""
-AGAIN = N_("The tutor on this machine stopped unexpectedly and is started again.")
-DOWN = N_("The tutor does not start on this machine; its logs say why.")
-DEGRADED = N_(
-    "The language model stopped three times in five minutes: the tutor answers with passages alone."
+"""The engine name of a worker that accepts questions while its model is still loading."""
+RESTARTING_MESSAGE = translatable("The tutor on this computer stopped unexpectedly and is restarting.")
+DOWN_MESSAGE = translatable("The tutor failed to start on this computer. See the log files for details.")
+DEGRADED_MESSAGE = translatable(
+    "The language model crashed three times in five minutes, so the tutor will only quote course materials."
 )
 _log = logging.getLogger(__name__)
 
 
 class WorkerKind(Enum):
-    """Which worker is wanted."""
+    """Whether a worker may load a language model (full) or not (light)."""
 
     LIGHT = "light"
     FULL = "full"
 
 
-class Supervisor:
-    """Create on the node's loop; `want` says what is to run, `close` ends it.
+class WorkerSupervisor:
+    """Keeps a worker of the desired kind running. Create it on the event loop.
 
-    `on_report` hears what the worker says; `on_ended` that it is gone, and whether it was by its own fault.
+    Args:
+        on_report: Receives each message from the worker.
+        on_exit: Called when a worker is gone, with whether it failed.
+        memory: Overrides the worker's memory limit, in bytes.
     """
 
     def __init__(
         self,
         context: Context,
-        admission: Admission,
+        authenticator: Authenticator,
         folder: Path,
         *,
-        on_report: Callable[[Report], None],
-        on_ended: Callable[[bool], None],
+        on_report: Callable[[WorkerReport], None],
+        on_exit: Callable[[bool], None],
         memory: int | None = None,
         timeouts: Timeouts = DEFAULT_TIMEOUTS,
     ) -> None:
         self._timeouts = timeouts
         self._loop = asyncio.get_running_loop()
         self._context = context
-        self._admission = admission
+        self._authenticator = authenticator
         self._folder = folder
         self._on_report = on_report
-        self._on_ended = on_ended
+        self._on_exit = on_exit
         self._memory = memory
-        self._wanted: WorkerKind | None = None
+        self._desired: WorkerKind | None = None
         self._changed = asyncio.Event()
         self._restart = False
         self._worker: WorkerProcess | None = None
-        self._pong = SILENT
-        self._crashes: deque[float] = deque(maxlen=CRASHES)
-        self._waits = 0
-        self._stillborn = 0
+        self._pong = NO_LOAD
+        self._crashes: deque[float] = deque(maxlen=MAX_CRASHES)
+        self._backoff_level = 0
+        self._failed_starts = 0
         self._task: asyncio.Task[None] | None = None
-        self._forgotten: asyncio.Future[None] | None = None
+        self._index_cleared: asyncio.Future[None] | None = None
         self.ready: Ready | None = None
-        """What the present worker said of itself, None while there is none that takes questions."""
-        self.crashed = ""
-        """In words for people: why there is no worker, or a lesser one than is wanted; else empty."""
+        """The current worker's latest `Ready` message, or None while none accepts questions."""
+        self.problem: Text = ""
+        """A user-facing explanation of why the worker is down or degraded, or ""."""
 
-    # --- what is wanted ---
+    # --- Control ---
 
     @property
-    def wanted(self) -> WorkerKind | None:
-        return self._wanted
+    def desired(self) -> WorkerKind | None:
+        return self._desired
 
     @property
     def is_down(self) -> bool:
-        """Whether several ended before they took a question: it is not worth waiting for the next one."""
-        return self._stillborn >= STILLBORN
+        """Whether several workers in a row failed to start, so callers should not wait for the next."""
+        return self._failed_starts >= MAX_FAILED_STARTS
 
     @property
     def pid(self) -> int | None:
-        """The present worker's process."""
+        """The current worker's process ID, if any."""
         return self._worker.pid if self._worker is not None else None
 
     @property
     def load(self) -> Pong:
-        """The present worker's last sign of life."""
+        """The load statistics from the current worker's latest heartbeat."""
         return self._pong
 
-    def want(self, kind: WorkerKind | None) -> None:
-        """What is to run from now on: a change takes effect at once."""
-        if kind is not self._wanted:
-            self._wanted = kind
+    def set_desired(self, kind: WorkerKind | None) -> None:
+        """Switch to this kind of worker immediately, or stop the worker if `kind` is None."""
+        if kind is not self._desired:
+            self._desired = kind
             self._crashes.clear()
-            self._waits = self._stillborn = 0
-            self.crashed = ""
+            self._backoff_level = self._failed_starts = 0
+            self.problem = ""
             self._changed.set()
             if self._task is None:
                 self._task = self._loop.create_task(self._run())
 
     def restart(self) -> None:
-        """End the present worker and start another, as for a new language model: no fault of its own."""
+        """Replace the worker, for example to load a new model. This does not count as a crash."""
         self._restart = True
         self._crashes.clear()
-        self.crashed = ""
+        self.problem = ""
         self._changed.set()
 
-    async def forget(self) -> None:
-        """End the present worker and remove what it has read; the next one reads anew. Raises OSError."""
-        self._forgotten = self._loop.create_future()
+    async def clear_index(self) -> None:
+        """Restart the worker, deleting its index and text cache in between.
+
+        Raises:
+            OSError: The files cannot be deleted.
+        """
+        self._index_cleared = self._loop.create_future()
         self.restart()
         if self._task is None:
             self._task = self._loop.create_task(self._run())
-        await self._forgotten
+        await self._index_cleared
 
-    def send(self, order: Order) -> bool:
-        """Tell the worker; False where there is none that listens."""
-        return self.ready is not None and self._worker is not None and self._worker.send(order)
+    def send(self, command: WorkerCommand) -> bool:
+        """Send a command to the worker. Return False if none is ready."""
+        return self.ready is not None and self._worker is not None and self._worker.send(command)
 
     async def close(self) -> None:
-        """End the worker."""
-        await end(self._task)
+        """Stop supervising and kill the worker."""
+        await cancel_and_wait(self._task)
 
-    # --- its lives ---
+    # --- Supervision loop ---
 
     async def _run(self) -> None:
         while True:
             self._changed.clear()
-            if self._forgotten is not None:
-                forgotten, self._forgotten = self._forgotten, None
+            if self._index_cleared is not None:
+                cleared, self._index_cleared = self._index_cleared, None
                 try:
-                    await asyncio.to_thread(_remove_read, self._folder)
-                    forgotten.set_result(None)
+                    await asyncio.to_thread(_delete_index, self._folder)
+                    cleared.set_result(None)
                 except OSError as error:
-                    forgotten.set_exception(error)
-            if self._wanted is None:
+                    cleared.set_exception(error)
+            if self._desired is None:
                 await self._changed.wait()
                 continue
-            fault = await self._live(self._wanted)
+            fault = await self._run_worker(self._desired)
             if fault:
                 self._crashes.append(time.monotonic())
-                self.crashed = DOWN if self.is_down else AGAIN
+                self.problem = DOWN_MESSAGE if self.is_down else RESTARTING_MESSAGE
                 delays = self._timeouts.worker_restart_backoff_s
-                wait = delays[min(self._waits, len(delays) - 1)]
-                self._waits += 1
-                _log.error("the tutor's worker %s; the next one starts in %.0f s", fault, wait)
+                wait = delays[min(self._backoff_level, len(delays) - 1)]
+                self._backoff_level += 1
+                _log.error("the tutor worker %s; restarting in %.0f s", fault, wait)
                 await self._pause(wait)
 
-    async def _live(self, wanted: WorkerKind) -> str:
-        """Start a worker and watch it to its end; returns its fault, empty where it was told to end."""
-        light = wanted is WorkerKind.LIGHT or self._failing
+    async def _run_worker(self, kind: WorkerKind) -> str:
+        """Run one worker until it exits. Return what went wrong, or "" if it was stopped on purpose."""
+        light = kind is WorkerKind.LIGHT or self._is_crash_looping
         try:
             worker = WorkerProcess(
                 self._context,
                 self._loop,
-                self._admission,
+                self._authenticator,
                 self._folder,
                 light=light,
-                on_report=self._hear,
+                on_report=self._handle_report,
             )
         except (OSError, NodeError, zmq.ZMQError) as error:
-            self._stillborn += 1
+            self._failed_starts += 1
             return f"could not be started: {error}"
         self._worker, self._restart = worker, False
         fault = ""
         try:
-            fault = await self._watch(worker, wanted)
+            fault = await self._watch(worker, kind)
         except zmq.ZMQError as error:
-            fault = f"could not be spoken to: {error}"
+            fault = f"could not be reached: {error}"
         finally:
             started = self.ready is not None
-            self._stillborn = self._stillborn + 1 if fault and not started else 0
+            self._failed_starts = self._failed_starts + 1 if fault and not started else 0
             self._worker, self.ready = None, None
-            self._pong = SILENT
+            self._pong = NO_LOAD
             await worker.kill()
-            told = [each for each in worker.last_words if each.startswith(FAULT) or not started]
-            if fault and told:  # once it has heard questions, no more than where it failed goes to the log
-                _log.error("the tutor's worker said: %s", " / ".join(told))
-            self._on_ended(bool(fault))
+            lines = [line for line in worker.stderr_tail if line.startswith(FAULT_PREFIX) or not started]
+            if fault and lines:  # after start-up, log only the crash location: the rest may quote questions
+                _log.error("tutor worker stderr: %s", " / ".join(lines))
+            self._on_exit(bool(fault))
         return fault
 
     @property
-    def _failing(self) -> bool:
-        """Whether so many ended by their own fault lately that the language model is left out."""
-        recent = len(self._crashes) == CRASHES
-        return recent and time.monotonic() - self._crashes[0] < CRASHES_WITHIN_S
+    def _is_crash_looping(self) -> bool:
+        """Whether there were enough recent crashes to run without the language model."""
+        recent = len(self._crashes) == MAX_CRASHES
+        return recent and time.monotonic() - self._crashes[0] < CRASH_WINDOW_S
 
-    async def _watch(self, worker: WorkerProcess, wanted: WorkerKind) -> str:
-        silent_s = self._timeouts.worker_heartbeat_timeout_s
-        pings, next_ping, looked = 0, worker.started, worker.started
-        limit = self._memory or (LIGHT_BYTES if worker.light else psutil.virtual_memory().total * 9 // 10)
-        while not self._restart and self._wanted is wanted:
+    async def _watch(self, worker: WorkerProcess, kind: WorkerKind) -> str:
+        heartbeat_timeout_s = self._timeouts.worker_heartbeat_timeout_s
+        pings, next_ping, checked_at = 0, worker.started_at, worker.started_at
+        limit = self._memory or (
+            LIGHT_MEMORY_LIMIT_BYTES if worker.light else psutil.virtual_memory().total * 9 // 10
+        )
+        while not self._restart and self._desired is kind:
             now = time.monotonic()
-            if now - looked > silent_s / 2:  # this node itself stood still, and what was said meanwhile waits
-                worker.heard = now
-            looked = now
-            patience = silent_s if self.ready is not None and self.ready.engine != LOADING else STARTING_S
-            if worker.code is not None:
-                return f"ended with status {worker.code}"
-            if now - worker.heard > patience:
-                return f"was silent for {patience:.0f} s"
-            if self._pong.step_ms > STEP_MS:
-                return f"was in one step for {self._pong.step_ms / 1000:.0f} s"
+            if now - checked_at > heartbeat_timeout_s / 2:  # this node was paused; replies may be waiting
+                worker.last_message_at = now
+            checked_at = now
+            timeout_s = (
+                heartbeat_timeout_s
+                if self.ready is not None and self.ready.engine != LOADING
+                else STARTUP_TIMEOUT_S
+            )
+            if worker.exit_code is not None:
+                return f"exited with status {worker.exit_code}"
+            if now - worker.last_message_at > timeout_s:
+                return f"was silent for {timeout_s:.0f} s"
+            if self._pong.step_ms > MAX_STEP_MS:
+                return f"was stuck in one step for {self._pong.step_ms / 1000:.0f} s"
             if self._pong.memory > limit:
-                return f"held {self._pong.memory >> 20} MB, more than the {limit >> 20} MB that it may"
+                return f"used {self._pong.memory >> 20} MB, over its limit of {limit >> 20} MB"
             if now >= next_ping and worker.send(Ping(pings)):
-                pings, next_ping = pings + 1, now + PING_S
-            if self._waits and now - worker.started > CRASHES_WITHIN_S:
-                self._waits = 0
-            await self._pause(LOOK_S)
+                pings, next_ping = pings + 1, now + PING_INTERVAL_S
+            if self._backoff_level and now - worker.started_at > CRASH_WINDOW_S:
+                self._backoff_level = 0
+            await self._pause(POLL_INTERVAL_S)
         return ""
 
-    def _hear(self, report: Report) -> None:
+    def _handle_report(self, report: WorkerReport) -> None:
         match report:
             case Ready():
                 self.ready = report
-                self.crashed = DEGRADED if self._failing and self._wanted is WorkerKind.FULL else ""
+                self.problem = (
+                    DEGRADED_MESSAGE if self._is_crash_looping and self._desired is WorkerKind.FULL else ""
+                )
             case Pong():
                 self._pong = report
         self._on_report(report)
 
     async def _pause(self, seconds: float) -> None:
-        """Wait, unless something else is wanted meanwhile."""
+        """Sleep, waking early if the desired state changes."""
         try:
             async with asyncio.timeout(seconds):
                 await self._changed.wait()
@@ -255,8 +270,8 @@ class Supervisor:
             return
 
 
-def _remove_read(folder: Path) -> None:
-    """Remove the index and the texts that it was made of."""
+def _delete_index(folder: Path) -> None:
+    """Delete the index and the extracted text."""
     for path in folder.glob("index.db*"):
-        files.remove(path, missing_ok=True)
-    files.remove_folder(folder / "text", ignore_errors=True)
+        filesystem.remove(path, missing_ok=True)
+    filesystem.remove_folder(folder / "text", ignore_errors=True)

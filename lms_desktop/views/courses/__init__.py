@@ -1,1 +1,1 @@
-"""A course and the forms of its staff."""
+"""Course pages and the dialogs that staff use to manage a course."""

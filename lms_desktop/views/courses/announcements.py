@@ -1,4 +1,4 @@
-"""Announcements: cards that know when they were really shown, and where staff write them and see who has."""
+"""Announcement cards with view tracking, and the list and dialog for managing announcements."""
 
 from __future__ import annotations
 
@@ -12,264 +12,266 @@ from lms_desktop.client.courses import announcements as api
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts as drafts_api
 from lms_desktop.client.courses.drafts import Draft
+from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.announcements import Announcement, AnnouncementRow
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.translation import _
-from lms_desktop.views.courses.parts import CoursePart, more_menu
+from lms_desktop.views.courses.base import CourseTab, more_menu
 from lms_desktop.views.courses.publishing import DraftsCard, PublishDialog
-from lms_desktop.views.screen.kept import KeptForm
-from lms_desktop.views.screen.page import Context, Page, Place
-from lms_desktop.views.widgets.dialogs import YesOrNo, confirm, field, line_edit, text_edit
-from lms_desktop.views.widgets.flow import Prose
-from lms_desktop.views.widgets.formats import now_ms, when
-from lms_desktop.views.widgets.lists import LongList
-from lms_desktop.views.widgets.widgets import (
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.widgets.common import (
     Card,
     EmptyState,
-    Item,
-    Scroll,
+    LayoutItem,
+    ScrollPage,
     button,
-    column,
+    hbox,
     label,
     pill,
     relabel,
-    row,
+    vbox,
 )
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm, form_field, line_edit, text_edit
+from lms_desktop.views.widgets.formatting import format_datetime, now_ms
+from lms_desktop.views.widgets.layouts import ProseLayout
+from lms_desktop.views.widgets.lists import LazyList
 
-SHOWN_MS = 1_000
-"""How long the end of an announcement stands before somebody's eyes until it counts as shown."""
+SEEN_DELAY_MS = 1_000
+"""How long the end of an announcement must be visible before it counts as seen."""
 
 
 class AnnouncementCard(Card):
-    """One announcement as it was written.
+    """Displays one announcement.
 
-    `shown` is emitted once, when its end stood in an active window for a second.
+    `seen` is emitted once, after the end of an unread announcement has been visible in the active window for
+    `SEEN_DELAY_MS`.
     """
 
-    shown = Signal()
+    seen = Signal()
 
-    def __init__(self, item: AnnouncementRow, zone: str, *corner: QWidget, where: str = "") -> None:
+    def __init__(self, item: AnnouncementRow, zone: str, *corner: QWidget, origin: str = "") -> None:
         super().__init__(gap=6)
         now = now_ms()
-        told = [where, item.author_name, when(item.stamp, zone, now)]
+        byline = [origin, item.author_name, format_datetime(item.timestamp, zone, now)]
         if item.edited is not None:
-            told.append(_("changed {time}").format(time=when(item.edited, zone, now)))
+            byline.append(_("edited {time}").format(time=format_datetime(item.edited, zone, now)))
         title = label(item.content.title, "strong", wrap=True)
-        marks: list[Item] = [pill(_("New"), "accent")] if item.new else []
-        marks += [pill(_("Taken back"), "warning")] if item.withdrawn else []
+        badges: list[LayoutItem] = [pill(_("New"), "accent")] if item.new else []
+        badges += [pill(_("Unpublished"), "warning")] if item.withdrawn else []
         self._text = label(item.content.text, wrap=True, selectable=True)
         self._text.setVisible(bool(item.content.text))
-        self._last: QWidget = self._text if item.content.text else title
-        self.body.addLayout(row(title, *marks, *corner, stretch=0))
-        self.body.addLayout(Prose(self._text))
-        self.body.addWidget(label("  ·  ".join(filter(None, told)), "small", wrap=True))
-        self._waits = item.new
-        self._timer = QTimer(self, singleShot=True, interval=SHOWN_MS)
-        self._timer.timeout.connect(self._look)
+        self._last_label: QWidget = self._text if item.content.text else title
+        self.body.addLayout(hbox(title, *badges, *corner, stretch=0))
+        self.body.addLayout(ProseLayout(self._text))
+        self.body.addWidget(label("  ·  ".join(filter(None, byline)), "small", wrap=True))
+        self._is_unread = item.new
+        self._timer = QTimer(self, singleShot=True, interval=SEEN_DELAY_MS)
+        self._timer.timeout.connect(self._on_seen_timeout)
 
     def paintEvent(self, event: QPaintEvent) -> None:
         super().paintEvent(event)
-        self._wait()
+        self._start_seen_timer()
 
     def changeEvent(self, event: QEvent) -> None:
         super().changeEvent(event)
         if event.type() == QEvent.Type.ActivationChange:
-            self._wait()
+            self._start_seen_timer()
 
-    def _wait(self) -> None:
-        if self._waits and self._before_eyes() and not self._timer.isActive():
+    def _start_seen_timer(self) -> None:
+        if self._is_unread and self._is_end_visible() and not self._timer.isActive():
             self._timer.start()
 
-    def _before_eyes(self) -> bool:
-        last = self._last.geometry()
+    def _is_end_visible(self) -> bool:
+        last = self._last_label.geometry()
         end = last.bottomLeft()
         return self.isVisible() and self.isActiveWindow() and self.visibleRegion().contains(end)
 
-    def _look(self) -> None:
-        if self._waits and self._before_eyes():
-            self._waits = False
-            self.shown.emit()
+    def _on_seen_timeout(self) -> None:
+        if self._is_unread and self._is_end_visible():
+            self._is_unread = False
+            self.seen.emit()
 
 
 class AnnouncementDialog(PublishDialog):
-    """Write an announcement, or change one; without a course it is for the whole school."""
+    """Creates or edits an announcement. Course 0 means the whole school."""
 
     def __init__(
         self,
         parent: QWidget,
-        context: Context,
+        context: PageContext,
         course: int,
         item: AnnouncementRow | Draft[Announcement] | None,
-        then: Callable[[], None],
+        on_done: Callable[[], None],
     ) -> None:
-        title = _("Change the announcement") if item else _("New announcement")
-        super().__init__(parent, context, "announcement_dialog", title, (course, item), then)
+        title = _("Edit announcement") if item else _("New announcement")
+        super().__init__(parent, context, "announcement_dialog", title, (course, item), on_done)
         if not course:
-            whole = _("&Save for the whole school") if item else _("&Announce to the whole school")
-            relabel(self.main, whole)
+            button_text = _("&Save for the whole school") if item else _("&Post to the whole school")
+            relabel(self.submit_button, button_text)
         self._item = item
         old = item.content if item else Announcement("", "")
-        self.title = line_edit("announcement_dialog.title", _("Title"), old.title, limits.TITLE)
+        self.title = line_edit("announcement_dialog.title", _("Title"), old.title, limits.MAX_TITLE_LENGTH)
         height = self.fontMetrics().lineSpacing() * 8
-        self.text = text_edit("announcement_dialog.text", _("What you announce"), old.text, height)
-        whom = (
-            _("Everyone in the course sees it on Today and here. It is not sealed.")
+        self.text = text_edit("announcement_dialog.text", _("Message"), old.text, height)
+        audience_hint = (
+            _("Shown here and on the Dashboard of everyone in the course. Announcements are not private.")
             if course
-            else _("Everyone in the school sees it on Today. It is not sealed.")
+            else _("Shown on the Dashboard of everyone in the school. Announcements are not private.")
         )
-        self.add(field(_("&Title"), self.title), field(_("&What you announce"), self.text, whom))
-        KeptForm(self, context, self.typed_as)
+        self.add(form_field(_("&Title"), self.title), form_field(_("&Message"), self.text, audience_hint))
+        FormAutosave(self, context, self.autosave_key)
 
-    async def send(self) -> None:
-        """Publish it."""
-        title, session, old = self.need(self.title, _("a title")), self.session, self._item
+    async def submit_form(self) -> None:
+        title, session, old = self.require_text(self.title, _("a title")), self.session, self._item
         content = Announcement(title, self.text.toPlainText().strip())
         if not isinstance(old, AnnouncementRow) and self.course:
-            await self.hand_over(content)
+            await self.publish_or_save(content)
         elif not isinstance(old, AnnouncementRow):
             sent = await api.publish(session, course=0, content=content)
-            gone = _("“{title}” is taken back: nobody sees it any more").format(title=title)
-            self.published(title, lambda: api.withdraw(session, announcement=sent.made), gone)
+            undo_message = _("“{title}” unpublished").format(title=title)
+            self.notify_published(
+                title, lambda: api.withdraw(session, announcement=sent.record_id), undo_message
+            )
         else:
             await api.edit(session, announcement=old.announcement, replaces=old.revision, content=content)
 
 
 class AnnouncementList(QWidget):
-    """The announcements of a course or of the school, the newest first; who writes them can change them."""
+    """Lists a course's or the school's announcements, newest first, with actions for their authors."""
 
     def __init__(self, page: Page, course: int, *above: QWidget) -> None:
         super().__init__()
         self._page = page
         self._course = course
-        self.add = button(
+        self.add_button = button(
             _("New a&nnouncement"),
             "announcements.new",
             kind="primary",
-            symbol="plus",
+            icon_name="plus",
             on_click=self.new_announcement,
         )
-        self._cards = LongList("announcements.list", _("Announcements"), gap=12)
-        self._nothing = Card(
+        self._cards = LazyList("announcements.list", _("Announcements"), gap=12)
+        self._empty_state = Card(
             EmptyState(
                 "inbox",
                 _("No announcements yet"),
-                _("What is announced to everyone stands here and on Today."),
+                _("Announcements appear here and on the Dashboard."),
             )
         )
         self._shown: tuple[Sequence[AnnouncementRow], bool] | None = None
         self.setLayout(
-            column(
-                row(None, self.add),
+            vbox(
+                hbox(None, self.add_button),
                 *above,
                 self._cards,
-                self._nothing,
+                self._empty_state,
                 None,
                 gap=10,
                 margins=(0, 12, 0, 0),
             )
         )
 
-    def show_announcements(self, items: Sequence[AnnouncementRow], *, writes: bool) -> None:
-        """Show these; `writes`: the person may announce here."""
-        self.add.setVisible(writes)
-        if (items, writes) == self._shown:
-            return  # what somebody is reading stays as it is
-        self._shown = items, writes
-        self._cards.show_items(items, lambda item: self._card(item, writes=writes))
-        self._nothing.setVisible(not items)
+    def show_announcements(self, items: Sequence[AnnouncementRow], *, can_edit: bool) -> None:
+        """Display `items`, with editing controls if `can_edit` is true."""
+        self.add_button.setVisible(can_edit)
+        if (items, can_edit) == self._shown:
+            return  # Rebuilding the cards would interrupt the reader.
+        self._shown = items, can_edit
+        self._cards.set_items(items, lambda item: self._build_card(item, can_edit=can_edit))
+        self._empty_state.setVisible(not items)
 
-    def _card(self, item: AnnouncementRow, *, writes: bool) -> AnnouncementCard:
+    def _build_card(self, item: AnnouncementRow, *, can_edit: bool) -> AnnouncementCard:
         corner: tuple[QWidget, ...] = ()
-        if item.mine and writes:
+        if item.can_edit and can_edit:
             name = f"announcement.{item.announcement}"
-            seen = button(
-                _("{seen} of {people} have seen it").format(seen=item.readers, people=item.audience),
+            seen_button = button(
+                _("Seen by {seen} of {people}").format(seen=item.readers, people=item.audience),
                 f"{name}.readers",
                 kind="link",
-                accessible=_("“{title}”: {seen} of {people} have seen it").format(
+                accessible_name=_("“{title}”: seen by {seen} of {people}").format(
                     title=item.content.title, seen=item.readers, people=item.audience
                 ),
-                on_click=lambda: self._page.context.go(
-                    Place("readers", item.announcement, item.content.title, "announcement")
+                on_click=lambda: self._page.context.navigate(
+                    Route("read_status", item.announcement, item.content.title, "announcement")
                 ),
             )
-            turn = _("&Show again") if item.withdrawn else _("&Take it back ...")
+            toggle_text = _("&Republish") if item.withdrawn else _("&Unpublish ...")
             more = more_menu(
                 f"{name}.more",
-                _("More about {title}").format(title=item.content.title),
+                _("More actions for {title}").format(title=item.content.title),
                 {
-                    _("&Change ..."): lambda: self.change(item),
-                    turn: lambda: self._withdraw(item),
+                    _("&Edit ..."): lambda: self.edit(item),
+                    toggle_text: lambda: self._toggle_published(item),
                 },
             )
-            corner = (seen, more)
+            corner = (seen_button, more)
         card = AnnouncementCard(item, self._page.context.zone, *corner)
-        card.shown.connect(lambda: self._page.context.later(api.mark_seen(self._page.session, item)))
+        card.seen.connect(
+            lambda: self._page.context.run_in_background(api.mark_seen(self._page.session, item))
+        )
         return card
 
     def new_announcement(self) -> None:
-        """Write one."""
+        """Open the dialog for a new announcement."""
         AnnouncementDialog(self, self._page.context, self._course, None, self._page.refresh).open()
 
-    def change(self, item: AnnouncementRow | Draft[Announcement]) -> None:
-        """Change one."""
+    def edit(self, item: AnnouncementRow | Draft[Announcement]) -> None:
+        """Open the edit dialog for an announcement or draft."""
         AnnouncementDialog(self, self._page.context, self._course, item, self._page.refresh).open()
 
-    def _withdraw(self, item: AnnouncementRow) -> None:
+    def _toggle_published(self, item: AnnouncementRow) -> None:
         page, session = self._page, self._page.session
 
-        async def work() -> None:
+        async def toggle() -> None:
             number = item.announcement
             if self._course:
-                await drafts_api.take_back(session, course=self._course, thing=number, content=item.content)
+                await drafts_api.unpublish(session, course=self._course, item_id=number, content=item.content)
             else:
                 await api.withdraw(session, announcement=number, withdrawn=not item.withdrawn)
             page.refresh()
 
         if item.withdrawn:
-            page.tasks.start(work())
+            page.tasks.start(toggle())
             return
         confirm(
             self,
             "announcement.withdraw_ask",
-            YesOrNo(
-                _("Take “{title}” back?").format(title=item.content.title),
-                _("It leaves everyone's lists. Who has seen it has seen it; it can be shown again."),
-                _("&Take it back"),
+            ConfirmPrompt(
+                _("Unpublish “{title}”?").format(title=item.content.title),
+                _("It will be hidden from everyone. You can publish it again later."),
+                _("&Unpublish"),
             ),
             page.messages,
-            work,
+            toggle,
         )
 
 
-class AnnouncementsPart(CoursePart):
-    """A course's announcements, as one tab of its page."""
+class AnnouncementsTab(CourseTab):
+    """The Announcements tab of a course page."""
 
     def __init__(self, page: Page, course: int) -> None:
         super().__init__(page, course)
-        self._drafts = DraftsCard(self, Announcement, lambda draft: self.list.change(draft))
+        self._drafts = DraftsCard(self, Announcement, lambda draft: self.list.edit(draft))
         self.list = AnnouncementList(page, course, self._drafts)
-        self.setLayout(column(self.list, None))
+        self.setLayout(vbox(self.list, None))
 
-    def show_course(self, shown: courses_api.CourseDetails) -> None:
-        """Show the announcements."""
-        super().show_course(shown)
-        self._drafts.show_course(shown)
-        self.list.show_announcements(shown.announcements, writes=shown.writes)
+    def show_course(self, details: courses_api.CourseDetails) -> None:
+        super().show_course(details)
+        self._drafts.show_course(details)
+        self.list.show_announcements(details.announcements, can_edit=details.can_edit)
 
 
 class AnnouncementsPage(Page):
-    """The school's announcements, where an administrator writes them."""
+    """The page where administrators manage school-wide announcements."""
 
-    shows = Changes.ANNOUNCEMENTS
+    reload_on = Changes.ANNOUNCEMENTS
 
-    def __init__(self, context: Context, place: Place) -> None:
+    def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self.list = AnnouncementList(self, 0)
-        about = label(_("For everyone in the school."), "muted")
-        self.set_content(Scroll(label(_("Announcements"), "display"), about, self.list, None, gap=8))
+        subtitle = label(_("Visible to everyone in the school."), "muted")
+        self.set_content(ScrollPage(label(_("Announcements"), "display"), subtitle, self.list, None, gap=8))
 
     async def load(self) -> None:
-        """Ask and show."""
-        self.list.show_announcements(await api.announcements(self.session), writes=True)
+        self.list.show_announcements(await api.list_announcements(self.session), can_edit=True)

@@ -1,4 +1,4 @@
-"""Courses: the list of them, and one with its assignments, materials, announcements and people."""
+"""The course list, and the course page with its tabs."""
 
 from __future__ import annotations
 
@@ -13,403 +13,467 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts as drafts_api
 from lms_desktop.client.courses import extensions as extensions_api
 from lms_desktop.client.courses.drafts import Draft
-from lms_desktop.client.grading.points import points_text
+from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
+from lms_desktop.i18n import _
 from lms_desktop.school.assignments import Assignment, AssignmentRow
 from lms_desktop.school.courses import CourseRow, GroupRow, MemberRow
-from lms_desktop.school.deadlines import Reason, passed
+from lms_desktop.school.deadlines import DeadlineSource, has_passed
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.standings import StandingRow
-from lms_desktop.translation import _
-from lms_desktop.views.courses.announcements import AnnouncementsPart
+from lms_desktop.school.submission_status import SubmissionStatusRow
+from lms_desktop.views.courses.announcements import AnnouncementsTab
+from lms_desktop.views.courses.base import (
+    CourseTab,
+    MenuActions,
+    RowsCard,
+    format_unpublished_message,
+    more_menu,
+    with_menu,
+)
 from lms_desktop.views.courses.dialogs import (
     AssignmentDialog,
-    CopyDialog,
+    CopyCourseDialog,
     CourseDialog,
     EnrolDialog,
     GroupDialog,
     StaffDialog,
 )
-from lms_desktop.views.courses.materials import MaterialsPart
-from lms_desktop.views.courses.parts import Actions, CoursePart, RowsCard, more_menu, taken_back, with_menu
+from lms_desktop.views.courses.materials import MaterialsTab
 from lms_desktop.views.courses.publishing import DraftsCard
-from lms_desktop.views.courses.roll import DueDialog, ExcuseDialog, ExtendDialog
-from lms_desktop.views.courses.versions import VersionsDialog
-from lms_desktop.views.people.slips import NewSlipsDialog, show_slips
-from lms_desktop.views.reading.file_actions import FileActions
-from lms_desktop.views.screen.page import Context, Page, Place
-from lms_desktop.views.widgets.dialogs import YesOrNo, confirm
-from lms_desktop.views.widgets.fields import dropped_paths
-from lms_desktop.views.widgets.flow import Prose
-from lms_desktop.views.widgets.formats import ago, now_ms, when
-from lms_desktop.views.widgets.icons import IconLabel
-from lms_desktop.views.widgets.lists import ListCard
-from lms_desktop.views.widgets.tables import Column, Table
-from lms_desktop.views.widgets.widgets import (
+from lms_desktop.views.courses.roster import DueDateDialog, ExemptionDialog, ExtensionDialog
+from lms_desktop.views.courses.versions import VersionHistoryDialog
+from lms_desktop.views.people.invitations import ReinviteDialog, show_invitations
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.widgets.common import (
     Card,
     EmptyState,
-    Scroll,
-    as_given,
-    boxed,
+    ScrollPage,
+    attach_menu,
     button,
-    clear,
-    column,
+    clear_layout,
+    escape_mnemonics,
+    hbox,
     label,
     list_row,
     named,
     pill,
     relabel,
-    row,
-    with_entries,
+    vbox,
+    wrap_layout,
 )
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
+from lms_desktop.views.widgets.fields import dropped_paths
+from lms_desktop.views.widgets.formatting import format_datetime, format_time_ago, now_ms
+from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.layouts import ProseLayout
+from lms_desktop.views.widgets.lists import ListCard
+from lms_desktop.views.widgets.tables import Column, Table
 
 
 class SetupCard(Card):
-    """Three steps, each with a button, until all are done; then it is gone."""
+    """A setup checklist for a new course, hidden once every step is complete."""
 
     def __init__(
-        self, material: Callable[[], None], assignment: Callable[[], None], enrol: Callable[[], None]
+        self,
+        on_add_material: Callable[[], None],
+        on_add_assignment: Callable[[], None],
+        on_enrol: Callable[[], None],
     ) -> None:
         super().__init__(label(_("Set up this course"), "section"), gap=12)
-        self._actions = (material, assignment, enrol)
-        self._steps = column(gap=10)
+        self._actions = (on_add_material, on_add_assignment, on_enrol)
+        self._steps = vbox(gap=10)
         self.body.addLayout(self._steps)
         self.hide()
 
-    def show_course(self, page: courses_api.CourseDetails) -> None:
-        """Show what is left to do; for its staff only."""
-        done = (bool(page.materials), bool(page.assignments), bool(page.progress))
-        clear(self._steps)
-        self.setVisible(page.writes and not all(done))
+    def show_course(self, details: courses_api.CourseDetails) -> None:
+        """Update the checklist. Only users who can edit the course see it."""
+        done = (bool(details.materials), bool(details.assignments), bool(details.progress))
+        clear_layout(self._steps)
+        self.setVisible(details.can_edit and not all(done))
         if self.isHidden():
             return
         add_material, add_assignment, enrol = self._actions
         steps = (
-            (_("Add a material"), _("Files that everyone in the course has"), "material", add_material),
-            (_("Set an assignment"), _("With a due time and points"), "assignment", add_assignment),
-            (_("Enrol students"), _("By name, or paste a list of logins or names"), "enrol", enrol),
+            (_("Add material"), _("Share files with everyone in the course"), "material", add_material),
+            (_("Create an assignment"), _("Set a due date and points"), "assignment", add_assignment),
+            (
+                _("Enrol students"),
+                _("Select students, or paste a list of names or usernames"),
+                "enrol",
+                enrol,
+            ),
         )
         first = True
-        for (title, about, name, action), is_done in zip(steps, done, strict=True):
-            self._steps.addWidget(self._step(title, about, name, action, is_done=is_done, is_next=first))
+        for (title, description, name, action), is_done in zip(steps, done, strict=True):
+            self._steps.addWidget(
+                self._build_step(title, description, name, action, is_done=is_done, is_next=first)
+            )
             first = first and is_done
 
-    def _step(
-        self, title: str, about: str, name: str, action: Callable[[], None], *, is_done: bool, is_next: bool
+    def _build_step(
+        self,
+        title: str,
+        description: str,
+        name: str,
+        action: Callable[[], None],
+        *,
+        is_done: bool,
+        is_next: bool,
     ) -> QWidget:
-        mark = IconLabel(
+        status_icon = IconLabel(
             "check-circle" if is_done else "chevron-right", "success" if is_done else "muted", 22
         )
-        texts = column(label(title, "strong"), label(about, "small", wrap=True), gap=2)
+        texts = vbox(label(title, "strong"), label(description, "small", wrap=True), gap=2)
         step = QWidget()
         if is_done:
-            step.setLayout(row(mark, texts, label(_("Done"), "muted"), gap=12, stretch=1))
+            step.setLayout(hbox(status_icon, texts, label(_("Done"), "muted"), gap=12, stretch=1))
             return step
-        press = button(
-            title, f"course.setup.{name}", kind="primary" if is_next else "", symbol="plus", on_click=action
+        action_button = button(
+            title,
+            f"course.setup.{name}",
+            kind="primary" if is_next else "",
+            icon_name="plus",
+            on_click=action,
         )
-        step.setLayout(row(mark, texts, press, gap=12, stretch=1))
+        step.setLayout(hbox(status_icon, texts, action_button, gap=12, stretch=1))
         return step
 
 
-class AssignmentsPart(CoursePart):
-    """The assignments by due time."""
+class AssignmentsTab(CourseTab):
+    """The Assignments tab of a course page, sorted by due date."""
 
     def __init__(self, page: Page, course: int) -> None:
         super().__init__(page, course)
         self._rows = RowsCard()
         self._files = FileActions(self, page.context, page.tasks)
-        self.add = button(
+        self.add_button = button(
             _("&New assignment"),
             "course.add_assignment",
             kind="primary",
-            symbol="plus",
+            icon_name="plus",
             on_click=self.new_assignment,
         )
         self._drafts = DraftsCard(self, Assignment, self.edit)
-        self.lay_out(boxed(column(self._drafts, self._rows, gap=12)), self.add)
+        self.lay_out(wrap_layout(vbox(self._drafts, self._rows, gap=12)), self.add_button)
 
-    def show_course(self, shown: courses_api.CourseDetails) -> None:
-        """Show the assignments."""
-        super().show_course(shown)
-        self._drafts.show_course(shown)
-        self.add.setVisible(shown.writes)
-        rows = [self._row(shown, item) for item in shown.assignments]
-        empty = EmptyState(
-            "assignment", _("No assignments yet"), _("They appear here as soon as they are set.")
-        )
+    def show_course(self, details: courses_api.CourseDetails) -> None:
+        super().show_course(details)
+        self._drafts.show_course(details)
+        self.add_button.setVisible(details.can_edit)
+        rows = [self._build_row(details, item) for item in details.assignments]
+        empty = EmptyState("assignment", _("No assignments yet"), _("Published assignments appear here."))
         self._rows.show_rows(rows, empty)
 
-    def _row(self, shown: courses_api.CourseDetails, item: AssignmentRow) -> Any:
-        content, mine = item.content, shown.standings.get(item.assignment)
+    def _build_row(self, details: courses_api.CourseDetails, item: AssignmentRow) -> Any:
+        content, status = item.content, details.statuses.get(item.assignment)
         zone, now = self.context.zone, now_ms()
-        due = _("due {time}").format(time=when(mine.due if mine else content.due, zone, now))
-        due += " " + _("(extended)") if mine and mine.reason is Reason.EXTENSION else ""
-        facts = [due, _("{points} points").format(points=points_text(content.points))]
-        if item.stamp != item.published:
-            facts.append(_("changed {time}").format(time=ago(item.stamp, zone, now)))
-        state = courses_api.assignment_state(item, mine, now, zone)
+        due = _("due {time}").format(time=format_datetime(status.due if status else content.due, zone, now))
+        due += " " + _("(extended)") if status and status.reason is DeadlineSource.EXTENSION else ""
+        summary = [due, _("{points} points").format(points=format_points(content.points))]
+        if item.timestamp != item.published:
+            summary.append(_("edited {time}").format(time=format_time_ago(item.timestamp, zone, now)))
+        state = courses_api.format_assignment_status(item, status, now, zone)
         name = f"course.assignment.{item.assignment}"
         main = list_row(
             name,
             content.title,
-            "  ·  ".join(facts),
-            lead=IconLabel("assignment", "accent", 22),
-            trailing=_states(item, mine, state),
-            spoken=f"{content.title}, {', '.join(facts)}, {state}",
+            "  ·  ".join(summary),
+            leading=IconLabel("assignment", "accent", 22),
+            trailing=_build_status_badges(item, status, state),
+            accessible_name=f"{content.title}, {', '.join(summary)}, {state}",
             on_click=lambda: self._open(item),
         )
-        about = _("More about {title}").format(title=content.title)
-        if shown.row.is_staff:
-            return with_menu(main, more_menu(f"{name}.more", about, *self._actions(item)))
+        description = _("More actions for {title}").format(title=content.title)
+        if details.row.is_staff:
+            return with_menu(main, more_menu(f"{name}.more", description, *self._build_actions(item)))
         return main
 
-    def _save(self, item: AssignmentRow) -> None:
+    def _save_attachments(self, item: AssignmentRow) -> None:
         self._files.save_files(
             item.content.title,
             lambda: courses_api.open_assignment(self.session, assignment=item.assignment),
         )
 
-    def _actions(self, item: AssignmentRow) -> tuple[Actions, ...]:
+    def _build_actions(self, item: AssignmentRow) -> tuple[MenuActions, ...]:
         number, title = item.assignment, item.content.title
-        for_all: Actions = {
-            _("&Who has handed in"): lambda: self.context.go(Place("roll", number, title)),
+        general: MenuActions = {
+            _("Vie&w submissions"): lambda: self.context.navigate(Route("roster", number, title)),
             _("&Edit ..."): lambda: self.edit(item),
-            _("Change the &due time ..."): lambda: DueDialog(
+            _("Change &due date ..."): lambda: DueDateDialog(
                 self, self.context, item, self.page.refresh
             ).open(),
-            _("Earlier &versions ..."): lambda: VersionsDialog(self, self.context, Assignment, number).open(),
+            _("&Version history ..."): lambda: VersionHistoryDialog(
+                self, self.context, Assignment, number
+            ).open(),
         }
-        for_some: Actions = {
-            _("E&xtend for students ..."): lambda: self.extend(item),
-            _("Exc&use students ..."): lambda: self._excuse(item, excused=True),
-            _("E&nd an excuse ..."): lambda: self._excuse(item, excused=False),
+        per_student: MenuActions = {
+            _("Grant e&xtension ..."): lambda: self.grant_extension(item),
+            _("Exem&pt students ..."): lambda: self._set_exemption(item, exempt=True),
+            _("Remove exemptio&n ..."): lambda: self._set_exemption(item, exempt=False),
         }
-        files: Actions = {
-            _("&Read its files"): lambda: self.context.go(Place("brief", number, title, self.course)),
-            _("&Save its files ..."): lambda: self._save(item),
+        files: MenuActions = {
+            _("View a&ttachments"): lambda: self.context.navigate(
+                Route("attachments", number, title, self.course)
+            ),
+            _("&Save attachments ..."): lambda: self._save_attachments(item),
         }
-        return for_all, for_some, files if item.content.files else {}, self._ends(item)
+        return (
+            general,
+            per_student,
+            files if item.content.files else {},
+            self._build_availability_actions(item),
+        )
 
-    def _ends(self, item: AssignmentRow) -> Actions:
+    def _build_availability_actions(self, item: AssignmentRow) -> MenuActions:
         session, number, title = self.session, item.assignment, item.content.title
-        ends: Actions = {}
+        actions: MenuActions = {}
         if item.closed:
-            ends[_("Reopen &for everyone")] = lambda: self.do(
+            actions[_("Reopen &for everyone")] = lambda: self.run_action(
                 extensions_api.close_assignment(session, assignment=number, closed=False),
-                _("“{title}” takes work again").format(title=title),
+                _("“{title}” reopened").format(title=title),
             )
-            ends[_("Reopen for so&me students ...")] = lambda: self.extend(item)
+            actions[_("Reopen for so&me students ...")] = lambda: self.grant_extension(item)
         else:
-            ends[_("&Close")] = lambda: self.do(
+            actions[_("&Close")] = lambda: self.run_action(
                 extensions_api.close_assignment(session, assignment=number),
-                _("“{title}” is closed").format(title=title),
+                _("“{title}” closed").format(title=title),
             )
         if item.archived:
-            ends[_("Take out of &archive")] = lambda: self.do(
+            actions[_("Un&archive")] = lambda: self.run_action(
                 courses_api.archive_assignment(session, assignment=number, archived=False),
-                _("“{title}” is back").format(title=title),
+                _("“{title}” unarchived").format(title=title),
             )
         else:
-            ends[_("&Take it back")] = lambda: self.do(
-                drafts_api.take_back(session, course=self.course, thing=number, content=item.content),
-                taken_back(title),
+            actions[_("&Unpublish")] = lambda: self.run_action(
+                drafts_api.unpublish(session, course=self.course, item_id=number, content=item.content),
+                format_unpublished_message(title),
             )
-            ends[_("&Archive")] = lambda: self.do(
+            actions[_("&Archive")] = lambda: self.run_action(
                 courses_api.archive_assignment(session, assignment=number),
-                _("“{title}” is archived").format(title=title),
+                _("“{title}” archived").format(title=title),
             )
-        return ends
+        return actions
 
     def _open(self, item: AssignmentRow) -> None:
-        if self.shown is None or not (self.shown.row.teaches or self.shown.row.is_student):
+        if self.details is None or not (self.details.row.teaches or self.details.row.is_student):
             return
-        screen = "grading" if self.shown.row.teaches else "assignment"
-        self.context.go(Place(screen, item.assignment, self.shown.row.content.title))
+        screen = "grading" if self.details.row.teaches else "assignment"
+        self.context.navigate(Route(screen, item.assignment, self.details.row.content.title))
 
     def new_assignment(self) -> None:
-        """Set one."""
+        """Open the dialog for a new assignment."""
         AssignmentDialog(self, self.context, self.course, None, self.page.refresh).open()
 
     def edit(self, item: AssignmentRow | Draft[Assignment]) -> None:
-        """Change one."""
+        """Open the edit dialog for an assignment or draft."""
         AssignmentDialog(self, self.context, self.course, item, self.page.refresh).open()
 
-    def extend(self, item: AssignmentRow) -> None:
-        """Give students more time, or let them hand in what is closed."""
-        ExtendDialog(self, self.context, item.assignment, self.page.refresh).open()
+    def grant_extension(self, item: AssignmentRow) -> None:
+        """Open the extension dialog, which also reopens a closed assignment for selected students."""
+        ExtensionDialog(self, self.context, item.assignment, self.page.refresh).open()
 
-    def _excuse(self, item: AssignmentRow, *, excused: bool) -> None:
-        ExcuseDialog(self, self.context, item.assignment, self.page.refresh, excused=excused).open()
+    def _set_exemption(self, item: AssignmentRow, *, exempt: bool) -> None:
+        ExemptionDialog(self, self.context, item.assignment, self.page.refresh, exempt=exempt).open()
 
 
-def _states(item: AssignmentRow, mine: StandingRow | None, state: str) -> tuple[QWidget, ...]:
+def _build_status_badges(
+    item: AssignmentRow, status: SubmissionStatusRow | None, state: str
+) -> tuple[QWidget, ...]:
     if item.archived:
         return (pill(_("Archived")),)
-    if mine is not None and mine.excused:
-        return (pill(_("Excused")),)
+    if status is not None and status.exempt:
+        return (pill(_("Exempt")),)
     closed = (pill(_("Closed"), "warning"),) if item.closed else ()
     state = state[:1].upper() + state[1:]
-    if mine is None:
+    if status is None:
         return (pill(state), *closed)
-    done = mine.released is not None or mine.submission is not None
-    tone = "success" if done else "danger" if passed(mine.due, now_ms()) else "accent"
+    done = status.released is not None or status.submission is not None
+    tone = "success" if done else "danger" if has_passed(status.due, now_ms()) else "accent"
     return (pill(state, tone), *closed)
 
 
-class PeoplePart(CoursePart):
-    """Staff first, then the students by name."""
+class PeopleTab(CourseTab):
+    """The People tab of a course page. Lists staff first, then students by name."""
 
     def __init__(self, page: Page, course: int) -> None:
         super().__init__(page, course)
-        self._awaited: frozenset[int] = frozenset()
+        self._invited_ids: frozenset[int] = frozenset()
         self._groups: dict[int, str] = {}
         self.table: Table[MemberRow] = Table(
             "course.people",
-            _("People of the course"),
+            _("People in this course"),
             [
                 Column(_("Name"), lambda member: member.name, strong=True),
-                Column(_("Login"), lambda member: member.login, 170, muted=True),
-                Column("", _state, 130, tone=lambda member: "accent" if member.staff else ""),
+                Column(_("Username"), lambda member: member.username, 170, muted=True),
+                Column("", _format_member_status, 130, tone=lambda member: "accent" if member.staff else ""),
                 Column(_("Group"), lambda member: self._groups.get(member.group, ""), 120, muted=True),
-                self._counted(_("Handed in"), "submitted", 100),
-                self._counted(_("Graded"), "graded", 90),
-                self._counted(_("Read"), "read", 80),
+                self._build_count_column(_("Submitted"), "submitted", 100),
+                self._build_count_column(_("Graded"), "graded", 90),
+                self._build_count_column(_("Read"), "read", 80),
             ],
             identity=lambda member: member.person,
         )
         self.enrol = button(
-            _("En&rol students"), "course.enrol", kind="primary", symbol="plus", on_click=self.enrol_students
+            _("En&rol students"),
+            "course.enrol",
+            kind="primary",
+            icon_name="plus",
+            on_click=self.enrol_students,
         )
-        self.staff = button(_("Sta&ff ..."), "course.staff", symbol="key", on_click=self._change_staff)
-        self.groups = button(_("Gro&ups"), "course.groups", symbol="people")
-        self.slip = button(_("New s&lip ..."), "course.slip", symbol="print", on_click=self._new_slip)
-        self.slips = button("", "course.slips", symbol="print", on_click=self._new_slips)
-        self.unenrol = button(_("End enrolment"), "course.unenrol", on_click=self._end_enrolment)
-        for widget in (self.slip, self.unenrol):
+        self.staff = button(_("Sta&ff ..."), "course.staff", icon_name="key", on_click=self._edit_staff)
+        self.groups = button(_("Gro&ups"), "course.groups", icon_name="people")
+        self.reinvite_button = button(
+            _("Re&invite ..."), "course.invitation", icon_name="print", on_click=self._reinvite_selected
+        )
+        self.invitations_button = button(
+            "", "course.invitations", icon_name="print", on_click=self._reinvite_pending
+        )
+        self.unenrol = button(_("Unenrol"), "course.unenrol", on_click=self._unenrol_selected)
+        for widget in (self.reinvite_button, self.unenrol):
             widget.setEnabled(False)
-        self.table.picked.connect(self._on_pick)
-        self.lay_out(self.table, self.slips, self.slip, self.unenrol, self.groups, self.staff, self.enrol)
+        self.table.row_selected.connect(self._on_selection_changed)
+        self.lay_out(
+            self.table,
+            self.invitations_button,
+            self.reinvite_button,
+            self.unenrol,
+            self.groups,
+            self.staff,
+            self.enrol,
+        )
 
-    def show_course(self, shown: courses_api.CourseDetails) -> None:
-        """Show the people."""
-        super().show_course(shown)
-        manages = shown.row.is_staff or self.session.person.role == Role.ADMINISTRATOR
+    def show_course(self, details: courses_api.CourseDetails) -> None:
+        super().show_course(details)
+        can_manage = details.row.is_staff or self.session.person.role == Role.ADMINISTRATOR
         for widget in (self.enrol, self.unenrol):
-            widget.setVisible(manages and not shown.row.archived)
-        for widget in (self.staff, self.slip):
-            widget.setVisible(manages)
-        self.groups.setVisible(shown.writes and bool(shown.progress))
-        self._offer_groups(shown.groups)
-        self._groups = {one.group: one.title for one in shown.groups}
-        self._awaited = frozenset(one.person for one in shown.members if not (one.staff or one.key))
-        relabel(self.slips, _("Slips for {n} &new ...").format(n=len(self._awaited)))
-        self.slips.setVisible(bool(self._awaited) and manages)
-        self.table.show_rows(shown.members)
-        self.table.fit(14)
+            widget.setVisible(can_manage and not details.row.archived)
+        for widget in (self.staff, self.reinvite_button):
+            widget.setVisible(can_manage)
+        self.groups.setVisible(details.can_edit and bool(details.progress))
+        self._update_groups_menu(details.groups)
+        self._groups = {entry.group: entry.title for entry in details.groups}
+        self._invited_ids = frozenset(
+            entry.person for entry in details.members if not (entry.staff or entry.key)
+        )
+        relabel(self.invitations_button, _("I&nvitations ({n}) ...").format(n=len(self._invited_ids)))
+        self.invitations_button.setVisible(bool(self._invited_ids) and can_manage)
+        self.table.set_rows(details.members)
+        self.table.fit_to_rows(14)
 
-    def _counted(self, title: str, name: str, width: int) -> Column[MemberRow]:
+    def _build_count_column(self, title: str, name: str, width: int) -> Column[MemberRow]:
         def count(member: MemberRow) -> int:
-            progress = self.shown.progress.get(member.person) if self.shown else None
+            progress = self.details.progress.get(member.person) if self.details else None
             return getattr(progress, name, 0)
 
-        return Column(title, lambda one: "" if one.staff else str(count(one)), width, right=True, key=count)
+        return Column(
+            title, lambda member: "" if member.staff else str(count(member)), width, right=True, key=count
+        )
 
-    def _on_pick(self, member: MemberRow | None) -> None:
-        student = member is not None and not member.staff
-        self.unenrol.setEnabled(student)
-        self.slip.setEnabled(student)
+    def _on_selection_changed(self, member: MemberRow | None) -> None:
+        is_student = member is not None and not member.staff
+        self.unenrol.setEnabled(is_student)
+        self.reinvite_button.setEnabled(is_student)
 
     def enrol_students(self) -> None:
-        """Choose students."""
+        """Open the enrolment dialog."""
         EnrolDialog(self, self.context, self.course, self.page.refresh).open()
 
-    def _change_staff(self) -> None:
+    def _edit_staff(self) -> None:
         StaffDialog(self, self.context, self.course, self.page.refresh).open()
 
-    def _offer_groups(self, groups: Sequence[GroupRow]) -> None:
-        """Let the menu make a group, or change one of these."""
-        before = self.groups.menu()
-        entries = [("new", "plus", _("&New group ..."), lambda: self._change_group(None))]
+    def _update_groups_menu(self, groups: Sequence[GroupRow]) -> None:
+        old_menu = self.groups.menu()
+        entries = [("new", "plus", _("&New group ..."), lambda: self._edit_group(None))]
         entries += [
-            (str(one.group), "people", as_given(f"{one.title} ..."), partial(self._change_group, one))
-            for one in groups
+            (
+                str(group.group),
+                "people",
+                escape_mnemonics(f"{group.title} ..."),
+                partial(self._edit_group, group),
+            )
+            for group in groups
         ]
-        with_entries(self.groups, "course.groups", entries)
-        if before is not None:
-            before.deleteLater()
+        attach_menu(self.groups, "course.groups", entries)
+        if old_menu is not None:
+            old_menu.deleteLater()
 
-    def _change_group(self, group: GroupRow | None) -> None:
-        if self.shown is not None:
-            GroupDialog(self, self.context, self.shown, group, self.page.refresh).open()
+    def _edit_group(self, group: GroupRow | None) -> None:
+        if self.details is not None:
+            GroupDialog(self, self.context, self.details, group, self.page.refresh).open()
 
-    def _new_slips(self) -> None:
-        async def ask() -> None:
-            everyone = people.never_signed_in(await people.people(self.session))
-            awaited = [one for one in everyone if one.person in self._awaited]
-            NewSlipsDialog(self, self.context, awaited).open()
+    def _reinvite_pending(self) -> None:
+        async def open_dialog() -> None:
+            pending = people.filter_never_signed_in(await people.list_accounts(self.session))
+            invited = [person for person in pending if person.person in self._invited_ids]
+            ReinviteDialog(self, self.context, invited).open()
 
-        self.page.tasks.start(ask(), busy=self.slips)
+        self.page.tasks.start(open_dialog(), busy=self.invitations_button)
 
-    def _new_slip(self) -> None:
-        member = self.table.current()
+    def _reinvite_selected(self) -> None:
+        member = self.table.selected_row()
         if member is None:
             return
 
-        async def work() -> None:
-            rows = await people.people(self.session)
+        async def reinvite() -> None:
+            rows = await people.list_accounts(self.session)
             row = next(row for row in rows if row.person == member.person)
-            slip = await people.invite_again(self.session, person=row)
-            show_slips(self.context, (slip,))
+            invitation = await people.reinvite(self.session, person=row)
+            show_invitations(self.context, (invitation,))
 
-        sentence = _(
-            "For a lost slip or passphrase. With the new slip they sign in at any seat and work at once. "
-            "What they handed in before opens again as soon as this app has sealed it to their new keys."
+        message = _(
+            "Use this if the student has lost their invitation or passphrase. They can sign in on any "
+            "computer with the new invitation. This app will then restore their access to earlier "
+            "submissions."
         )
         if not member.key:
-            sentence = _("The slip that they have now works no more.")
+            message = _("Their current invitation will stop working.")
         confirm(
             self,
-            "course.slip_ask",
-            YesOrNo(_("A new slip for {name}?").format(name=member.name), sentence, _("Make the s&lip")),
+            "course.invitation_ask",
+            ConfirmPrompt(
+                _("Create a new invitation for {name}?").format(name=member.name),
+                message,
+                _("Create &invitation"),
+            ),
             self.messages,
-            work,
+            reinvite,
         )
 
-    def _end_enrolment(self) -> None:
-        member = self.table.current()
+    def _unenrol_selected(self) -> None:
+        member = self.table.selected_row()
         if member is None:
             return
 
-        async def work() -> None:
+        async def unenrol() -> None:
             await courses_api.unenrol(self.session, course=self.course, student=member.person)
             self.page.refresh()
 
         confirm(
             self,
             "course.unenrol_ask",
-            YesOrNo(
-                _("End {name}'s enrolment?").format(name=member.name),
-                _("The course leaves their list. What they handed in, and their grades, stay."),
-                _("&End enrolment"),
+            ConfirmPrompt(
+                _("Unenrol {name}?").format(name=member.name),
+                _("They will no longer see this course. Their submissions and grades are kept."),
+                _("&Unenrol"),
                 danger=True,
             ),
             self.messages,
-            work,
+            unenrol,
         )
 
 
-def _state(member: MemberRow) -> str:
+def _format_member_status(member: MemberRow) -> str:
     if member.staff:
         return _("Staff")
-    return "" if member.key else _("Has a slip")
+    return "" if member.key else _("Invited")
 
 
 class CoursePage(Page):
-    """One course, as its student, its staff or an administrator sees it."""
+    """The home page of a course. Its tabs and actions depend on the user's role."""
 
-    shows = (
+    reload_on = (
         Changes.COURSES
         | Changes.MATERIALS
         | Changes.ASSIGNMENTS
@@ -420,194 +484,205 @@ class CoursePage(Page):
         | Changes.PEOPLE
     )
 
-    def __init__(self, context: Context, place: Place) -> None:
+    def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self.setAcceptDrops(True)
-        self._course = place.key
-        self.shown: courses_api.CourseDetails | None = None
+        self._course = route.key
+        self.details: courses_api.CourseDetails | None = None
         self._title = label("", "display", wrap=True)
         self._code = label("", "muted", wrap=True)
-        self._about = label("", "muted", wrap=True)
+        self._description = label("", "muted", wrap=True)
         self._archived = pill(_("Archived"), "warning")
         self._gradebook = button(
-            _("&Gradebook"), "course.gradebook", symbol="table", on_click=lambda: self._to("gradebook")
+            _("&Gradebook"),
+            "course.gradebook",
+            icon_name="table",
+            on_click=lambda: self._navigate_to("gradebook"),
         )
         self._ask = button(
-            _("&Ask the tutor"), "course.ask", symbol="tutor", on_click=lambda: self._to("ask")
+            _("&Ask the tutor"), "course.ask", icon_name="tutor", on_click=lambda: self._navigate_to("ask")
         )
-        self._tutor = button(_("&Tutor"), "course.tutor", symbol="tutor", on_click=lambda: self._to("tutor"))
-        self._edit = button(_("&Edit"), "course.edit", symbol="edit", on_click=self._edit_course)
+        self._tutor = button(
+            _("&Tutor"), "course.tutor", icon_name="tutor", on_click=lambda: self._navigate_to("tutor")
+        )
+        self._edit = button(_("&Edit"), "course.edit", icon_name="edit", on_click=self._edit_course)
         self._more = more_menu(
             "course.more",
-            _("More about this course"),
+            _("More course actions"),
             {
                 _("&Copy to a new term ..."): self._copy_course,
-                _("&Archive, or take out of the archive ..."): self._archive_course,
+                _("&Archive or unarchive ..."): self._archive_course,
             },
         )
-        self.assignments = AssignmentsPart(self, self._course)
-        self.materials = MaterialsPart(self, self._course)
-        self.announcements = AnnouncementsPart(self, self._course)
-        self.people = PeoplePart(self, self._course)
+        self.assignments = AssignmentsTab(self, self._course)
+        self.materials = MaterialsTab(self, self._course)
+        self.announcements = AnnouncementsTab(self, self._course)
+        self.people = PeopleTab(self, self._course)
         self._setup = SetupCard(
             self.materials.new_material, self.assignments.new_assignment, self.people.enrol_students
         )
-        self.tabs = named(QTabWidget(), "course.tabs", _("Parts of the course"))
+        self.tabs = named(QTabWidget(), "course.tabs", _("Course navigation"))
         self.tabs.tabBar().setObjectName("course.tab_bar")
-        self.tabs.tabBar().setAccessibleName(_("Parts of the course"))
-        for part, title in (
+        self.tabs.tabBar().setAccessibleName(_("Course navigation"))
+        for tab, title in (
             (self.assignments, _("Assignments")),
             (self.materials, _("Materials")),
             (self.announcements, _("Announcements")),
             (self.people, _("People")),
         ):
-            self.tabs.addTab(part, title)
-        if place.item == "announcements":
+            self.tabs.addTab(tab, title)
+        if route.item == "announcements":
             self.tabs.setCurrentWidget(self.announcements)
-        elif place.item == "materials":
+        elif route.item == "materials":
             self.tabs.setCurrentWidget(self.materials)
-        self._wanted = place.item if isinstance(place.item, int) else 0  # one of its people
-        if self._wanted:
+        self._person_to_select = route.item if isinstance(route.item, int) else 0
+        if self._person_to_select:
             self.tabs.setCurrentWidget(self.people)
-        head = row(
-            column(row(self._title, self._archived, gap=12), self._code, gap=2),
-            column(row(self._ask, self._tutor, self._gradebook, self._edit, self._more), None),
+        header = hbox(
+            vbox(hbox(self._title, self._archived, gap=12), self._code, gap=2),
+            vbox(hbox(self._ask, self._tutor, self._gradebook, self._edit, self._more), None),
             gap=24,
             stretch=0,
         )
-        self.set_content(Scroll(head, Prose(self._about), self._setup, self.tabs, None, gap=12))
+        self.set_content(
+            ScrollPage(header, ProseLayout(self._description), self._setup, self.tabs, None, gap=12)
+        )
 
     async def load(self) -> None:
-        """Ask and show."""
-        shown = await courses_api.course_page(self.session, course=self._course)
-        self.show_course(shown)
+        details = await courses_api.load_course_details(self.session, course=self._course)
+        self.show_course(details)
         due_dates = (
-            mine.due if (mine := shown.standings.get(item.assignment)) else item.content.due
-            for item in shown.assignments
+            status.due if (status := details.statuses.get(item.assignment)) else item.content.due
+            for item in details.assignments
         )
-        self.refresh_after((*due_dates, *shown.last_deadlines.values()))
+        self.refresh_after((*due_dates, *details.last_deadlines.values()))
 
-    def show_course(self, shown: courses_api.CourseDetails) -> None:
-        """Show what the client found."""
-        self.shown = shown
-        course, content = shown.row, shown.row.content
+    def show_course(self, details: courses_api.CourseDetails) -> None:
+        """Update the header and every tab."""
+        self.details = details
+        course, content = details.row, details.row.content
         self._title.setText(content.title)
-        taught = _("Taught by {names}").format(names=", ".join(shown.teachers)) if shown.teachers else ""
-        me = self.session.person.number
-        assisted = ", ".join(group.title for group in shown.groups if me in group.assistants)
-        assists = _("You assist the group {groups}").format(groups=assisted) if assisted else ""
+        taught = (
+            _("Taught by {names}").format(names=", ".join(details.instructors)) if details.instructors else ""
+        )
+        user_id = self.session.person.number
+        assisted = ", ".join(group.title for group in details.groups if user_id in group.assistants)
+        assists = _("You are a teaching assistant for {groups}").format(groups=assisted) if assisted else ""
         self._code.setText("  ·  ".join(filter(None, (content.code, taught, assists))))
-        self._about.setText(content.description)
-        self._about.setVisible(bool(content.description))
+        self._description.setText(content.description)
+        self._description.setVisible(bool(content.description))
         self._archived.setVisible(course.archived)
         for widget in (self._tutor, self._gradebook):
             widget.setVisible(course.teaches)
         for widget in (self._edit, self._more):
             widget.setVisible(course.is_staff)
         self._ask.setVisible(self.session.person.role == Role.STUDENT and not course.archived)
-        self._setup.show_course(shown)
-        parts: tuple[CoursePart, ...] = (self.assignments, self.materials, self.announcements, self.people)
-        for part in parts:
-            part.show_course(shown)
-        for tab, new, title in (
-            (1, self.materials.new, _("Materials")),
-            (2, sum(item.new for item in shown.announcements), _("Announcements")),
+        self._setup.show_course(details)
+        tabs: tuple[CourseTab, ...] = (self.assignments, self.materials, self.announcements, self.people)
+        for tab in tabs:
+            tab.show_course(details)
+        for index, unread, title in (
+            (1, self.materials.unread_count, _("Materials")),
+            (2, sum(item.new for item in details.announcements), _("Announcements")),
         ):
-            self.tabs.setTabText(tab, f"{title} ({new})" if new else title)
-        self.tabs.setTabVisible(3, bool(shown.members))
-        if self._wanted:
-            self.people.table.select(self._wanted)
-            self._wanted = 0
+            self.tabs.setTabText(index, f"{title} ({unread})" if unread else title)
+        self.tabs.setTabVisible(3, bool(details.members))
+        if self._person_to_select:
+            self.people.table.select(self._person_to_select)
+            self._person_to_select = 0
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
-        """Files that are dropped anywhere here become materials."""
-        if self.shown is not None and self.shown.writes and dropped_paths(event):
+        """Accept files dragged anywhere onto the page as new materials."""
+        if self.details is not None and self.details.can_edit and dropped_paths(event):
             self.tabs.setCurrentWidget(self.materials)
             event.acceptProposedAction()
 
     def dropEvent(self, event: QDropEvent) -> None:
-        """Offer to publish them."""
         event.acceptProposedAction()
-        self.materials.take(dropped_paths(event))
+        self.materials.add_paths(dropped_paths(event))
 
-    def _to(self, screen: str) -> None:
-        self.context.go(Place(screen, self._course, self.shown.row.content.title if self.shown else ""))
+    def _navigate_to(self, screen: str) -> None:
+        self.context.navigate(
+            Route(screen, self._course, self.details.row.content.title if self.details else "")
+        )
 
     def _edit_course(self) -> None:
-        CourseDialog(self, self.context, self.shown.row if self.shown else None, self.refresh).open()
+        CourseDialog(self, self.context, self.details.row if self.details else None, self.refresh).open()
 
     def _copy_course(self) -> None:
-        CopyDialog(
-            self, self.context, self._course, lambda made: self.context.go(Place("course", made))
+        CopyCourseDialog(
+            self,
+            self.context,
+            self._course,
+            lambda course_id: self.context.navigate(Route("course", course_id)),
         ).open()
 
     def _archive_course(self) -> None:
-        if self.shown is None:
+        if self.details is None:
             return
-        course = self.shown.row
+        course = self.details.row
 
-        async def work() -> None:
+        async def toggle_archived() -> None:
             await courses_api.archive_course(self.session, course=course.course, archived=not course.archived)
             self.refresh()
 
-        words = (
+        texts = (
             (
-                _("Take “{title}” out of the archive?"),
-                _("It stands in everyone's list again, and takes what is new."),
-                _("&Take it out"),
+                _("Unarchive “{title}”?"),
+                _("The course will be active again and return to everyone's course list."),
+                _("Un&archive"),
             )
             if course.archived
             else (
                 _("Archive “{title}”?"),
-                _("It leaves everyone's list and takes nothing new. Nothing is deleted."),
+                _("The course will become read-only and be hidden from course lists. Nothing is deleted."),
                 _("&Archive"),
             )
         )
-        title, sentence, main = words
+        title, message, button_text = texts
         confirm(
             self,
             "course.archive_ask",
-            YesOrNo(title.format(title=course.content.title), sentence, main),
+            ConfirmPrompt(title.format(title=course.content.title), message, button_text),
             self.messages,
-            work,
+            toggle_archived,
         )
 
 
 class CoursesPage(Page):
-    """Courses that are taught, and those that were put away."""
+    """Lists the user's current and archived courses."""
 
-    shows = Changes.COURSES | Changes.MATERIALS | Changes.ASSIGNMENTS | Changes.PEOPLE
+    reload_on = Changes.COURSES | Changes.MATERIALS | Changes.ASSIGNMENTS | Changes.PEOPLE
 
-    def __init__(self, context: Context, place: Place) -> None:
+    def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self._new = button(
-            _("&New course"), "courses.new", kind="primary", symbol="plus", on_click=self._new_course
+            _("&New course"), "courses.new", kind="primary", icon_name="plus", on_click=self._new_course
         )
         self._new.setVisible(context.session.person.role == Role.INSTRUCTOR)
-        self._lists = column(gap=16)
-        head = row(label(_("Courses"), "display"), None, self._new)
-        self.set_content(Scroll(head, self._lists, None, gap=16))
+        self._lists = vbox(gap=16)
+        header = hbox(label(_("Courses"), "display"), None, self._new)
+        self.set_content(ScrollPage(header, self._lists, None, gap=16))
 
     async def load(self) -> None:
-        """Ask and show."""
-        self.show_courses(await courses_api.courses(self.session, archived=True))
+        self.show_courses(await courses_api.list_courses(self.session, archived=True))
 
     def show_courses(self, courses: Sequence[CourseRow]) -> None:
-        """Show what the client found."""
-        clear(self._lists)
-        for heading, archived in ((_("Now"), False), (_("Archived"), True)):
-            found = [course for course in courses if course.archived == archived]
-            if found:
+        """Display the courses, grouped into current and archived."""
+        clear_layout(self._lists)
+        for heading, archived in ((_("Current"), False), (_("Archived"), True)):
+            matching = [course for course in courses if course.archived == archived]
+            if matching:
                 name = "courses.archived" if archived else "courses.now"
-                self._lists.addWidget(ListCard(name, heading, found, self._row, count=len(found)))
+                self._lists.addWidget(ListCard(name, heading, matching, self._build_row, count=len(matching)))
         if not courses:
-            sentence = _(
-                "Begin with a title and a code; then add files and an assignment, and enrol students."
-            )
-            self._lists.addWidget(Card(EmptyState("book", _("No courses yet"), sentence)))
+            message = _("Create a course, then add materials and assignments and enrol students.")
+            self._lists.addWidget(Card(EmptyState("book", _("No courses yet"), message)))
 
-    def _row(self, course: CourseRow) -> QWidget:
-        facts = _("{code}  ·  {students} students, {materials} materials, {assignments} assignments").format(
+    def _build_row(self, course: CourseRow) -> QWidget:
+        summary = _(
+            "{code}  ·  {students} students, {materials} materials, {assignments} assignments"
+        ).format(
             code=course.content.code,
             students=course.students,
             materials=course.materials,
@@ -616,13 +691,13 @@ class CoursesPage(Page):
         return list_row(
             f"courses.{course.course}",
             course.content.title,
-            facts,
-            lead=IconLabel("book", "muted" if course.archived else "accent", 22),
+            summary,
+            leading=IconLabel("book", "muted" if course.archived else "accent", 22),
             trailing=(pill(_("Archived"), "warning"),) if course.archived else (),
-            on_click=lambda: self.context.go(Place("course", course.course, course.content.title)),
+            on_click=lambda: self.context.navigate(Route("course", course.course, course.content.title)),
         )
 
     def _new_course(self) -> None:
         dialog = CourseDialog(self, self.context, None, lambda: None)
-        dialog.accepted.connect(lambda: self.context.go(Place("course", dialog.course)))
+        dialog.accepted.connect(lambda: self.context.navigate(Route("course", dialog.course)))
         dialog.open()

@@ -1,4 +1,4 @@
-"""The forms of a course's staff: the course itself, its people, a material, an assignment, a copy."""
+"""Dialogs for creating and copying courses and for editing assignments, enrolment, staff and groups."""
 
 from __future__ import annotations
 
@@ -15,61 +15,60 @@ from PySide6.QtWidgets import (
 from lms_desktop.client.courses import copy as copy_api
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import staff as staff_api
-from lms_desktop.client.courses.course import CourseDetails, course_row
-from lms_desktop.client.courses.drafts import Draft, checked
-from lms_desktop.client.courses.roll import roll
-from lms_desktop.client.errors import BadInput
-from lms_desktop.client.grading.points import parse_points, points_text
+from lms_desktop.client.courses.course import CourseDetails, get_course
+from lms_desktop.client.courses.drafts import Draft, validate_files
+from lms_desktop.client.courses.roster import load_roster
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.session import Role
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.assignments import Assignment, AssignmentRow
 from lms_desktop.school.courses import Course, CourseRow, GroupRow
-from lms_desktop.translation import _, ngettext
-from lms_desktop.views.courses.asked import AskedFields
-from lms_desktop.views.courses.parts import FilesField, FormDialog, save_text
+from lms_desktop.views.courses.base import FilesField, FormDialog, format_save_label
+from lms_desktop.views.courses.file_requirements import FileRequirementFields
 from lms_desktop.views.courses.publishing import PublishDialog
-from lms_desktop.views.screen.kept import KeptForm
-from lms_desktop.views.screen.page import Context
-from lms_desktop.views.widgets.checklist import CheckList, Choice
-from lms_desktop.views.widgets.dialogs import field, line_edit, text_edit
-from lms_desktop.views.widgets.due_edit import DueEdit, DueNote, zone_hint
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import Banner, hbox, label, named, relabel, vbox
+from lms_desktop.views.widgets.dialogs import form_field, line_edit, text_edit
+from lms_desktop.views.widgets.due_date_edit import DueDateEdit, DueDateNotice, zone_hint
 from lms_desktop.views.widgets.fields import RecoveryKeyEdit
-from lms_desktop.views.widgets.formats import now_ms, when
+from lms_desktop.views.widgets.formatting import format_datetime, now_ms
+from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
 from lms_desktop.views.widgets.tables import Column, Table
-from lms_desktop.views.widgets.widgets import Banner, column, label, named, relabel, row
 
 
 class CourseDialog(FormDialog):
-    """Create a course, or change its texts; `course` is its number, once known."""
+    """Creates or edits a course. `course` is its id, or 0 until it has been created."""
 
     def __init__(
-        self, parent: QWidget, context: Context, old: CourseRow | None, then: Callable[[], None]
+        self, parent: QWidget, context: PageContext, old: CourseRow | None, on_done: Callable[[], None]
     ) -> None:
-        title, main = (
-            (_("Edit the course"), _("&Save")) if old else (_("New course"), _("&Create the course"))
+        title, submit_text = (_("Edit course"), _("&Save")) if old else (_("New course"), _("&Create course"))
+        super().__init__(
+            parent, context, "course_dialog", title, submit_text, on_done, "" if old is None else "visible"
         )
-        super().__init__(parent, context, "course_dialog", title, main, then, "" if old is None else "seen")
         if old is not None:
-            self.say_whom(old.course, save_text)
+            self.show_audience_size(old.course, format_save_label)
         self._old = old
         self.course = old.course if old else 0
-        was = old.content if old else Course("", "", "")
-        self.title = line_edit("course_dialog.title", _("Title"), was.title, limits.TITLE)
-        self.code = line_edit("course_dialog.code", _("Code"), was.code, limits.COURSE_CODE)
-        self.about = text_edit("course_dialog.about", _("Description"), was.description, 100)
+        initial = old.content if old else Course("", "", "")
+        self.title = line_edit("course_dialog.title", _("Title"), initial.title, limits.MAX_TITLE_LENGTH)
+        self.code = line_edit("course_dialog.code", _("Code"), initial.code, limits.MAX_COURSE_CODE_LENGTH)
+        self.description = text_edit("course_dialog.description", _("Description"), initial.description, 100)
         self.add(
-            field(_("&Title"), self.title),
-            field(_("C&ode"), self.code, _("Short, for lists and tables: PHY-10")),
-            field(_("&Description"), self.about),
+            form_field(_("&Title"), self.title),
+            form_field(_("C&ode"), self.code, _("A short name for lists and tables, e.g. PHY-10")),
+            form_field(_("&Description"), self.description),
         )
-        KeptForm(self, context, str(self.course or "new"))
+        FormAutosave(self, context, str(self.course or "new"))
 
-    async def send(self) -> None:
-        """Create or change the course."""
-        title, code = self.need(self.title, _("a title")), self.need(self.code, _("a code"))
-        content = Course(title, code, self.about.toPlainText().strip())
+    async def submit_form(self) -> None:
+        title, code = self.require_text(self.title, _("a title")), self.require_text(self.code, _("a code"))
+        content = Course(title, code, self.description.toPlainText().strip())
         if self._old is None:
-            self.course = (await courses_api.create_course(self.session, content)).made
+            self.course = (await courses_api.create_course(self.session, content)).record_id
         else:
             await courses_api.edit_course(
                 self.session, course=self.course, replaces=self._old.revision, content=content
@@ -77,72 +76,73 @@ class CourseDialog(FormDialog):
 
 
 class AssignmentDialog(PublishDialog):
-    """Set an assignment, or change one or a draft."""
+    """Creates an assignment, or edits a published or draft one."""
 
     def __init__(
         self,
         parent: QWidget,
-        context: Context,
+        context: PageContext,
         course: int,
         item: AssignmentRow | Draft[Assignment] | None,
-        then: Callable[[], None],
+        on_done: Callable[[], None],
     ) -> None:
-        title = _("Edit the assignment") if item else _("New assignment")
-        super().__init__(parent, context, "assignment_dialog", title, (course, item), then)
+        title = _("Edit assignment") if item else _("New assignment")
+        super().__init__(parent, context, "assignment_dialog", title, (course, item), on_done)
         self._item = item
         name, zone = "assignment_dialog", context.zone
         old = item.content if item else Assignment("", "", None, 0, zone, 1000)
-        self.title = line_edit(f"{name}.title", _("Title"), old.title, limits.TITLE)
-        self.text = text_edit(f"{name}.text", _("What to do"), old.text, 120)
-        self.due = DueEdit(f"{name}.due", _("Due, in {zone} time").format(zone=zone), zone, old.due or None)
-        self.points = named(QLineEdit(points_text(old.points)), f"{name}.points", _("Points possible"))
+        self.title = line_edit(f"{name}.title", _("Title"), old.title, limits.MAX_TITLE_LENGTH)
+        self.text = text_edit(f"{name}.text", _("Instructions"), old.text, 120)
+        self.due = DueDateEdit(
+            f"{name}.due", _("Due date ({zone} time)").format(zone=zone), zone, old.due or None
+        )
+        self.points = named(QLineEdit(format_points(old.points)), f"{name}.points", _("Points possible"))
         self.points.setFixedWidth(100)
-        sentence = _("This time has passed: all that is handed in from now on is late.")
-        note = DueNote(self.due, sentence, self.fit_shown)
-        self.files = FilesField(f"{name}.file", _("Task sheets and starter files"), old.files)
-        self.asked = AskedFields(context, self.tasks, course, old, self.fit_shown)
+        past_due_warning = _("This due date is in the past. New submissions will be marked late.")
+        note = DueDateNotice(self.due, past_due_warning, self.fit_if_visible)
+        self.files = FilesField(f"{name}.file", _("Attachments"), old.files)
+        self.requirements = FileRequirementFields(context, self.tasks, course, old, self.fit_if_visible)
         self.add(
-            field(_("&Title"), self.title),
-            field(_("&What to do"), self.text),
-            row(
-                field(_("&Due"), self.due, zone_hint(zone)),
-                field(_("Po&ints"), self.points, _("possible")),
+            form_field(_("&Title"), self.title),
+            form_field(_("Inst&ructions"), self.text),
+            hbox(
+                form_field(_("&Due date"), self.due, zone_hint(zone)),
+                form_field(_("Po&ints"), self.points, _("possible")),
                 None,
                 gap=24,
             ),
             note,
-            field(_("Task sheets and starter files"), self.files),
-            self.asked,
+            form_field(_("Attachments"), self.files),
+            self.requirements,
         )
-        KeptForm(self, context, self.typed_as)
+        FormAutosave(self, context, self.autosave_key)
         if isinstance(item, AssignmentRow):
             self.tasks.start(self._load(item.assignment, note))
 
-    async def _load(self, assignment: int, note: DueNote) -> None:
-        note.show_roll(await roll(self.session, assignment=assignment))
+    async def _load(self, assignment: int, note: DueDateNotice) -> None:
+        note.set_roster(await load_roster(self.session, assignment=assignment))
 
-    async def send(self) -> None:
-        """Publish or change the assignment."""
-        title = self.need(self.title, _("a title"))
-        points = parse_points(self.points.text(), maximum=limits.POINTS)
+    async def submit_form(self) -> None:
+        title = self.require_text(self.title, _("a title"))
+        points = parse_points(self.points.text(), maximum=limits.MAX_POINTS)
         if not points:
             self.points.setFocus()
-            raise BadInput(_("Fill in how many points are possible."))
+            raise InvalidInputError(_("Enter the points possible."))
         session, old, paths = self.session, self._item, self.files.paths
-        asked, only, largest = self.asked.value()
+        requirements, is_restricted, max_bytes = self.requirements.value()
         content = Assignment(
             title=title,
             text=self.text.toPlainText().strip(),
-            files=self.files.kept,
-            due=self.due.ms(),
+            files=self.files.existing,
+            due=self.due.validated_timestamp(),
             zone=session.zone,
             points=points,
-            asked=asked,
-            only=only,
-            largest=largest,
+            required_files=requirements,
+            required_files_only=is_restricted,
+            max_bytes=max_bytes,
         )
         if not isinstance(old, AssignmentRow):
-            await self.hand_over(content, await checked(paths))
+            await self.publish_or_save(content, await validate_files(paths))
         else:
             await courses_api.edit_assignment(
                 session, assignment=old.assignment, replaces=old.revision, content=content, paths=paths
@@ -150,277 +150,315 @@ class AssignmentDialog(PublishDialog):
 
 
 class EnrolDialog(FormDialog):
-    """Choose students of the school for the course."""
+    """Selects students to enrol in a course."""
 
-    def __init__(self, parent: QWidget, context: Context, course: int, then: Callable[[], None]) -> None:
-        super().__init__(parent, context, "enrol_dialog", _("Enrol students"), _("&Enrol"), then)
+    def __init__(
+        self, parent: QWidget, context: PageContext, course: int, on_done: Callable[[], None]
+    ) -> None:
+        super().__init__(parent, context, "enrol_dialog", _("Enrol students"), _("&Enrol"), on_done)
         self._course = course
-        self.choices = CheckList(
+        self.choices = PeoplePicker(
             "enrol_dialog",
-            _("Students who are not in the course"),
-            _("Every student of the school is in the course."),
+            _("Students not enrolled in this course"),
+            _("All students are already enrolled."),
         )
-        self.choices.changed.connect(self._look)
+        self.choices.changed.connect(self._on_selection_changed)
         self.add(self.choices)
-        self.main.setEnabled(False)
+        self.submit_button.setEnabled(False)
         self.tasks.start(self._load())
-        KeptForm(self, context, str(course))
+        FormAutosave(self, context, str(course))
 
     async def _load(self) -> None:
-        free = await courses_api.candidates(self.session, course=self._course)
-        members = await courses_api.candidates(self.session, course=self._course, enrolled=True)
-        note = _("is in the course")  # shown too, so that a pasted list finds them and nobody in their place
-        self.choices.show_choices(
-            [Choice(one.person, one.name, one.login) for one in free]
-            + [Choice(one.person, one.name, one.login, note, enabled=False) for one in members]
+        available = await courses_api.list_students(self.session, course=self._course)
+        members = await courses_api.list_students(self.session, course=self._course, enrolled=True)
+        note = _("already enrolled")  # Listed too, so that a pasted name does not match someone else.
+        self.choices.set_choices(
+            [PersonChoice(student.person, student.name, student.username) for student in available]
+            + [
+                PersonChoice(student.person, student.name, student.username, note, enabled=False)
+                for student in members
+            ]
         )
 
-    def _look(self) -> None:
-        count = len(self.choices.chosen())
-        self.main.setEnabled(count > 0)
+    def _on_selection_changed(self) -> None:
+        count = len(self.choices.selected_people())
+        self.submit_button.setEnabled(count > 0)
         text = ngettext("&Enrol {n} student", "&Enrol {n} students", count).format(n=count)
-        relabel(self.main, text if count else _("&Enrol"))
+        relabel(self.submit_button, text if count else _("&Enrol"))
 
-    async def send(self) -> None:
-        """Enrol those who are checked."""
-        await courses_api.enrol(self.session, course=self._course, students=self.choices.chosen())
+    async def submit_form(self) -> None:
+        await courses_api.enrol(self.session, course=self._course, students=self.choices.selected_people())
 
 
 class StaffDialog(FormDialog):
-    """Add and take off instructors. An administrator who does not teach the course needs the recovery key."""
+    """Adds and removes instructors. A user who does not hold the course key needs the recovery key."""
 
-    def __init__(self, parent: QWidget, context: Context, course: int, then: Callable[[], None]) -> None:
-        super().__init__(parent, context, "staff_dialog", _("Who teaches this course"), _("&Save"), then)
+    def __init__(
+        self, parent: QWidget, context: PageContext, course: int, on_done: Callable[[], None]
+    ) -> None:
+        super().__init__(parent, context, "staff_dialog", _("Course staff"), _("&Save"), on_done)
         self._course = course
-        self._teaching: frozenset[int] = frozenset()
+        self._current_staff: frozenset[int] = frozenset()
         self._locked_out: frozenset[int] = frozenset()
-        self.choices = CheckList("staff_dialog", _("Instructors"), _("There is nobody who could teach it."))
-        self.choices.changed.connect(self._look)
+        self.choices = PeoplePicker("staff_dialog", _("Instructors"), _("No instructors are available."))
+        self.choices.changed.connect(self._on_selection_changed)
         self._note = Banner()
-        self.kit = RecoveryKeyEdit("staff_dialog.kit")
-        self._kit_field = field(
+        self.recovery_key = RecoveryKeyEdit("staff_dialog.recovery_key")
+        self._recovery_key_field = form_field(
             _("&Recovery key"),
-            self.kit,
+            self.recovery_key,
             _(
-                "Seven groups of five characters, from the recovery kit. You hold no key of this course, so "
-                "only this one opens it."
+                "You do not have access to this course. Enter the school's recovery key (seven groups of "
+                "five characters)."
             ),
         )
-        self._kit_field.hide()
+        self._recovery_key_field.hide()
         self.add(
             label(
-                _("They read all that was handed in and written before, and what comes."), "muted", wrap=True
+                _("Staff can see all past and future submissions and messages in this course."),
+                "muted",
+                wrap=True,
             ),
             self.choices,
             self._note,
-            self._kit_field,
+            self._recovery_key_field,
         )
-        self.main.setEnabled(False)
-        self.tasks.start(self._load(), on_error=self.show_problem)
-        KeptForm(self, context, str(course))
+        self.submit_button.setEnabled(False)
+        self.tasks.start(self._load(), on_error=self.show_error)
+        FormAutosave(self, context, str(course))
 
     async def _load(self) -> None:
-        member = (await course_row(self.session, self._course)).is_staff
-        found = await staff_api.candidates(self.session, course=self._course)
-        self._teaching = frozenset(one.person for one in found if one.staff)
-        self._locked_out = frozenset(one.person for one in found if one.locked_out)
-        self._kit_field.setVisible(not member or self.session.person.number in self._locked_out)
-        self.choices.show_choices([_choice(one) for one in found])
-        self.fit()
+        is_staff = (await get_course(self.session, self._course)).is_staff
+        candidates = await staff_api.list_staff_candidates(self.session, course=self._course)
+        self._current_staff = frozenset(candidate.person for candidate in candidates if candidate.is_staff)
+        self._locked_out = frozenset(candidate.person for candidate in candidates if candidate.is_locked_out)
+        self._recovery_key_field.setVisible(not is_staff or self.session.person.number in self._locked_out)
+        self.choices.set_choices([_build_choice(candidate) for candidate in candidates])
+        self.fit_to_content()
 
-    def _look(self) -> None:
-        chosen = frozenset(self.choices.chosen())
-        anew = chosen & self._locked_out  # the same staff, but a key for their new keys
-        self.main.setEnabled(bool(chosen) and (chosen != self._teaching or bool(anew)))
-        gone = self._teaching - chosen
-        sentences = []
-        if self.session.person.number in gone:
-            sentences.append(_("You will no longer see what students hand in here."))
-        elif gone:
-            sentences.append(_("Who is taken off keeps what they saw, and opens nothing that comes after."))
-        if anew:
-            sentences.append(_("Saving hands the course's key to who was invited anew."))
-        if not chosen:
-            sentences.append(_("Somebody has to teach the course."))
-        self._note.say(" ".join(sentences), "warning")
-        self.fit_shown()
-
-    async def send(self) -> None:
-        """Make the new key for them."""
-        chosen = self.choices.chosen()
-        if self._kit_field.isHidden():
-            await staff_api.set_staff(self.session, course=self._course, people=chosen)
-        else:
-            key = self.need(self.kit, _("the recovery key"))
-            await staff_api.appoint_with_kit(
-                self.session, course=self._course, people=chosen, recovery_key=key
+    def _on_selection_changed(self) -> None:
+        selected = frozenset(self.choices.selected_people())
+        reinvited = selected & self._locked_out  # They need the course key wrapped for their new keys.
+        self.submit_button.setEnabled(bool(selected) and (selected != self._current_staff or bool(reinvited)))
+        removed = self._current_staff - selected
+        warnings = []
+        if self.session.person.number in removed:
+            warnings.append(_("You will no longer see submissions in this course."))
+        elif removed:
+            warnings.append(
+                _("People you remove keep what they have already seen, but cannot open anything new.")
             )
-        self.messages.success(_("The course has a new staff and a new key"))
+        if reinvited:
+            warnings.append(_("Saving restores course access for staff who were reinvited."))
+        if not selected:
+            warnings.append(_("A course needs at least one instructor."))
+        self._note.set_message(" ".join(warnings), "warning")
+        self.fit_if_visible()
+
+    async def submit_form(self) -> None:
+        selected = self.choices.selected_people()
+        if self._recovery_key_field.isHidden():
+            await staff_api.set_staff(self.session, course=self._course, people=selected)
+        else:
+            key = self.require_text(self.recovery_key, _("the recovery key"))
+            await staff_api.set_staff_with_recovery_key(
+                self.session, course=self._course, people=selected, recovery_key=key
+            )
+        self.messages.success(_("Course staff updated"))
 
 
 class GroupDialog(FormDialog):
-    """Make a group of students, whom its assistants see alone, or change one. One with nobody is removed."""
+    """Creates or edits a group of students and its teaching assistants. Emptying a group deletes it."""
 
     WIDTH = 860
 
     def __init__(
         self,
         parent: QWidget,
-        context: Context,
+        context: PageContext,
         course: CourseDetails,
         group: GroupRow | None,
-        then: Callable[[], None],
+        on_done: Callable[[], None],
     ) -> None:
-        title = _("Change the group") if group else _("New group")
-        super().__init__(parent, context, "group_dialog", title, _("&Save"), then)
+        title = _("Edit group") if group else _("New group")
+        super().__init__(parent, context, "group_dialog", title, _("&Save"), on_done)
         self._course = course.row.course
         self._group = group
         self._locked_out: frozenset[int] = frozenset()
-        self.name = line_edit("group_dialog.name", _("Name"), group.title if group else "", limits.TITLE)
-        self.students = CheckList("group_dialog.students", _("Students"), _("Nobody is enrolled yet."))
-        self.assistants = CheckList(
-            "group_dialog.assistants", _("Assistants"), _("There is nobody who could assist.")
+        self.name = line_edit(
+            "group_dialog.name", _("Name"), group.title if group else "", limits.MAX_TITLE_LENGTH
         )
-        for many in (self.assistants.paste, self.assistants.everyone):
-            many.hide()  # they are few; the two lists end at one height
-            keeps_room = many.sizePolicy()
-            keeps_room.setRetainSizeWhenHidden(True)
-            many.setSizePolicy(keeps_room)
+        self.students = PeoplePicker(
+            "group_dialog.students", _("Students"), _("No students are enrolled yet.")
+        )
+        self.assistants = PeoplePicker(
+            "group_dialog.assistants", _("Teaching assistants"), _("No teaching assistants are available.")
+        )
+        for bulk_button in (self.assistants.paste, self.assistants.select_all):
+            bulk_button.hide()  # Not needed for a short list. Keep its space so that the lists align.
+            policy = bulk_button.sizePolicy()
+            policy.setRetainSizeWhenHidden(True)
+            bulk_button.setSizePolicy(policy)
         self._note = Banner()
         self.add(
             label(
-                _("Assistants see, grade and answer the students of their group, and no others."),
+                _("Teaching assistants can view, grade and reply to students in their own group only."),
                 "muted",
                 wrap=True,
             ),
-            field(_("&Name"), self.name),
-            row(
-                column(label(_("Students"), "strong"), self.students, gap=4),
-                column(label(_("Assistants"), "strong"), self.assistants, gap=4),
+            form_field(_("&Name"), self.name),
+            hbox(
+                vbox(label(_("Students"), "strong"), self.students, gap=4),
+                vbox(label(_("Teaching assistants"), "strong"), self.assistants, gap=4),
                 gap=24,
             ),
             self._note,
         )
-        titles = {one.group: one.title for one in course.groups}
-        mine = group.group if group else -1
-        self.students.show_choices(
+        titles = {entry.group: entry.title for entry in course.groups}
+        group_id = group.group if group else -1
+        self.students.set_choices(
             [
-                Choice(
-                    one.person,
-                    one.name,
-                    one.login,
-                    "" if one.group == mine else titles.get(one.group, ""),
-                    one.group == mine,
+                PersonChoice(
+                    entry.person,
+                    entry.name,
+                    entry.username,
+                    "" if entry.group == group_id else titles.get(entry.group, ""),
+                    entry.group == group_id,
                 )
-                for one in course.members
-                if not one.staff
+                for entry in course.members
+                if not entry.staff
             ]
         )
-        self.main.setEnabled(False)
-        self.tasks.start(self._load(), on_error=self.show_problem)
-        KeptForm(self, context, f"{self._course}/{mine}")
+        self.submit_button.setEnabled(False)
+        self.tasks.start(self._load(), on_error=self.show_error)
+        FormAutosave(self, context, f"{self._course}/{group_id}")
 
     async def _load(self) -> None:
-        found = await staff_api.assistants(self.session, course=self._course, group=self._group)
-        self._locked_out = frozenset(one.person for one in found if one.locked_out)
-        self.assistants.show_choices([_choice(one) for one in found])
+        candidates = await staff_api.list_assistant_candidates(
+            self.session, course=self._course, group=self._group
+        )
+        self._locked_out = frozenset(candidate.person for candidate in candidates if candidate.is_locked_out)
+        self.assistants.set_choices([_build_choice(candidate) for candidate in candidates])
         for choices in (self.students, self.assistants):
-            choices.changed.connect(self._look)
-        self._look()
-        self.fit()
+            choices.changed.connect(self._on_selection_changed)
+        self._on_selection_changed()
+        self.fit_to_content()
 
-    def _look(self) -> None:
-        assistants = self.assistants.chosen()
-        anybody = bool(assistants or self.students.chosen())
-        relabel(self.main, _("&Save") if anybody or self._group is None else _("&Remove the group"))
-        self.main.setEnabled(anybody or self._group is not None)
-        sentences = []
+    def _on_selection_changed(self) -> None:
+        assistants = self.assistants.selected_people()
+        has_members = bool(assistants or self.students.selected_people())
+        relabel(self.submit_button, _("&Save") if has_members or self._group is None else _("&Remove group"))
+        self.submit_button.setEnabled(has_members or self._group is not None)
+        warnings = []
         if self._group is not None and not set(self._group.assistants) <= set(assistants):
-            sentences.append(_("Who is taken off keeps what they saw, and opens nothing that comes after."))
+            warnings.append(
+                _("People you remove keep what they have already seen, but cannot open anything new.")
+            )
         if self._locked_out & set(assistants):
-            sentences.append(_("Saving hands the group's key to who was invited anew."))
-        self._note.say(" ".join(sentences), "warning")
-        self.fit_shown()
+            warnings.append(_("Saving restores group access for assistants who were reinvited."))
+        self._note.set_message(" ".join(warnings), "warning")
+        self.fit_if_visible()
 
-    async def send(self) -> None:
-        """Make the group's new key for its assistants."""
+    async def submit_form(self) -> None:
         await staff_api.save_group(
             self.session,
             course=self._course,
             group=self._group,
-            title=self.need(self.name, _("a name")),
-            students=self.students.chosen(),
-            assistants=self.assistants.chosen(),
+            title=self.require_text(self.name, _("a name")),
+            students=self.students.selected_people(),
+            assistants=self.assistants.selected_people(),
         )
 
 
-def _choice(one: staff_api.Candidate) -> Choice:
-    able = one.signed_in_before and not one.switched_off
-    return Choice(one.person, one.name, one.login, _about(one), one.staff, able)
+def _build_choice(candidate: staff_api.StaffCandidate) -> PersonChoice:
+    is_eligible = candidate.has_signed_in and not candidate.is_deactivated
+    return PersonChoice(
+        candidate.person,
+        candidate.name,
+        candidate.username,
+        _describe_candidate(candidate),
+        candidate.is_staff,
+        is_eligible,
+    )
 
 
-def _about(one: staff_api.Candidate) -> str:
-    if one.switched_off:
-        return _("switched off; leaves when you save")
-    if not one.signed_in_before:
+def _describe_candidate(candidate: staff_api.StaffCandidate) -> str:
+    if candidate.is_deactivated:
+        return _("deactivated; will be removed when you save")
+    if not candidate.has_signed_in:
         return _("has not signed in yet")
-    if one.locked_out:
-        return _("has new keys, and waits for these")
-    return _("administrator") if one.role == Role.ADMINISTRATOR else ""
+    if candidate.is_locked_out:
+        return _("reinvited; save to restore access")
+    return _("administrator") if candidate.role == Role.ADMINISTRATOR else ""
 
 
-WEEK = 7
-WEEKS = 26
-MOST_DAYS = 3_660
+DAYS_PER_WEEK = 7
+DEFAULT_SHIFT_WEEKS = 26
+MAX_SHIFT_DAYS = 3_660
 
 
-class CopyDialog(FormDialog):
-    """Choose by how much due times move; everything that will be made is listed before it is."""
+class CopyCourseDialog(FormDialog):
+    """Copies a course to a new term, with a live preview of the shifted due dates."""
 
     WIDTH = 760
 
-    def __init__(self, parent: QWidget, context: Context, course: int, then: Callable[[int], None]) -> None:
-        title, main = _("Copy the course to a new term"), _("&Make the copy")
-        super().__init__(parent, context, "copy_dialog", title, main, lambda: then(self.made))
+    def __init__(
+        self, parent: QWidget, context: PageContext, course: int, on_done: Callable[[int], None]
+    ) -> None:
+        title, submit_text = _("Copy course to a new term"), _("Co&py course")
+        super().__init__(
+            parent, context, "copy_dialog", title, submit_text, lambda: on_done(self.new_course_id)
+        )
         self._course = course
-        self.made = 0
+        self.new_course_id = 0
         self._plan: copy_api.CopyPreview | None = None
-        self.title = line_edit("copy_dialog.title", _("Title"), "", limits.TITLE)
-        self.code = line_edit("copy_dialog.code", _("Code"), "", limits.COURSE_CODE)
-        self.weeks = self._spin("copy_dialog.weeks", _("Weeks later"), WEEKS, MOST_DAYS // WEEK)
-        self.days = self._spin("copy_dialog.days", _("Days later"), 0, WEEK - 1)
+        self.title = line_edit("copy_dialog.title", _("Title"), "", limits.MAX_TITLE_LENGTH)
+        self.code = line_edit("copy_dialog.code", _("Code"), "", limits.MAX_COURSE_CODE_LENGTH)
+        self.weeks = self._build_spin_box(
+            "copy_dialog.weeks", _("Weeks later"), DEFAULT_SHIFT_WEEKS, MAX_SHIFT_DAYS // DAYS_PER_WEEK
+        )
+        self.days = self._build_spin_box("copy_dialog.days", _("Days later"), 0, DAYS_PER_WEEK - 1)
         self.comments = named(
-            QCheckBox(_("Copy the &comment bank too")), "copy_dialog.comments", _("Copy the comment bank too")
+            QCheckBox(_("Include &comment bank")), "copy_dialog.comments", _("Include comment bank")
         )
         self.comments.setChecked(True)
-        self.comments.toggled.connect(lambda _checked: self._say())
+        self.comments.toggled.connect(lambda _checked: self._update_summary())
         self.schedule = named(
             QCheckBox(_("Keep the publication &schedule")),
             "copy_dialog.schedule",
             _("Keep the publication schedule"),
         )
         self.schedule.setChecked(True)
-        self.schedule.toggled.connect(lambda _checked: self._look())
+        self.schedule.toggled.connect(lambda _checked: self._refresh_preview())
         self._counts = label("", wrap=True)
         self._note = Banner()
         zone = context.zone
         self.table: Table[copy_api.CopiedAssignment] = Table(
             "copy_dialog.assignments",
-            _("Assignments of the copy"),
+            _("Assignments to copy"),
             [
-                Column(_("Assignment"), lambda one: one.content.title, strong=True),
-                Column(_("Was due"), lambda one: _due(one, one.was_due_ms), 200, muted=True),
-                Column(_("Will be due"), lambda one: _due(one, one.content.due), 200),
+                Column(_("Assignment"), lambda assignment: assignment.content.title, strong=True),
+                Column(
+                    _("Original due date"),
+                    lambda assignment: _format_due_date(assignment, assignment.original_due_ms),
+                    200,
+                    muted=True,
+                ),
+                Column(
+                    _("New due date"),
+                    lambda assignment: _format_due_date(assignment, assignment.content.due),
+                    200,
+                ),
             ],
-            identity=lambda one: (one.content.title, one.was_due_ms),
+            identity=lambda assignment: (assignment.content.title, assignment.original_due_ms),
             sortable=False,
         )
         self.add(
-            row(field(_("&Title"), self.title), field(_("C&ode"), self.code), gap=16, stretch=0),
-            row(
-                field(_("&Weeks later"), self.weeks),
-                field(_("&Days later"), self.days),
-                label(_("By the clock of {zone}").format(zone=zone.replace("_", " ")), "small"),
+            hbox(form_field(_("&Title"), self.title), form_field(_("C&ode"), self.code), gap=16, stretch=0),
+            hbox(
+                form_field(_("&Weeks later"), self.weeks),
+                form_field(_("&Days later"), self.days),
+                label(_("Time zone: {zone}").format(zone=zone.replace("_", " ")), "small"),
                 None,
                 gap=16,
             ),
@@ -429,43 +467,43 @@ class CopyDialog(FormDialog):
             self._note,
             self.schedule,
             label(
-                _("Items published during the term appear at the same point of the new one."),
+                _("Items published during the term are scheduled for the same point in the new term."),
                 "small",
                 wrap=True,
             ),
             self.comments,
         )
-        self.main.setEnabled(False)
-        self._look()
+        self.submit_button.setEnabled(False)
+        self._refresh_preview()
 
-    def _spin(self, name: str, accessible: str, value: int, most: int) -> QSpinBox:
-        spin = named(QSpinBox(), name, accessible)
-        spin.setRange(0, most)
+    def _build_spin_box(self, name: str, accessible_name: str, value: int, maximum: int) -> QSpinBox:
+        spin = named(QSpinBox(), name, accessible_name)
+        spin.setRange(0, maximum)
         spin.setValue(value)
-        spin.valueChanged.connect(lambda _value: self._look())
+        spin.valueChanged.connect(lambda _value: self._refresh_preview())
         return spin
 
-    def _look(self) -> None:
-        self.main.setEnabled(False)
-        self.tasks.start(self._load(), key="plan", on_error=self.show_problem)
+    def _refresh_preview(self) -> None:
+        self.submit_button.setEnabled(False)
+        self.tasks.start(self._load(), key="plan", on_error=self.show_error)
 
     async def _load(self) -> None:
-        days = self.weeks.value() * WEEK + self.days.value()
-        setup_ms = copy_api.SETUP_MS if self.schedule.isChecked() else None
-        plan = await copy_api.preview(self.session, course=self._course, days=days, setup_ms=setup_ms)
+        days = self.weeks.value() * DAYS_PER_WEEK + self.days.value()
+        setup_ms = copy_api.SETUP_WINDOW_MS if self.schedule.isChecked() else None
+        plan = await copy_api.preview_copy(self.session, course=self._course, days=days, setup_ms=setup_ms)
         if self._plan is None:
             self.title.setText(plan.content.title)
             self.code.setText(plan.content.code)
             self.comments.setVisible(bool(plan.comments))
-            KeptForm(self, self.context, str(self._course))
+            FormAutosave(self, self.context, str(self._course))
         self._plan = plan
-        self.table.show_rows(plan.assignments)
-        self.table.fit(6)
-        self._say()
-        self.main.setEnabled(True)
-        self.fit()
+        self.table.set_rows(plan.assignments)
+        self.table.fit_to_rows(6)
+        self._update_summary()
+        self.submit_button.setEnabled(True)
+        self.fit_to_content()
 
-    def _say(self) -> None:
+    def _update_summary(self) -> None:
         plan = self._plan
         if plan is None:
             return
@@ -476,12 +514,10 @@ class CopyDialog(FormDialog):
             ngettext("{n} assignment", "{n} assignments", assignments).format(n=assignments),
         ]
         if comments:
-            text = ngettext("{n} comment of the bank", "{n} comments of the bank", comments)
+            text = ngettext("{n} saved comment", "{n} saved comments", comments)
             parts.append(text.format(n=comments))
         self._counts.setText(
-            _("Makes {parts}. Nobody is enrolled, nothing that was handed in comes along.").format(
-                parts=", ".join(parts)
-            )
+            _("Copies {parts}. Enrolments and submissions are not copied.").format(parts=", ".join(parts))
         )
         notes = []
         if plan.draft_count:
@@ -491,58 +527,59 @@ class CopyDialog(FormDialog):
                 plan.draft_count,
             )
             notes.append(text.format(n=plan.draft_count))
-        moved = sum(one.moved for one in plan.assignments)
-        if moved:
+        adjusted = sum(assignment.is_dst_adjusted for assignment in plan.assignments)
+        if adjusted:
             notes.append(
                 ngettext(
-                    "{n} time is skipped by the clocks on its new day and moves on with them.",
-                    "{n} times are skipped by the clocks on their new day and move on with them.",
-                    moved,
-                ).format(n=moved)
+                    "{n} due date was adjusted for daylight saving time.",
+                    "{n} due dates were adjusted for daylight saving time.",
+                    adjusted,
+                ).format(n=adjusted)
             )
-        if plan.unopened:
+        if plan.unreadable_comments:
             notes.append(
                 ngettext(
-                    "{n} comment does not open with your keys and stays behind.",
-                    "{n} comments do not open with your keys and stay behind.",
-                    plan.unopened,
-                ).format(n=plan.unopened)
+                    "{n} comment cannot be opened and will not be copied.",
+                    "{n} comments cannot be opened and will not be copied.",
+                    plan.unreadable_comments,
+                ).format(n=plan.unreadable_comments)
             )
-        self._note.say(" ".join(notes), "warning")
+        self._note.set_message(" ".join(notes), "warning")
 
-    def _progress(self, done: int, total: int) -> None:
+    def _on_progress(self, done: int, total: int) -> None:
         self._counts.setText(_("Copying item {number} of {total} ...").format(number=done + 1, total=total))
 
-    async def send(self) -> None:
-        """Make the copy."""
+    async def submit_form(self) -> None:
         assert self._plan is not None
         content = replace(
             self._plan.content,
-            title=self.need(self.title, _("a title")),
-            code=self.need(self.code, _("a code")),
+            title=self.require_text(self.title, _("a title")),
+            code=self.require_text(self.code, _("a code")),
         )
-        self.made, batch = await copy_api.copy_course(
+        self.new_course_id, batch = await copy_api.copy_course(
             self.session,
             plan=self._plan,
             content=content,
             comments=self.comments.isChecked(),
-            on_progress=self._progress,
+            on_progress=self._on_progress,
         )
-        if batch.refused:
-            name, why = batch.refused[0]
+        if batch.rejected:
+            name, reason = batch.rejected[0]
             self.messages.warning(
                 ngettext(
-                    "{n} part of the copy was refused.",
-                    "{n} parts of the copy were refused.",
-                    len(batch.refused),
-                ).format(n=len(batch.refused)),
-                hint=f"{name}: {why}",
+                    "{n} item could not be copied.",
+                    "{n} items could not be copied.",
+                    len(batch.rejected),
+                ).format(n=len(batch.rejected)),
+                hint=f"{name}: {reason}",
             )
-        elif batch.waiting:
-            self.messages.info(_("Kept on this computer; it takes effect as soon as enough machines are on."))
+        elif batch.pending_count:
+            self.messages.info(
+                _("Saved on this computer. It will sync when the school network is available.")
+            )
         else:
-            self.messages.success(_("The course is copied"))
+            self.messages.success(_("Course copied"))
 
 
-def _due(one: copy_api.CopiedAssignment, ms: int) -> str:
-    return when(ms, one.content.zone, now_ms())
+def _format_due_date(assignment: copy_api.CopiedAssignment, ms: int) -> str:
+    return format_datetime(ms, assignment.content.zone, now_ms())

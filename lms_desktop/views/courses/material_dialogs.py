@@ -1,9 +1,9 @@
-"""The forms of materials: files that are added, changed or replaced, links, sections, and pages."""
+"""Dialogs for adding and editing materials (files, links and pages) and sections."""
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Callable, Sequence
-from dataclasses import replace as with_values
 from functools import partial
 from pathlib import Path
 
@@ -17,380 +17,416 @@ from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts as drafts_api
 from lms_desktop.client.courses import materials as api
 from lms_desktop.client.courses.drafts import Draft
-from lms_desktop.client.courses.solutions import assignment_titles
-from lms_desktop.client.errors import BadFile, BadInput
-from lms_desktop.client.files.file_names import in_short
-from lms_desktop.client.files.preflight import SKIPPED_FOLDERS, recheck, renamed
+from lms_desktop.client.courses.solutions import get_assignment_titles
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.files.preflight import SKIPPED_FOLDERS_NOTICE, describe_renames, recheck
+from lms_desktop.documents.preview.content import RichText
+from lms_desktop.documents.preview.document import open_file
+from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.materials import Material, MaterialRow, Solutions
 from lms_desktop.school.sections import SectionRow
-from lms_desktop.translation import N_, _, ngettext
-from lms_desktop.views.courses.parts import FilesField, FormDialog, taken_back
-from lms_desktop.views.courses.publishing import PublishDialog, release_warning
-from lms_desktop.views.reading.decoded import RichText
-from lms_desktop.views.reading.document import open_file
-from lms_desktop.views.reading.rich_view import RichView
-from lms_desktop.views.screen.kept import KeptForm
-from lms_desktop.views.screen.page import Context
-from lms_desktop.views.widgets.dialogs import field, line_edit, open_folder, text_edit
-from lms_desktop.views.widgets.fields import DropDown, DropZone
-from lms_desktop.views.widgets.formats import size_text
-from lms_desktop.views.widgets.messages import explain
-from lms_desktop.views.widgets.widgets import (
-    boxed,
+from lms_desktop.views.courses.base import FilesField, FormDialog, format_unpublished_message
+from lms_desktop.views.courses.publishing import PublishDialog, format_release_warning
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.viewer.rich_text_view import RichTextView
+from lms_desktop.views.widgets.common import (
     button,
-    clear,
-    column,
+    clear_layout,
+    hbox,
     icon_button,
     label,
+    make_splitter,
     named,
-    row,
-    split,
+    vbox,
+    wrap_layout,
 )
+from lms_desktop.views.widgets.dialogs import choose_folder, form_field, line_edit, text_edit
+from lms_desktop.views.widgets.fields import DropDown, DropZone
+from lms_desktop.views.widgets.formatting import format_size
+from lms_desktop.views.widgets.notifications import describe_error
 
-REFUSED_SHOWN = 3
-SIZE_WIDTH = 100
-LARGE_BYTES = 20_000_000
-"""From here on the form says that every computer keeps what is published."""
-ANY_FILE = N_("All files (*)")
-PREVIEW_MS = 300  # after the last key
-HEIGHT = 340  # of the page and its source, in pixels
+MAX_ERRORS_SHOWN = 3
+SIZE_LABEL_WIDTH = 100
+LARGE_UPLOAD_BYTES = 20_000_000
+"""Above this total size, the dialog warns that materials are copied to every computer."""
+ALL_FILES_FILTER = N_("All files (*)")
+PREVIEW_DEBOUNCE_MS = 300
+MIN_EDITOR_HEIGHT = 340  # pixels
 
 
 class MaterialFilesDialog(PublishDialog):
-    """Publish files and folders, each as a material of its own."""
+    """Uploads files and folders, each as a separate material."""
 
     WIDTH = 620
     draft_changed = Signal()
 
     def __init__(
-        self, parent: QWidget, context: Context, course: int, before: int | None, then: Callable[[], None]
+        self,
+        parent: QWidget,
+        context: PageContext,
+        course: int,
+        before: int | None,
+        on_done: Callable[[], None],
     ) -> None:
-        super().__init__(parent, context, "material_dialog", _("Add files"), (course, None), then)
+        super().__init__(parent, context, "material_dialog", _("Add files"), (course, None), on_done)
         self._before = before
-        self._found: list[api.NewMaterial] = []
+        self._materials: list[api.NewMaterial] = []
         self._titles: list[QLineEdit] = []
-        drop = DropZone("material_dialog.file", _("Drop files or folders here"), files=ANY_FILE, many=True)
-        drop.dropped.connect(lambda path: self.take((path,)))
-        drop.several.connect(self.take)
-        folder = button(
-            _("Choose a f&older ..."), "material_dialog.folder", symbol="archive", on_click=self._ask_folder
+        drop = DropZone(
+            "material_dialog.file",
+            _("Drop files or folders here"),
+            name_filter=ALL_FILES_FILTER,
+            multiple=True,
         )
-        self._rows = column(gap=6)
-        self._list = boxed(self._rows)
+        drop.dropped.connect(lambda path: self.add_paths((path,)))
+        drop.dropped_many.connect(self.add_paths)
+        folder = button(
+            _("Choose a f&older ..."),
+            "material_dialog.folder",
+            icon_name="archive",
+            on_click=self._choose_folder,
+        )
+        self._rows = vbox(gap=6)
+        self._list = wrap_layout(self._rows)
         self._list.hide()
         self._note = label("", "small", wrap=True)
         self._note.hide()
-        self._bar = QProgressBar()
-        self._bar.setTextVisible(False)
-        self._bar.setAccessibleName(_("Upload"))
-        self._bar.hide()
-        how = label(_("Each file becomes a material, and a folder one with all that is in it."), "small")
+        self._progress_bar = QProgressBar()
+        self._progress_bar.setTextVisible(False)
+        self._progress_bar.setAccessibleName(_("Upload"))
+        self._progress_bar.hide()
+        hint = label(_("Each file or folder is added as a separate item."), "small")
         self.solutions = SolutionsField(self, course, None)
-        self.add(drop, row(folder, how, None), self._list, self._note, self._bar, self.solutions)
-        self.main.setEnabled(False)
-        KeptForm(self, context, self.typed_as)
+        self.add(drop, hbox(folder, hint, None), self._list, self._note, self._progress_bar, self.solutions)
+        self.submit_button.setEnabled(False)
+        FormAutosave(self, context, self.autosave_key)
 
     def draft_text(self) -> str:
         """Return the chosen files and their titles as JSON."""
-        return msgspec.json.encode(self._chosen()).decode()
+        return msgspec.json.encode(self._current_materials()).decode()
 
     def restore_draft(self, text: str) -> None:
         """List the files from `draft_text`, and check them again: they may have changed since."""
-        self._found = msgspec.json.decode(text, type=list[api.NewMaterial])
-        self._show()
-        self.tasks.start(self._recheck(), busy=self.main, on_error=self.show_problem)
+        self._materials = msgspec.json.decode(text, type=list[api.NewMaterial])
+        self._rebuild_rows()
+        self.tasks.start(self._recheck(), busy=self.submit_button, on_error=self.show_error)
 
     async def _recheck(self) -> None:
         current = {}
-        for material in tuple(self._found):
+        for material in tuple(self._materials):
             current[material.files] = await recheck(material.files)
-        self._found = [
-            with_values(material, files=current.get(material.files, material.files))
-            for material in self._chosen()
+        self._materials = [
+            dataclasses.replace(material, files=current.get(material.files, material.files))
+            for material in self._current_materials()
         ]
-        self._show()
+        self._rebuild_rows()
 
-    def _ask_folder(self) -> None:
-        open_folder(self, _("Choose a folder"), lambda path: self.take((path,)))
+    def _choose_folder(self) -> None:
+        choose_folder(self, _("Choose a folder"), lambda path: self.add_paths((path,)))
 
-    def take(self, paths: Sequence[Path]) -> None:
-        """Look at files and folders, and add them to the list."""
-        self.problem.say(_("The files are checked ..."), "accent")
-        self.tasks.start(self._look(paths), key="look", on_error=self.show_problem)
+    def add_paths(self, paths: Sequence[Path]) -> None:
+        """Validate files and folders in the background and add them to the list."""
+        self.error_banner.set_message(_("Checking files ..."), "accent")
+        self.tasks.start(self._inspect(paths), key="inspect", on_error=self.show_error)
 
-    async def _look(self, paths: Sequence[Path]) -> None:
-        found, refused = await api.look_at(paths)
-        first = len(self._found)
-        self._found = [*self._chosen(), *found]
-        self.problem.say(_refused(refused), "warning" if self._found else "danger")
-        self._show()
-        if found:
+    async def _inspect(self, paths: Sequence[Path]) -> None:
+        materials, errors = await api.prepare_materials(paths)
+        first = len(self._materials)
+        self._materials = [*self._current_materials(), *materials]
+        self.error_banner.set_message(_format_errors(errors), "warning" if self._materials else "danger")
+        self._rebuild_rows()
+        if materials:
             self._titles[first].setFocus()
 
-    def _chosen(self) -> list[api.NewMaterial]:
-        """What is in the list, with the titles as they are now."""
+    def _current_materials(self) -> list[api.NewMaterial]:
+        """Return the listed materials with their edited titles."""
         return [
-            with_values(each, title=title.text())
-            for each, title in zip(self._found, self._titles, strict=True)
+            dataclasses.replace(material, title=title.text())
+            for material, title in zip(self._materials, self._titles, strict=True)
         ]
 
-    def _show(self) -> None:
-        """One line for each that is to be published: its title, its size, and a way to leave it out."""
-        clear(self._rows)
+    def _rebuild_rows(self) -> None:
+        clear_layout(self._rows)
         self._titles = []
-        for number, each in enumerate(self._found, 1):
-            count, size = sum(not file.is_folder for file in each.files), size_text(each.size)
-            name = each.files[0].file.name if count == 1 else each.title
+        for number, material in enumerate(self._materials, 1):
+            count, size = sum(not file.is_folder for file in material.files), format_size(material.size)
+            name = material.files[0].file.name if count == 1 else material.title
             title = _("Title of {name}").format(name=name)
-            self._titles.append(line_edit(f"material_dialog.title.{number}", title, each.title, limits.TITLE))
+            self._titles.append(
+                line_edit(f"material_dialog.title.{number}", title, material.title, limits.MAX_TITLE_LENGTH)
+            )
             self._titles[-1].textChanged.connect(self.draft_changed)
             if count > 1:
                 size = ngettext("{n} file, {size}", "{n} files, {size}", count).format(n=count, size=size)
-            away = icon_button(
+            remove_button = icon_button(
                 "close",
                 f"material_dialog.remove.{number}",
-                _("Leave out {name}").format(name=name),
-                partial(self._leave_out, number - 1),
+                _("Remove {name}").format(name=name),
+                partial(self._remove, number - 1),
             )
-            told = label(size, "small")
-            told.setMinimumWidth(SIZE_WIDTH)
-            self._rows.addLayout(row(self._titles[-1], told, away, stretch=0))
-            self.setTabOrder(away, self.solutions.of)
-            self.setTabOrder(self.solutions.of, self.solutions.opened)
-        self._list.setVisible(bool(self._found))
-        self.main.setEnabled(bool(self._found))
-        files = [file for each in self._found for file in each.files]
-        notes = [renamed(files), *(f"{file.file.name}: {file.warning}" for file in files if file.warning)]
-        if any(len(each.files) > 1 for each in self._found):
-            notes.append(_(SKIPPED_FOLDERS))
-        together = sum(each.size for each in self._found)
-        if together > LARGE_BYTES:
-            copies = _("Together {size}. Every computer of the school keeps a copy.")
-            notes.append(copies.format(size=size_text(together)))
+            size_label = label(size, "small")
+            size_label.setMinimumWidth(SIZE_LABEL_WIDTH)
+            self._rows.addLayout(hbox(self._titles[-1], size_label, remove_button, stretch=0))
+            self.setTabOrder(remove_button, self.solutions.assignment)
+            self.setTabOrder(self.solutions.assignment, self.solutions.allow_tutor)
+        self._list.setVisible(bool(self._materials))
+        self.submit_button.setEnabled(bool(self._materials))
+        files = [file for material in self._materials for file in material.files]
+        notes = [
+            describe_renames(files),
+            *(f"{file.file.name}: {file.warning}" for file in files if file.warning),
+        ]
+        if any(len(material.files) > 1 for material in self._materials):
+            notes.append(_(SKIPPED_FOLDERS_NOTICE))
+        total_bytes = sum(material.size for material in self._materials)
+        if total_bytes > LARGE_UPLOAD_BYTES:
+            copies = _("Total size: {size}. These files will be copied to every computer in the school.")
+            notes.append(copies.format(size=format_size(total_bytes)))
         self._note.setText("\n".join(filter(None, notes)))
         self._note.setVisible(bool(self._note.text()))
         self.draft_changed.emit()
-        self.fit()
+        self.fit_to_content()
 
-    def _leave_out(self, at: int) -> None:
-        self._found = self._chosen()
-        del self._found[at]
-        self._show()
+    def _remove(self, index: int) -> None:
+        self._materials = self._current_materials()
+        del self._materials[index]
+        self._rebuild_rows()
 
-    def _progress(self, done: int, total: int) -> None:
-        self._bar.show()
-        self._bar.setRange(0, max(total // 1000, 1))
-        self._bar.setValue(done // 1000)
+    def _on_progress(self, done: int, total: int) -> None:
+        self._progress_bar.show()
+        self._progress_bar.setRange(0, max(total // 1000, 1))
+        self._progress_bar.setValue(done // 1000)
 
-    async def send(self) -> None:
-        """Hand the files over and publish them."""
+    async def submit_form(self) -> None:
         for title in self._titles:
-            self.need(title, _("a title"))
-        session, chosen = self.session, self._chosen()
-        if self.keeps:
-            for each in chosen:
-                content = Material(each.title, solutions=self.solutions.value)
-                await self.hand_over(content, each.files, self._progress)
+            self.require_text(title, _("a title"))
+        session, materials = self.session, self._current_materials()
+        if self.is_saving_draft:
+            for material in materials:
+                content = Material(material.title, solutions=self.solutions.value)
+                await self.publish_or_save(content, material.files, self._on_progress)
             return
         numbers, batch = await api.publish(
-            session, course=self.course, materials=chosen, before=self._before, on_progress=self._progress
+            session,
+            course=self.course,
+            materials=materials,
+            before=self._before,
+            on_progress=self._on_progress,
         )
-        if batch.refused:
-            name, why = batch.refused[0]
-            raise BadInput(why, where=name)
-        titles = in_short([each.title for each in chosen])
+        if batch.rejected:
+            name, reason = batch.rejected[0]
+            raise InvalidInputError(reason, location=name)
+        titles = summarize_names([material.title for material in materials])
 
-        async def take_back() -> None:
+        async def unpublish() -> None:
             for number in numbers:
-                content = (await courses_api.material_row(session, number)).content
-                await drafts_api.take_back(session, course=self.course, thing=number, content=content)
+                content = (await courses_api.get_material(session, number)).content
+                await drafts_api.unpublish(session, course=self.course, item_id=number, content=content)
 
-        self.published(titles, take_back, taken_back(titles))
+        self.notify_published(titles, unpublish, format_unpublished_message(titles))
 
 
-class ChangeFilesDialog(PublishDialog):
-    """Give a material, or a draft of one, another title or other files."""
+class EditFilesDialog(PublishDialog):
+    """Edits the title and files of a published or draft material."""
 
     def __init__(
         self,
         parent: QWidget,
-        context: Context,
+        context: PageContext,
         course: int,
         old: MaterialRow | Draft[Material],
-        then: Callable[[], None],
+        on_done: Callable[[], None],
     ) -> None:
-        title = _("Change the material")
-        super().__init__(parent, context, "material_dialog", title, (course, old), then)
+        title = _("Edit material")
+        super().__init__(parent, context, "material_dialog", title, (course, old), on_done)
         self._old = old
-        self.title = line_edit("material_dialog.title", _("Title"), old.content.title, limits.TITLE)
-        self.files = FilesField("material_dialog.file", _("Files of the material"), old.content.files)
-        hint = _("Other files replace these for everyone. The old ones stay among its versions.")
+        self.title = line_edit(
+            "material_dialog.title", _("Title"), old.content.title, limits.MAX_TITLE_LENGTH
+        )
+        self.files = FilesField("material_dialog.file", _("Attachments"), old.content.files)
+        hint = _("New files replace the current ones. Earlier files remain in the version history.")
         self.solutions = SolutionsField(self, course, old.content.solutions)
-        self.add(field(_("&Title"), self.title), field(_("Files"), self.files, hint), self.solutions)
-        KeptForm(self, context, self.typed_as)
+        self.add(
+            form_field(_("&Title"), self.title), form_field(_("Files"), self.files, hint), self.solutions
+        )
+        FormAutosave(self, context, self.autosave_key)
 
-    async def send(self) -> None:
-        """Hand other files over, if there are any, and change the material."""
-        old, title = self._old, self.need(self.title, _("a title"))
-        if not (self.files.kept or self.files.paths):
-            raise BadInput(_("Choose files first."))
+    async def submit_form(self) -> None:
+        old, title = self._old, self.require_text(self.title, _("a title"))
+        if not (self.files.existing or self.files.paths):
+            raise InvalidInputError(_("Choose at least one file."))
         solutions = self.solutions.value
-        content = replace(old.content, title=title, files=self.files.kept, solutions=solutions)
-        await publish_or_change(self, old, content, self.files.paths)
+        content = replace(old.content, title=title, files=self.files.existing, solutions=solutions)
+        await save_material(self, old, content, self.files.paths)
 
 
 class LinkDialog(PublishDialog):
-    """Publish a link to a page elsewhere, or change one or a draft."""
+    """Creates or edits a link material."""
 
     def __init__(
         self,
         parent: QWidget,
-        context: Context,
+        context: PageContext,
         course: int,
         old: MaterialRow | Draft[Material] | None,
-        then: Callable[[], None],
+        on_done: Callable[[], None],
     ) -> None:
-        title = _("Change the link") if old else _("Add a link")
-        super().__init__(parent, context, "link_dialog", title, (course, old), then)
+        title = _("Edit link") if old else _("Add link")
+        super().__init__(parent, context, "link_dialog", title, (course, old), on_done)
         self._old = old
-        was = old.content if old else Material("")
-        self.link = line_edit("link_dialog.link", _("Address"), was.link, limits.LINK)
+        initial = old.content if old else Material("")
+        self.link = line_edit("link_dialog.link", _("Web address"), initial.link, limits.MAX_LINK_LENGTH)
         self.link.setPlaceholderText("https://scratch.mit.edu")
-        self.title = line_edit("link_dialog.title", _("Title"), was.title, limits.TITLE)
-        hint = _("It opens in the browser of the computer, after the student has seen where it leads.")
-        self.solutions = SolutionsField(self, course, was.solutions)
-        self.add(field(_("&Address"), self.link, hint), field(_("&Title"), self.title), self.solutions)
-        KeptForm(self, context, self.typed_as)
+        self.title = line_edit("link_dialog.title", _("Title"), initial.title, limits.MAX_TITLE_LENGTH)
+        hint = _("Students see the address before it opens in their browser.")
+        self.solutions = SolutionsField(self, course, initial.solutions)
+        self.add(
+            form_field(_("Web &address"), self.link, hint),
+            form_field(_("&Title"), self.title),
+            self.solutions,
+        )
+        FormAutosave(self, context, self.autosave_key)
 
-    async def send(self) -> None:
-        """Publish or change it."""
-        link = self.need(self.link, _("an address"))
+    async def submit_form(self) -> None:
+        link = self.require_text(self.link, _("a web address"))
         if "://" not in link:
             link = f"https://{link}"
-        content = Material(self.need(self.title, _("a title")), link=link, solutions=self.solutions.value)
-        await publish_or_change(self, self._old, content)
+        content = Material(
+            self.require_text(self.title, _("a title")), link=link, solutions=self.solutions.value
+        )
+        await save_material(self, self._old, content)
 
 
 class SectionDialog(FormDialog):
-    """Begin a section, or rename one."""
+    """Creates or renames a section."""
 
     def __init__(
         self,
         parent: QWidget,
-        context: Context,
+        context: PageContext,
         course: int,
         old: SectionRow | None,
-        then: Callable[[], None],
+        on_done: Callable[[], None],
     ) -> None:
-        title, main = (_("Rename the section"), _("&Save")) if old else (_("New section"), _("&Add it"))
-        super().__init__(parent, context, "section_dialog", title, main, then)
+        title, submit_text = (
+            (_("Rename section"), _("&Save")) if old else (_("New section"), _("&Add section"))
+        )
+        super().__init__(parent, context, "section_dialog", title, submit_text, on_done)
         self._course = course
         self._old = old
         self.title = line_edit(
-            "section_dialog.title", _("Title"), old.content.title if old else "", limits.TITLE
+            "section_dialog.title", _("Title"), old.content.title if old else "", limits.MAX_TITLE_LENGTH
         )
         self.title.setPlaceholderText(_("Week 1"))
-        hint = "" if old else _("It comes below the others. Then drag materials into it.")
-        self.add(field(_("&Title"), self.title, hint))
-        KeptForm(self, context, str(old.section if old else course))
+        hint = "" if old else _("The section is added at the end. You can then drag materials into it.")
+        self.add(form_field(_("&Title"), self.title, hint))
+        FormAutosave(self, context, str(old.section if old else course))
 
-    async def send(self) -> None:
-        """Begin or rename it."""
-        title = self.need(self.title, _("a title"))
+    async def submit_form(self) -> None:
+        title = self.require_text(self.title, _("a title"))
         if self._old is None:
-            await api.begin_section(self.session, course=self._course, title=title)
+            await api.add_section(self.session, course=self._course, title=title)
         else:
             await api.rename_section(self.session, section=self._old, title=title)
 
 
-async def publish_or_change(
+async def save_material(
     dialog: PublishDialog,
     old: MaterialRow | Draft[Material] | None,
     content: Material,
     paths: Sequence[Path] = (),
 ) -> None:
-    """Send what a form about one material holds; `paths` are other files for it."""
+    """Edit `old` if it is published. Otherwise publish, schedule or draft it as the dialog specifies.
+
+    Args:
+        paths: If not empty, these files replace the attachments.
+    """
     if isinstance(old, MaterialRow):
         await courses_api.edit_material(
             dialog.session, material=old.material, replaces=old.revision, content=content, paths=paths
         )
         if dialog.release_warning:
             dialog.messages.warning(
-                _("“{title}” is a draft: students do not see it").format(title=content.title),
+                _("“{title}” saved as a draft").format(title=content.title),
                 hint=_("The published version is archived. Students may already have read it."),
             )
     else:
-        await dialog.hand_over(content, await drafts_api.checked(paths))
+        await dialog.publish_or_save(content, await drafts_api.validate_files(paths))
 
 
-def _refused(refused: Sequence[BadFile]) -> str:
-    """What is said of files that cannot be used."""
-    told = [explain(each) for each in refused[:REFUSED_SHOWN]]
-    sentences = [f"{each.text} {each.hint}".strip() for each in told]
-    more = len(refused) - len(told)
+def _format_errors(errors: Sequence[InvalidFileError]) -> str:
+    explanations = [describe_error(error) for error in errors[:MAX_ERRORS_SHOWN]]
+    lines = [f"{error.text} {error.hint}".strip() for error in explanations]
+    more = len(errors) - len(explanations)
     if more:
-        sentences.append(
+        lines.append(
             ngettext("{n} more file cannot be used.", "{n} more files cannot be used.", more).format(n=more)
         )
-    return "\n".join(sentences)
+    return "\n".join(lines)
 
 
 class PageDialog(PublishDialog):
-    """Write a page for everyone in the course, or change one or a draft."""
+    """A Markdown editor with live preview for creating or editing a page."""
 
     WIDTH = 1040
 
     def __init__(
         self,
         parent: QWidget,
-        context: Context,
+        context: PageContext,
         course: int,
         old: MaterialRow | Draft[Material] | None,
-        then: Callable[[], None],
+        on_done: Callable[[], None],
     ) -> None:
-        title = _("Change the page") if old else _("Write a page")
-        super().__init__(parent, context, "page_dialog", title, (course, old), then)
+        title = _("Edit page") if old else _("New page")
+        super().__init__(parent, context, "page_dialog", title, (course, old), on_done)
         self._old = old
-        was = old.content if old else Material("")
-        self.title = line_edit("page_dialog.title", _("Title"), was.title, limits.TITLE)
-        self.text = text_edit("page_dialog.text", _("Text of the page"), was.text, 0)
-        self.text.setPlaceholderText(_("Write here. The buttons above make headings, lists and links."))
-        self.preview = RichView("page_dialog.preview", RichText(()))
-        self.preview.setAccessibleName(_("What the students see"))
-        marks = (
-            (_("&Heading"), "heading", lambda: self._begin("## ")),
-            (_("&Bold"), "bold", lambda: self._around("**", "**")),
-            (_("&List"), "list", lambda: self._begin("- ")),
-            (_("Lin&k"), "link", lambda: self._around("[", "](https://)")),
-            (_("&Code"), "code", lambda: self._around("`", "`")),
+        initial = old.content if old else Material("")
+        self.title = line_edit("page_dialog.title", _("Title"), initial.title, limits.MAX_TITLE_LENGTH)
+        self.text = text_edit("page_dialog.text", _("Page content"), initial.text, 0)
+        self.text.setPlaceholderText(_("Type here. Use the buttons above to add headings, lists and links."))
+        self.preview = RichTextView("page_dialog.preview", RichText(()))
+        self.preview.setAccessibleName(_("Student preview"))
+        formats = (
+            (_("&Heading"), "heading", lambda: self._prefix_lines("## ")),
+            (_("&Bold"), "bold", lambda: self._wrap_selection("**", "**")),
+            (_("&List"), "list", lambda: self._prefix_lines("- ")),
+            (_("Lin&k"), "link", lambda: self._wrap_selection("[", "](https://)")),
+            (_("&Code"), "code", lambda: self._wrap_selection("`", "`")),
         )
-        tools = row(*(button(text, f"page_dialog.{name}", on_click=act) for text, name, act in marks), None)
-        seen = label(_("What the students see"), "muted")
-        sides = split(
+        toolbar = hbox(
+            *(button(text, f"page_dialog.{name}", on_click=action) for text, name, action in formats), None
+        )
+        preview_label = label(_("Student preview"), "muted")
+        splitter = make_splitter(
             "page_dialog.sides",
-            _("The page"),
-            boxed(column(tools, self.text, gap=6, stretch=1)),
-            boxed(column(seen, self.preview, gap=6, stretch=1)),
+            _("Page editor"),
+            wrap_layout(vbox(toolbar, self.text, gap=6, stretch=1)),
+            wrap_layout(vbox(preview_label, self.preview, gap=6, stretch=1)),
             sizes=[500, 500],
             gap=12,
         )
-        sides.setMinimumHeight(HEIGHT)
-        self.solutions = SolutionsField(self, course, was.solutions)
-        self.add(field(_("&Title"), self.title), sides, self.solutions)
-        self._late = QTimer(self, singleShot=True, interval=PREVIEW_MS)
-        self._late.timeout.connect(lambda: self.tasks.start(self._show(), key="preview"))
-        self.text.textChanged.connect(self._late.start)
-        self.tasks.start(self._show(), key="preview")
-        KeptForm(self, context, self.typed_as)
+        splitter.setMinimumHeight(MIN_EDITOR_HEIGHT)
+        self.solutions = SolutionsField(self, course, initial.solutions)
+        self.add(form_field(_("&Title"), self.title), splitter, self.solutions)
+        self._preview_timer = QTimer(self, singleShot=True, interval=PREVIEW_DEBOUNCE_MS)
+        self._preview_timer.timeout.connect(lambda: self.tasks.start(self._update_preview(), key="preview"))
+        self.text.textChanged.connect(self._preview_timer.start)
+        self.tasks.start(self._update_preview(), key="preview")
+        FormAutosave(self, context, self.autosave_key)
 
-    async def _show(self) -> None:
-        document, shown = await open_file(self.text.toPlainText().encode(), "page.md")
+    async def _update_preview(self) -> None:
+        document, decoded = await open_file(self.text.toPlainText().encode(), "page.md")
         document.close()
-        self.preview.renew(shown.content if isinstance(shown.content, RichText) else RichText(()))
+        self.preview.update_content(
+            decoded.content if isinstance(decoded.content, RichText) else RichText(())
+        )
 
-    def _around(self, before: str, after: str) -> None:
-        """Put marks around what is selected; the cursor stays between them."""
+    def _wrap_selection(self, before: str, after: str) -> None:
+        """Surround the selection with Markdown markers and put the cursor where typing continues."""
         cursor = self.text.textCursor()
         selected = cursor.selectedText()
         cursor.insertText(f"{before}{selected}{after}")
@@ -399,65 +435,65 @@ class PageDialog(PublishDialog):
         self.text.setTextCursor(cursor)
         self.text.setFocus()
 
-    def _begin(self, mark: str) -> None:
-        """Put a mark before each line that is selected, or the one with the cursor."""
+    def _prefix_lines(self, prefix: str) -> None:
+        """Insert `prefix` before each selected line, or before the current line."""
         cursor = self.text.textCursor()
         first, last = sorted((cursor.anchor(), cursor.position()))
         document = self.text.document()
         block, end = document.findBlock(first), document.findBlock(last)
         cursor.beginEditBlock()
         while block.isValid() and block.blockNumber() <= end.blockNumber():
-            QTextCursor(block).insertText(mark)
+            QTextCursor(block).insertText(prefix)
             block = block.next()
         cursor.endEditBlock()
         self.text.setFocus()
 
-    async def send(self) -> None:
-        """Publish or change the page."""
-        title, text = self.need(self.title, _("a title")), self.text.toPlainText().strip()
+    async def submit_form(self) -> None:
+        title, text = self.require_text(self.title, _("a title")), self.text.toPlainText().strip()
         if not text:
             self.text.setFocus()
-            raise BadInput(_("Write something first."))
-        await publish_or_change(self, self._old, Material(title, text=text, solutions=self.solutions.value))
+            raise InvalidInputError(_("Enter the page content."))
+        await save_material(self, self._old, Material(title, text=text, solutions=self.solutions.value))
 
 
 class SolutionsField(QWidget):
-    """Says of which assignment of the course a material has the solutions, and whether the tutor may quote
-    them already."""
+    """Marks a material as an assignment's solutions, and sets whether the tutor may quote them."""
 
     draft_changed = Signal()
 
-    def __init__(self, dialog: PublishDialog, course: int, was: Solutions | None) -> None:
+    def __init__(self, dialog: PublishDialog, course: int, initial: Solutions | None) -> None:
         super().__init__()
         name = dialog.objectName()
         self.setObjectName(f"{name}.solutions_field")
         self._dialog = dialog
         self._course = course
-        self._was = was
+        self._initial = initial
         self._deadlines: dict[int, int] = {}
-        self.of = DropDown(f"{name}.solutions", _("Solutions of an assignment"))
-        self.of.addItem(_("None"), None)
-        self.opened = named(
-            QCheckBox(_("The tutor may &quote them now")),
+        self.assignment = DropDown(f"{name}.solutions", _("Assignment these solutions are for"))
+        self.assignment.addItem(_("None"), None)
+        self.allow_tutor = named(
+            QCheckBox(_("Let the tutor &quote them now")),
             f"{name}.opened",
-            _("The tutor may quote these solutions now"),
+            _("Let the tutor quote these solutions now"),
         )
-        self._select(was)
-        self._why = label(
+        self._select(initial)
+        self._hint = label(
             _("Students and the tutor cannot read solutions until you release them."), "small", wrap=True
         )
-        self.setLayout(column(field(_("Sol&utions of"), self.of), self.opened, self._why, gap=6))
-        self.of.currentIndexChanged.connect(lambda _: self._show())
-        self.of.currentIndexChanged.connect(self.draft_changed)
-        self.opened.toggled.connect(self.draft_changed)
-        self._show()
-        dialog.tasks.start(self._load(), on_error=dialog.show_problem)
+        self.setLayout(
+            vbox(form_field(_("Sol&utions for"), self.assignment), self.allow_tutor, self._hint, gap=6)
+        )
+        self.assignment.currentIndexChanged.connect(lambda _: self._update_state())
+        self.assignment.currentIndexChanged.connect(self.draft_changed)
+        self.allow_tutor.toggled.connect(self.draft_changed)
+        self._update_state()
+        dialog.tasks.start(self._load(), on_error=dialog.show_error)
 
     @property
     def value(self) -> Solutions | None:
-        """What is chosen."""
-        assignment = self.of.currentData()
-        return None if assignment is None else Solutions(assignment, self.opened.isChecked())
+        """The current selection, or None if the material is not marked as solutions."""
+        assignment = self.assignment.currentData()
+        return None if assignment is None else Solutions(assignment, self.allow_tutor.isChecked())
 
     def draft_text(self) -> str:
         """Return the choice as JSON. It holds the assignment's ID, because titles change and repeat."""
@@ -468,27 +504,31 @@ class SolutionsField(QWidget):
         self._select(msgspec.json.decode(text, type=Solutions | None))
 
     def _select(self, solutions: Solutions | None) -> None:
-        if solutions is not None and self.of.findData(solutions.assignment) < 0:
-            self.of.addItem(_("Assignment"), solutions.assignment)
-        self.opened.setChecked(solutions is not None and solutions.opened)
-        self.of.setCurrentIndex(0 if solutions is None else self.of.findData(solutions.assignment))
+        if solutions is not None and self.assignment.findData(solutions.assignment) < 0:
+            self.assignment.addItem(_("Assignment"), solutions.assignment)
+        self.allow_tutor.setChecked(solutions is not None and solutions.opened)
+        self.assignment.setCurrentIndex(
+            0 if solutions is None else self.assignment.findData(solutions.assignment)
+        )
 
     async def _load(self) -> None:
-        course = await courses_api.course_page(self._dialog.session, course=self._course)
-        titles = assignment_titles(course.assignments, course.drafts)
-        for solutions in filter(None, (self._was, self.value)):
-            titles.setdefault(solutions.assignment, _("A removed assignment"))
+        course = await courses_api.load_course_details(self._dialog.session, course=self._course)
+        titles = get_assignment_titles(course.assignments, course.drafts)
+        for solutions in filter(None, (self._initial, self.value)):
+            titles.setdefault(solutions.assignment, _("Deleted assignment"))
         self._deadlines = course.last_deadlines
-        self.of.renew((title, number) for number, title in titles.items())
-        self._show()
+        self.assignment.replace_items((title, number) for number, title in titles.items())
+        self._update_state()
 
-    def _show(self) -> None:
-        dialog, value, was = self._dialog, self.value, self._was
-        is_released = bool(value and was and dialog.draft is None and value.assignment == was.assignment)
+    def _update_state(self) -> None:
+        dialog, value, initial = self._dialog, self.value, self._initial
+        is_released = bool(
+            value and initial and dialog.draft is None and value.assignment == initial.assignment
+        )
         warning = ""
         if value is not None and not is_released:
-            warning = release_warning(self._deadlines.get(value.assignment), dialog.context.zone)
-        dialog.withhold(warning)
-        self.opened.setVisible(is_released)
-        self._why.setVisible(bool(warning))
-        self._dialog.fit_shown()
+            warning = format_release_warning(self._deadlines.get(value.assignment), dialog.context.zone)
+        dialog.set_release_warning(warning)
+        self.allow_tutor.setVisible(is_released)
+        self._hint.setVisible(bool(warning))
+        self._dialog.fit_if_visible()

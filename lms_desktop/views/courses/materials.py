@@ -1,4 +1,4 @@
-"""The materials of a course under their headings: dropped here, written here or linked, and put in order."""
+"""The Materials tab of a course page, with drag-and-drop upload and reordering."""
 
 from __future__ import annotations
 
@@ -24,197 +24,214 @@ from lms_desktop.client.courses import drafts as drafts_api
 from lms_desktop.client.courses import materials as api
 from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.session import Role
+from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.courses import CourseRow
 from lms_desktop.school.materials import Material, MaterialRow
 from lms_desktop.school.sections import SectionRow
-from lms_desktop.translation import _, ngettext
+from lms_desktop.views.courses.base import (
+    CourseTab,
+    MenuActions,
+    format_file_set,
+    format_unpublished_message,
+    more_menu,
+    with_menu,
+)
 from lms_desktop.views.courses.material_dialogs import (
-    ChangeFilesDialog,
+    EditFilesDialog,
     LinkDialog,
     MaterialFilesDialog,
     PageDialog,
     SectionDialog,
 )
-from lms_desktop.views.courses.parts import Actions, CoursePart, files_text, more_menu, taken_back, with_menu
 from lms_desktop.views.courses.publishing import DraftsCard
-from lms_desktop.views.courses.versions import VersionsDialog
-from lms_desktop.views.reading.file_actions import FileActions
-from lms_desktop.views.screen.page import Page, Place
-from lms_desktop.views.widgets.fields import dropped_paths
-from lms_desktop.views.widgets.formats import day, now_ms, size_text
-from lms_desktop.views.widgets.icons import IconLabel
-from lms_desktop.views.widgets.lists import Rows
-from lms_desktop.views.widgets.widgets import (
+from lms_desktop.views.courses.versions import VersionHistoryDialog
+from lms_desktop.views.screen.page import Page, Route
+from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.widgets.common import (
     Card,
     EmptyState,
-    Scroll,
-    boxed,
+    ScrollPage,
     button,
-    clear,
-    column,
+    clear_layout,
+    hbox,
     label,
     list_row,
     named,
     pill,
-    row,
+    vbox,
+    wrap_layout,
 )
+from lms_desktop.views.widgets.fields import dropped_paths
+from lms_desktop.views.widgets.formatting import format_day, format_size, now_ms
+from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.lists import DividedRows
 
-THING = "thing"
-"""The property of a widget that stands for a material or a heading: its number."""
-_DRAGGED = "application/x-lms-desktop-thing"
+ITEM_ID_PROPERTY = "item_id"
+"""The Qt property that holds the id of the material or section that a widget displays."""
+_ITEM_MIME_TYPE = "application/x-lms-desktop-item"
 
 
-class MaterialsPart(CoursePart):
-    """The materials in their sections. Staff drop files here, and drag what is here to its place."""
+class MaterialsTab(CourseTab):
+    """Lists materials by section. Staff can drop files to add them and drag items to reorder them."""
 
     def __init__(self, page: Page, course: int) -> None:
         super().__init__(page, course)
         self.setAcceptDrops(True)
         self._files = FileActions(self, page.context, page.tasks)
-        self._things: list[api.Thing] = []  # as they stand
-        self._places: list[tuple[api.Thing, QWidget]] = []
-        self._moving = 0  # moves on which the class has not decided
-        self.new = 0  # to a student who has not read them as they are
-        self._pressed: tuple[int, QPoint] | None = None  # what the mouse went down on, and where
-        self._cards = column(gap=12)
+        self._outline: list[api.OutlineItem] = []  # in display order
+        self._item_widgets: list[tuple[api.OutlineItem, QWidget]] = []
+        self._pending_moves = 0  # moves sent but not yet committed
+        self.unread_count = 0  # materials whose current revision the student has not read
+        self._pressed: tuple[int, QPoint] | None = None  # item id and position of the mouse press
+        self._cards = vbox(gap=12)
         self._hint = label(
             _(
-                "Drop files or folders here to add them. Drag a material or a heading to another place, or "
-                "move it with Alt+Up and Alt+Down."
+                "Drop files or folders here to add them. To reorder materials and sections, drag them or "
+                "use Alt+Up and Alt+Down."
             ),
             "small",
             wrap=True,
         )
-        self._line = QFrame(self)  # where what is dragged would go
-        self._line.setProperty("role", "place")
-        self._line.hide()
-        self.add = button(
+        self._drop_indicator = QFrame(self)
+        self._drop_indicator.setProperty("role", "drop_indicator")
+        self._drop_indicator.hide()
+        self.add_button = button(
             _("Add &files ..."),
             "course.add_material",
             kind="primary",
-            symbol="plus",
+            icon_name="plus",
             on_click=self.new_material,
         )
         others = (
-            button(_("&Write a page ..."), "course.write_page", symbol="text", on_click=self._new_page),
-            button(_("Add a &link ..."), "course.add_link", symbol="open", on_click=self._new_link),
-            button(_("New &section ..."), "course.add_section", symbol="plus", on_click=self._new_section),
+            button(_("Ne&w page ..."), "course.write_page", icon_name="text", on_click=self._new_page),
+            button(_("Add &link ..."), "course.add_link", icon_name="open", on_click=self._new_link),
+            button(_("New &section ..."), "course.add_section", icon_name="plus", on_click=self._new_section),
         )
-        self._actions = boxed(row(None, *others, self.add))
-        self._drafts = DraftsCard(self, Material, self._change)
+        self._actions = wrap_layout(hbox(None, *others, self.add_button))
+        self._drafts = DraftsCard(self, Material, self._edit)
         items = self._actions, self._drafts, self._cards, self._hint
-        self.setLayout(column(*items, None, gap=10, margins=(0, 12, 0, 0)))
+        self.setLayout(vbox(*items, None, gap=10, margins=(0, 12, 0, 0)))
 
-    def show_course(self, shown: courses_api.CourseDetails) -> None:
-        """Show the materials."""
-        super().show_course(shown)
-        self._drafts.show_course(shown)
-        if not self._moving:
-            self._things = api.things(shown.materials, shown.sections)
-            self._show(shown)
+    def show_course(self, details: courses_api.CourseDetails) -> None:
+        super().show_course(details)
+        self._drafts.show_course(details)
+        if not self._pending_moves:
+            self._outline = api.build_outline(details.materials, details.sections)
+            self._rebuild(details)
 
-    def _show(self, shown: courses_api.CourseDetails) -> None:
-        self._actions.setVisible(shown.writes)
-        self._hint.setVisible(shown.writes and bool(self._things))
-        self.new = sum(self._is_new(shown.row, each) for each in shown.materials)
-        self._places = []
-        clear(self._cards)
-        rows: Rows | None = None
-        for thing in self._things:
-            if isinstance(thing, SectionRow) or rows is None:
-                rows = Rows(columns=False)
-                heading = self._heading(shown, thing) if isinstance(thing, SectionRow) else ()
+    def _rebuild(self, details: courses_api.CourseDetails) -> None:
+        self._actions.setVisible(details.can_edit)
+        self._hint.setVisible(details.can_edit and bool(self._outline))
+        self.unread_count = sum(self._is_unread(details.row, entry) for entry in details.materials)
+        self._item_widgets = []
+        clear_layout(self._cards)
+        rows: DividedRows | None = None
+        for item in self._outline:
+            if isinstance(item, SectionRow) or rows is None:
+                rows = DividedRows(columns=False)
+                heading = self._build_heading(details, item) if isinstance(item, SectionRow) else ()
                 self._cards.addWidget(Card(*heading, rows, gap=0, padding=6))
-            if isinstance(thing, MaterialRow):
-                rows.box.addWidget(self._row(shown, thing))
-        if not self._things:
-            sentence = _("What the course reads and works with appears here.")
-            if shown.writes:
-                sentence = _("Drop files or folders here: slides, projects, pictures, anything.")
-            self._cards.addWidget(Card(EmptyState("file", _("No materials yet"), sentence)))
+            if isinstance(item, MaterialRow):
+                rows.box.addWidget(self._build_row(details, item))
+        if not self._outline:
+            message = _("Files, pages and links for this course appear here.")
+            if details.can_edit:
+                message = _("Drop slides, projects, images or any other files here.")
+            self._cards.addWidget(Card(EmptyState("file", _("No materials yet"), message)))
 
-    def _heading(self, shown: courses_api.CourseDetails, section: SectionRow) -> tuple[QWidget]:
+    def _build_heading(self, details: courses_api.CourseDetails, section: SectionRow) -> tuple[QWidget]:
         title, name = section.content.title, f"course.section.{section.section}"
-        new = sum(self._is_new(shown.row, each) for each in self._inside(section))
-        counted = [pill(_("{n} new").format(n=new), "accent")] if new else []
-        head = boxed(row(label(title, "section"), *counted, None, margins=(12, 8, 12, 6)))
-        if shown.writes:
-            actions: Actions = {
-                _("&Rename ..."): lambda: self._open(SectionDialog, section),
-                _("&Take the heading away"): lambda: self.do(
+        unread = sum(self._is_unread(details.row, entry) for entry in self._materials_in(section))
+        badges = [pill(_("{n} new").format(n=unread), "accent")] if unread else []
+        header = wrap_layout(hbox(label(title, "section"), *badges, None, margins=(12, 8, 12, 6)))
+        if details.can_edit:
+            actions: MenuActions = {
+                _("&Rename ..."): lambda: self._open_dialog(SectionDialog, section),
+                _("Remove &section"): lambda: self.run_action(
                     api.remove_section(self.session, section=section.section),
-                    _("The heading “{title}” is gone; what stood under it is still here").format(title=title),
+                    _("Section “{title}” removed. Its materials were kept.").format(title=title),
                 ),
             }
-            about = _("More about the section {title}").format(title=title)
-            head = with_menu(head, more_menu(f"{name}.more", about, actions, self._moves(section)))
-            self._can_be_moved(section, head)
-        self._places.append((section, named(head, name, title)))
-        return (head,)
+            description = _("More actions for section {title}").format(title=title)
+            header = with_menu(
+                header, more_menu(f"{name}.more", description, actions, self._build_move_actions(section))
+            )
+            self._make_movable(section, header)
+        self._item_widgets.append((section, named(header, name, title)))
+        return (header,)
 
-    def _inside(self, section: SectionRow) -> list[MaterialRow]:
-        found: list[MaterialRow] = []
-        for thing in self._things[self._things.index(section) + 1 :]:
-            if isinstance(thing, SectionRow):
+    def _materials_in(self, section: SectionRow) -> list[MaterialRow]:
+        materials: list[MaterialRow] = []
+        for item in self._outline[self._outline.index(section) + 1 :]:
+            if isinstance(item, SectionRow):
                 break
-            found.append(thing)
-        return found
+            materials.append(item)
+        return materials
 
-    def _row(self, shown: courses_api.CourseDetails, item: MaterialRow) -> QWidget:
+    def _build_row(self, details: courses_api.CourseDetails, item: MaterialRow) -> QWidget:
         zone, now = self.context.zone, now_ms()
         title, content = item.content.title, item.content
-        facts = [_about(content), _("added {day}").format(day=day(item.published, zone, now))]
-        if item.stamp != item.published:
-            facts.append(_("changed {time}").format(time=day(item.stamp, zone, now)))
+        summary = [
+            _describe_material(content),
+            _("added {day}").format(day=format_day(item.published, zone, now)),
+        ]
+        if item.timestamp != item.published:
+            summary.append(_("edited {time}").format(time=format_day(item.timestamp, zone, now)))
         name = f"course.material.{item.material}"
-        symbol = "open" if content.link else "text" if content.text else "file"
+        icon_name = "open" if content.link else "text" if content.text else "file"
         main: QWidget = list_row(
             name,
             title,
-            "  ·  ".join(filter(None, facts)),
-            lead=IconLabel(symbol, "accent", 22),
-            trailing=self._states(shown.row, item),
-            on_click=lambda: self.context.go(Place("material", item.material, title, self.course)),
+            "  ·  ".join(filter(None, summary)),
+            leading=IconLabel(icon_name, "accent", 22),
+            trailing=self._build_status_badges(details.row, item),
+            on_click=lambda: self.context.navigate(Route("material", item.material, title, self.course)),
         )
-        if shown.row.is_staff:
-            about = _("More about {title}").format(title=title)
-            main = with_menu(main, more_menu(f"{name}.more", about, *self._actions_of(item)))
-        if shown.writes:
-            self._can_be_moved(item, main)
-        self._places.append((item, main))
+        if details.row.is_staff:
+            description = _("More actions for {title}").format(title=title)
+            main = with_menu(main, more_menu(f"{name}.more", description, *self._build_actions(item)))
+        if details.can_edit:
+            self._make_movable(item, main)
+        self._item_widgets.append((item, main))
         return main
 
-    def _is_new(self, course: CourseRow, item: MaterialRow) -> bool:
+    def _is_unread(self, course: CourseRow, item: MaterialRow) -> bool:
         return course.is_student and not item.archived and item.read != item.revision
 
-    def _states(self, course: CourseRow, item: MaterialRow) -> tuple[QWidget, ...]:
+    def _build_status_badges(self, course: CourseRow, item: MaterialRow) -> tuple[QWidget, ...]:
         if item.archived:
             return (pill(_("Archived")),)
         if course.is_staff:
-            read = _("{read} of {students} read").format(read=item.readers, students=course.students)
+            read = _("Read by {read} of {students}").format(read=item.readers, students=course.students)
             return (pill(read),)
-        if self.session.person.role != Role.STUDENT or not self._is_new(course, item):
+        if self.session.person.role != Role.STUDENT or not self._is_unread(course, item):
             return ()
-        return (pill(_("New"), "accent") if item.read is None else pill(_("Changed"), "warning"),)
+        return (pill(_("New"), "accent") if item.read is None else pill(_("Updated"), "warning"),)
 
-    def _actions_of(self, item: MaterialRow) -> tuple[Actions, ...]:
+    def _build_actions(self, item: MaterialRow) -> tuple[MenuActions, ...]:
         session, number, title = self.session, item.material, item.content.title
-        for_all: Actions = {
-            _("&Who has read it"): lambda: self.context.go(Place("readers", number, title)),
-            _("&Change ..."): lambda: self._change(item),
-            _("Earlier &versions ..."): lambda: VersionsDialog(self, self.context, Material, number).open(),
+        general: MenuActions = {
+            _("Vie&w read status"): lambda: self.context.navigate(Route("read_status", number, title)),
+            _("&Edit ..."): lambda: self._edit(item),
+            _("&Version history ..."): lambda: VersionHistoryDialog(
+                self, self.context, Material, number
+            ).open(),
         }
-        save: Actions = {_("&Save a copy ..."): lambda: self._save(item)}
-        end: Actions = {
-            _("Take out of &archive") if item.archived else _("&Archive"): lambda: self.do(
+        save: MenuActions = {_("&Save a copy ..."): lambda: self._save(item)}
+        availability: MenuActions = {
+            _("Un&archive") if item.archived else _("&Archive"): lambda: self.run_action(
                 courses_api.archive_material(session, material=number, archived=not item.archived),
-                (_("“{title}” is back") if item.archived else _("“{title}” is archived")).format(title=title),
+                (_("“{title}” unarchived") if item.archived else _("“{title}” archived")).format(title=title),
             )
         }
         if not item.archived:
-            back = partial(drafts_api.take_back, course=self.course, thing=number, content=item.content)
-            end[_("&Take it back")] = lambda: self.do(back(session), taken_back(title))
-        return for_all, {} if item.content.link else save, self._moves(item), end
+            unpublish = partial(
+                drafts_api.unpublish, course=self.course, item_id=number, content=item.content
+            )
+            availability[_("&Unpublish")] = lambda: self.run_action(
+                unpublish(session), format_unpublished_message(title)
+            )
+        return general, {} if item.content.link else save, self._build_move_actions(item), availability
 
     def _save(self, item: MaterialRow) -> None:
         self._files.save_files(
@@ -223,170 +240,174 @@ class MaterialsPart(CoursePart):
 
     # --- adding ---
 
-    def _open(self, dialog: Any, *about: object) -> None:
-        dialog(self, self.context, self.course, *about, self.page.refresh).open()
+    def _open_dialog(self, dialog: Any, *args: object) -> None:
+        dialog(self, self.context, self.course, *args, self.page.refresh).open()
 
     def new_material(self) -> None:
-        """Choose files for everyone in the course."""
-        self.take(())
+        """Open an empty upload dialog."""
+        self.add_paths(())
 
-    def take(self, paths: Sequence[Path], before: int | None = None) -> None:
-        """Offer to publish files and folders, `before` something that stands here, or at the end."""
+    def add_paths(self, paths: Sequence[Path], before: int | None = None) -> None:
+        """Open the upload dialog for `paths`, to insert them before the item `before` or at the end."""
         dialog = MaterialFilesDialog(self, self.context, self.course, before, self.page.refresh)
         dialog.open()
         if paths:
-            dialog.take(paths)
+            dialog.add_paths(paths)
 
-    def _change(self, item: MaterialRow | Draft[Material]) -> None:
+    def _edit(self, item: MaterialRow | Draft[Material]) -> None:
         content = item.content
-        self._open(LinkDialog if content.link else PageDialog if content.text else ChangeFilesDialog, item)
+        self._open_dialog(
+            LinkDialog if content.link else PageDialog if content.text else EditFilesDialog, item
+        )
 
     def _new_page(self) -> None:
-        self._open(PageDialog, None)
+        self._open_dialog(PageDialog, None)
 
     def _new_link(self) -> None:
-        self._open(LinkDialog, None)
+        self._open_dialog(LinkDialog, None)
 
     def _new_section(self) -> None:
-        self._open(SectionDialog, None)
+        self._open_dialog(SectionDialog, None)
 
-    # --- order ---
+    # --- reordering ---
 
-    def _moves(self, thing: api.Thing) -> Actions:
-        """What a menu offers to move a thing, where it can go."""
-        words = {-1: _("Move &up (Alt+Up)"), 1: _("Move &down (Alt+Down)")}
+    def _build_move_actions(self, item: api.OutlineItem) -> MenuActions:
+        labels = {-1: _("Move u&p (Alt+Up)"), 1: _("Move &down (Alt+Down)")}
         return {
-            text: partial(self._step, thing, step)
-            for step, text in words.items()
-            if self.shown and self.shown.writes and api.step(self._things, thing, step)
+            text: partial(self._move_by_one, item, direction)
+            for direction, text in labels.items()
+            if self.details and self.details.can_edit and api.plan_move(self._outline, item, direction)
         }
 
-    def _step(self, thing: api.Thing, step: int) -> None:
-        if found := api.step(self._things, thing, step):
-            self._move(*found)
+    def _move_by_one(self, item: api.OutlineItem, direction: int) -> None:
+        if move := api.plan_move(self._outline, item, direction):
+            self._move_item(*move)
 
-    def _move(self, thing: int, before: int | None) -> None:
-        """Show it at once; the next step may follow before the class has decided on this one."""
-        assert self.shown is not None
-        self._moving += 1
-        self._things = api.moved(self._things, thing, before)
-        self._show(self.shown)
+    def _move_item(self, item_id: int, before: int | None) -> None:
+        """Move an item optimistically, so that another move can follow before this one commits."""
+        assert self.details is not None
+        self._pending_moves += 1
+        self._outline = api.preview_move(self._outline, item_id, before)
+        self._rebuild(self.details)
 
-        async def work() -> None:
+        async def send_move() -> None:
             try:
-                await api.move(self.session, thing=thing, before=before)
+                await api.move(self.session, item_id=item_id, before=before)
             finally:
-                self._moving -= 1
-            if not self._moving:
+                self._pending_moves -= 1
+            if not self._pending_moves:
                 self.page.refresh()
 
-        self.page.tasks.start(work())
+        self.page.tasks.start(send_move())
 
-    def _can_be_moved(self, thing: api.Thing, shown: QWidget) -> None:
-        for widget in (shown, *shown.findChildren(QWidget)):
+    def _make_movable(self, item: api.OutlineItem, container: QWidget) -> None:
+        for widget in (container, *container.findChildren(QWidget)):
             if not isinstance(widget, QMenu):
-                widget.setProperty(THING, str(api.number(thing)))
+                widget.setProperty(ITEM_ID_PROPERTY, str(api.get_item_id(item)))
                 widget.installEventFilter(self)
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
-        """Drag what the mouse goes away with; move what has the keyboard by Alt and an arrow."""
+        """Start a drag on mouse movement, and move the focused item on Alt+Up or Alt+Down."""
         if isinstance(event, QMouseEvent):
-            at = event.globalPosition().toPoint()
+            position = event.globalPosition().toPoint()
             if event.type() == QEvent.Type.MouseButtonPress and event.button() == Qt.MouseButton.LeftButton:
-                self._pressed = int(watched.property(THING)), at
+                self._pressed = int(watched.property(ITEM_ID_PROPERTY)), position
             elif event.type() != QEvent.Type.MouseMove:
                 self._pressed = None
-            elif self._pressed and _is_far(at - self._pressed[1]):
-                thing, self._pressed = self._pressed[0], None
-                self._drag(thing)
+            elif self._pressed and _exceeds_drag_distance(position - self._pressed[1]):
+                item_id, self._pressed = self._pressed[0], None
+                self._start_drag(item_id)
                 return True
         elif isinstance(event, QKeyEvent) and event.type() == QEvent.Type.KeyPress:
-            step = {Qt.Key.Key_Up: -1, Qt.Key.Key_Down: 1}.get(Qt.Key(event.key()), 0)
-            if step and event.modifiers() & Qt.KeyboardModifier.AltModifier:
-                number = int(watched.property(THING))
-                self._step(next(each for each in self._things if api.number(each) == number), step)
+            direction = {Qt.Key.Key_Up: -1, Qt.Key.Key_Down: 1}.get(Qt.Key(event.key()), 0)
+            if direction and event.modifiers() & Qt.KeyboardModifier.AltModifier:
+                number = int(watched.property(ITEM_ID_PROPERTY))
+                self._move_by_one(
+                    next(entry for entry in self._outline if api.get_item_id(entry) == number), direction
+                )
                 return True
         return super().eventFilter(watched, event)
 
-    def _drag(self, thing: int) -> None:
-        shown = next(widget for each, widget in self._places if api.number(each) == thing)
+    def _start_drag(self, item_id: int) -> None:
+        source = next(widget for entry, widget in self._item_widgets if api.get_item_id(entry) == item_id)
         drag, data = QDrag(self), QMimeData()
-        data.setData(_DRAGGED, str(thing).encode())
+        data.setData(_ITEM_MIME_TYPE, str(item_id).encode())
         drag.setMimeData(data)
-        drag.setPixmap(shown.grab())
-        for pressed in shown.findChildren(QAbstractButton):
+        drag.setPixmap(source.grab())
+        for pressed in source.findChildren(QAbstractButton):
             pressed.setDown(False)
         drag.exec(Qt.DropAction.MoveAction)
-        self._line.hide()
+        self._drop_indicator.hide()
 
-    def _dragged(self, event: QDropEvent) -> api.Thing | None:
-        """What of this list is dragged over it."""
-        data = event.mimeData().data(_DRAGGED).data()
-        return next((each for each in self._things if str(api.number(each)).encode() == data), None)
+    def _get_dragged_item(self, event: QDropEvent) -> api.OutlineItem | None:
+        """Return the outline item being dragged, or None if the drag comes from elsewhere."""
+        data = event.mimeData().data(_ITEM_MIME_TYPE).data()
+        return next((entry for entry in self._outline if str(api.get_item_id(entry)).encode() == data), None)
 
-    def _place_at(self, at: QPoint, thing: api.Thing | None) -> tuple[int | None, int]:
-        """Before what something would go that is let go here, and the height of that place. A section with
-        something in it goes before other sections alone."""
-        whole, bottom = thing is not None and api.is_whole(self._things, thing), 0
-        for each, shown in self._places:
-            if whole and not isinstance(each, SectionRow):
-                bottom = shown.mapTo(self, shown.rect().bottomLeft()).y()
+    def _find_drop_target(self, position: QPoint, item: api.OutlineItem | None) -> tuple[int | None, int]:
+        """Return the id of the item to insert before, and the y coordinate of the drop indicator.
+
+        A non-empty section can only be dropped between sections.
+        """
+        is_block, bottom = item is not None and api.is_nonempty_section(self._outline, item), 0
+        for entry, widget in self._item_widgets:
+            if is_block and not isinstance(entry, SectionRow):
+                bottom = widget.mapTo(self, widget.rect().bottomLeft()).y()
                 continue
-            top = shown.mapTo(self, QPoint(0, 0)).y()
-            if at.y() < top + shown.height() // 2:
-                return api.number(each), top
-            bottom = top + shown.height()
+            top = widget.mapTo(self, QPoint(0, 0)).y()
+            if position.y() < top + widget.height() // 2:
+                return api.get_item_id(entry), top
+            bottom = top + widget.height()
         return None, bottom
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
-        """Take what is in this list, and files."""
-        if self.shown is not None and self.shown.writes and (self._dragged(event) or dropped_paths(event)):
+        if (
+            self.details is not None
+            and self.details.can_edit
+            and (self._get_dragged_item(event) or dropped_paths(event))
+        ):
             event.acceptProposedAction()
 
     def dragMoveEvent(self, event: QDragMoveEvent) -> None:
-        """Show where it would go; near an edge of the screen the page scrolls on."""
-        at = event.position().toPoint()
-        _before, height = self._place_at(at, self._dragged(event))
-        self._line.setGeometry(0, height - 1, self.width(), 3)
-        self._line.raise_()
-        self._line.show()
-        around = self.parentWidget()
-        while around is not None and not isinstance(around, Scroll):
-            around = around.parentWidget()
-        if around is not None:
-            place = self.mapTo(around.widget(), at)
-            around.ensureVisible(place.x(), place.y(), 0, 60)
+        """Move the drop indicator, and scroll when the pointer is near an edge."""
+        position = event.position().toPoint()
+        _before, height = self._find_drop_target(position, self._get_dragged_item(event))
+        self._drop_indicator.setGeometry(0, height - 1, self.width(), 3)
+        self._drop_indicator.raise_()
+        self._drop_indicator.show()
+        ancestor = self.parentWidget()
+        while ancestor is not None and not isinstance(ancestor, ScrollPage):
+            ancestor = ancestor.parentWidget()
+        if ancestor is not None:
+            point = self.mapTo(ancestor.widget(), position)
+            ancestor.ensureVisible(point.x(), point.y(), 0, 60)
         event.acceptProposedAction()
 
     def dragLeaveEvent(self, event: QDragLeaveEvent) -> None:
-        """It goes elsewhere."""
-        self._line.hide()
+        self._drop_indicator.hide()
 
     def dropEvent(self, event: QDropEvent) -> None:
-        """Put it here."""
-        self._line.hide()
+        self._drop_indicator.hide()
         event.acceptProposedAction()
-        thing = self._dragged(event)
-        before, _height = self._place_at(event.position().toPoint(), thing)
-        if thing is None:
-            self.take(dropped_paths(event), before)
-        elif before != api.number(thing):
-            self._move(api.number(thing), before)
+        item = self._get_dragged_item(event)
+        before, _height = self._find_drop_target(event.position().toPoint(), item)
+        if item is None:
+            self.add_paths(dropped_paths(event), before)
+        elif before != api.get_item_id(item):
+            self._move_item(api.get_item_id(item), before)
 
 
-def _is_far(way: QPoint) -> bool:
-    """Whether the mouse drags, where a hand that trembles only presses."""
-    return way.manhattanLength() >= QApplication.startDragDistance()
+def _exceeds_drag_distance(offset: QPoint) -> bool:
+    return offset.manhattanLength() >= QApplication.startDragDistance()
 
 
-def _about(content: Material) -> str:
-    """What a material consists of, in short."""
+def _describe_material(content: Material) -> str:
     if content.link:
-        return _("Link to {place}").format(place=QUrl(content.link).host())
+        return _("Link to {host}").format(host=QUrl(content.link).host())
     if content.files is None:
         return _("Page") if content.text else ""
     count = len(content.files.files)
     if count == 1:
-        return files_text(content.files)
-    size = size_text(content.files.size)
+        return format_file_set(content.files)
+    size = format_size(content.files.size)
     return ngettext("{n} file, {size}", "{n} files, {size}", count).format(n=count, size=size)

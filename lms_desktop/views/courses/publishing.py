@@ -1,4 +1,4 @@
-"""How something new reaches a class: published at once, kept as a draft, or planned for a time."""
+"""Dialogs and lists for publishing, drafting and scheduling course content."""
 
 from __future__ import annotations
 
@@ -11,154 +11,154 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import drafts as api
 from lms_desktop.client.courses import solutions
-from lms_desktop.client.courses.course import CourseDetails, course_page
-from lms_desktop.client.errors import BadInput
-from lms_desktop.client.files.files import Progress
-from lms_desktop.client.files.preflight import Preflight
+from lms_desktop.client.courses.course import CourseDetails, load_course_details
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.blobs import Progress
+from lms_desktop.client.files.preflight import CheckedFile
+from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
 from lms_desktop.school.announcements import AnnouncementRow
 from lms_desktop.school.assignments import AssignmentRow
 from lms_desktop.school.materials import MaterialRow
-from lms_desktop.translation import _
-from lms_desktop.views.courses.parts import (
-    Actions,
-    CoursePart,
+from lms_desktop.views.courses.base import (
+    CourseTab,
     FormDialog,
+    MenuActions,
+    format_publish_label,
+    format_save_label,
+    format_unpublished_message,
     more_menu,
-    publish_text,
-    save_text,
-    taken_back,
     with_menu,
 )
-from lms_desktop.views.screen.kept import KeptForm
-from lms_desktop.views.screen.page import Context
-from lms_desktop.views.widgets.dialogs import Dialog, YesOrNo, confirm, field
-from lms_desktop.views.widgets.due_edit import DueEdit, zone_hint
-from lms_desktop.views.widgets.formats import now_ms, when
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import Banner, Card, button, clear_layout, hbox, label, list_row, pill
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field
+from lms_desktop.views.widgets.due_date_edit import DueDateEdit, zone_hint
+from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.icons import IconLabel
-from lms_desktop.views.widgets.lists import Rows
-from lms_desktop.views.widgets.widgets import (
-    Banner,
-    Card,
-    button,
-    clear,
-    label,
-    list_row,
-    pill,
-    row,
-)
+from lms_desktop.views.widgets.lists import DividedRows
 
-Published = AssignmentRow | MaterialRow | AnnouncementRow
+PublishedItem = AssignmentRow | MaterialRow | AnnouncementRow
 
 
 class PublishDialog(FormDialog):
-    """A form that publishes something new to a course, or a draft of it; or changes what is published.
+    """Base class for forms that create or edit course content.
 
-    Its `send` ends in `hand_over`, unless it changes what is published.
+    For new items and drafts it adds "Save as draft" and "Schedule" buttons, and `submit_form` must call
+    `publish_or_save`. Subclasses send edits to published items themselves.
     """
 
     def __init__(
         self,
         parent: QWidget,
-        context: Context,
+        context: PageContext,
         name: str,
         title: str,
-        place: tuple[int, Published | api.Draft[Any] | None],
-        then: Callable[[], None],
+        target: tuple[int, PublishedItem | api.Draft[Any] | None],
+        on_done: Callable[[], None],
     ) -> None:
-        """`place` is the course, 0 for the whole school, and what is changed: nothing for something new."""
-        self.course, item = place
+        """Create the dialog.
+
+        Args:
+            target: The course id (0 for the whole school) and the item to edit (None for a new one).
+        """
+        self.course, item = target
         self.draft: api.Draft[Any] | None = item if isinstance(item, api.Draft) else None
-        changes = item is not None and self.draft is None
-        super().__init__(parent, context, name, title, _("&Save") if changes else _("&Publish"), then)
-        self.typed_as = str(_number(item) or self.course)
-        """By which what is typed here is kept on this computer."""
-        self.keeps = False
-        self._at: int | None = None
+        is_published = item is not None and self.draft is None
+        super().__init__(parent, context, name, title, _("&Save") if is_published else _("&Publish"), on_done)
+        self.autosave_key = str(_get_item_id(item) or self.course)
+        """Identifies this form's autosaved input on this machine."""
+        self.is_saving_draft = False
+        self._publish_at: int | None = None
         self.release_warning = ""
         """Shown before scheduling. It is set exactly while the form holds unreleased solutions."""
         self._save_as_draft: QWidget | None = None
-        self._main_text = save_text if changes else publish_text
-        if self.course:  # the whole school has no key to seal a draft to
-            self.say_whom(self.course, self._label)
-            if not changes:
-                self._offer(context)
+        self._format_label = format_save_label if is_published else format_publish_label
+        if self.course:  # There is no school-wide key to encrypt a draft to.
+            self.show_audience_size(self.course, self._format_submit_label)
+            if not is_published:
+                self._add_draft_buttons(context)
 
-    def _label(self, students: int) -> str:
-        return _("Save &privately") if self.release_warning else self._main_text(students)
+    def _format_submit_label(self, students: int) -> str:
+        return _("Save &privately") if self.release_warning else self._format_label(students)
 
-    def withhold(self, release_warning: str) -> None:
+    def set_release_warning(self, release_warning: str) -> None:
         """Make the main button save solutions as a draft. An empty warning makes it publish again."""
         self.release_warning = release_warning
         if self._save_as_draft is not None:
             self._save_as_draft.setVisible(not release_warning)  # it would duplicate the main button
-        self.say_whom(self.course, self._label)
+        self.show_audience_size(self.course, self._format_submit_label)
 
-    def _offer(self, context: Context) -> None:
-        """Let it be kept or planned too."""
-        planned = self.draft.row.planned if self.draft else None
-        keep = _("&Save as draft") if planned is None else _("&Save changes")
-        if self.draft and planned is not None:
-            self.add(Banner(_appears(planned, context.zone)))
+    def _add_draft_buttons(self, context: PageContext) -> None:
+        scheduled_at = self.draft.row.scheduled_at if self.draft else None
+        save_label = _("&Save as draft") if scheduled_at is None else _("&Save changes")
+        if self.draft and scheduled_at is not None:
+            self.add(Banner(_format_schedule(scheduled_at, context.zone)))
         name = self.objectName()
-        save = button(keep, f"{name}.keep", on_click=lambda: self._save_draft(planned))
-        later = button(
-            _("Publish lat&er ..."), f"{name}.later", on_click=lambda: LaterDialog(self, planned).open()
+        save = button(save_label, f"{name}.save_draft", on_click=lambda: self._save_draft(scheduled_at))
+        schedule_button = button(
+            _("Sch&edule ..."), f"{name}.schedule", on_click=lambda: ScheduleDialog(self, scheduled_at).open()
         )
-        for choice in (save, later):
-            self.foot.insertWidget(self.foot.count() - 1, choice)
-        if planned is None:
+        for choice in (save, schedule_button):
+            self.footer.insertWidget(self.footer.count() - 1, choice)
+        if scheduled_at is None:
             self._save_as_draft = save
 
-    def accept_work(self) -> None:
-        """Publish it at once, unless it holds unreleased solutions."""
-        self.keeps, self._at = bool(self.release_warning), None
-        super().accept_work()
+    def submit(self) -> None:
+        """Publish immediately, or save a draft if the form holds unreleased solutions."""
+        self.is_saving_draft, self._publish_at = bool(self.release_warning), None
+        super().submit()
 
-    def _save_draft(self, planned: int | None) -> None:
-        """Save it with its schedule. For solutions, the release time is confirmed after a warning."""
-        if planned is not None and self.release_warning:
-            LaterDialog(self, planned).open()
+    def _save_draft(self, scheduled_at: int | None) -> None:
+        """Save the draft with its current schedule. Scheduled solutions need confirmation first."""
+        if scheduled_at is not None and self.release_warning:
+            ScheduleDialog(self, scheduled_at).open()
         else:
-            self._keep(planned)
+            self._submit_as_draft(scheduled_at)
 
-    def _keep(self, at: int | None) -> None:
-        """Keep it as a draft, which appears `at` a time."""
-        if self.main.isEnabled():  # else something is under way
-            self.keeps, self._at = True, at
-            super().accept_work()
+    def _submit_as_draft(self, publish_at: int | None) -> None:
+        if self.submit_button.isEnabled():  # disabled while a save is in progress
+            self.is_saving_draft, self._publish_at = True, publish_at
+            super().submit()
 
-    def plan(self, at: int) -> None:
-        """Let the class see it at a time (ms UTC)."""
-        self._keep(at)
+    def schedule(self, publish_at: int) -> None:
+        """Save the form as a draft to be published at `publish_at` (ms UTC)."""
+        self._submit_as_draft(publish_at)
 
-    async def hand_over(
-        self, content: api.Content, files: Sequence[Preflight] = (), on_progress: Progress | None = None
+    async def publish_or_save(
+        self, content: api.Content, files: Sequence[CheckedFile] = (), on_progress: Progress | None = None
     ) -> None:
-        """Publish what was filled in, or keep it, as the person chose; `files` are new ones of it."""
+        """Publish, schedule or draft `content`, depending on the button pressed, and report the result.
+
+        Args:
+            files: If not empty, these replace the content's attachments.
+        """
         session, course, title = self.session, self.course, content.title
-        hand_over = partial(api.keep, at=self._at) if self.keeps else api.publish
-        sent = await hand_over(
+        save = partial(api.save_draft, publish_at=self._publish_at) if self.is_saving_draft else api.publish
+        sent = await save(
             session, course=course, content=content, files=files, draft=self.draft, on_progress=on_progress
         )
-        if not self.keeps:
-            back = partial(api.undo_publish, session, course=course, sent=sent, kind=type(content))
-            self.published(title, back, taken_back(title))
+        if not self.is_saving_draft:
+            undo = partial(api.undo_publish, session, course=course, sent=sent, kind=type(content))
+            self.notify_published(title, undo, format_unpublished_message(title))
             return
-        if await api.is_conflicting(session, course=course, draft=sent.made):
+        if await api.is_conflicting(session, course=course, draft=sent.record_id):
             self.messages.warning(
-                _("Somebody changed or published “{title}” meanwhile.").format(title=title),
-                hint=_("What you wrote is a draft beside it. Look at both."),
+                _("Someone else changed or published “{title}” while you were editing.").format(title=title),
+                hint=_("Your changes were saved as a separate draft. Review both versions."),
             )
-        elif self._at is None:
-            self.messages.success(_("“{title}” is a draft: students do not see it").format(title=title))
+        elif self._publish_at is None:
+            self.messages.success(_("“{title}” saved as a draft").format(title=title))
         else:
-            then = when(self._at, self.context.zone, now_ms())
-            self.messages.success(_("“{title}” appears {time}").format(title=title, time=then))
+            formatted_time = format_datetime(self._publish_at, self.context.zone, now_ms())
+            self.messages.success(
+                _("“{title}” scheduled for {time}").format(title=title, time=formatted_time)
+            )
 
 
-def _number(item: Published | api.Draft[Any] | None) -> int:
-    """By which the class knows it; 0 for what it does not know yet."""
+def _get_item_id(item: PublishedItem | api.Draft[Any] | None) -> int:
+    """Return the item's id, or 0 for a new item."""
     match item:
         case api.Draft():
             return item.number
@@ -171,148 +171,157 @@ def _number(item: Published | api.Draft[Any] | None) -> int:
     return 0
 
 
-class LaterDialog(Dialog):
-    """Asks when the class is to see something."""
+class ScheduleDialog(Dialog):
+    """Asks for the date and time at which to publish an item."""
 
-    def __init__(self, form: PublishDialog, planned: int | None) -> None:
-        name, zone = "later_dialog", form.context.zone
-        super().__init__(form, name, _("Publish later"), _("&Publish then"), form.messages, width=440)
-        self._plan = form.plan
-        self.at = DueEdit(f"{name}.at", _("When students see it"), zone, planned or _tomorrow(zone))
+    def __init__(self, form: PublishDialog, scheduled_at: int | None) -> None:
+        name, zone = "schedule_dialog", form.context.zone
+        super().__init__(form, name, _("Schedule publication"), _("&Schedule"), form.messages, width=440)
+        self._schedule = form.schedule
+        self.publish_at = DueDateEdit(
+            f"{name}.at", _("Publish on"), zone, scheduled_at or _default_publish_time(zone)
+        )
         self.add(
-            field(_("&When students see it"), self.at, zone_hint(zone)),
+            form_field(_("&Publish on"), self.publish_at, zone_hint(zone)),
             label(
-                _("It appears by itself. Until then it is a draft that you can change."), "small", wrap=True
+                _("It will be published automatically. Until then, you can edit it as a draft."),
+                "small",
+                wrap=True,
             ),
         )
         if form.release_warning:
             self.add(Banner(form.release_warning, "warning"))
-        self.work = self._send
-        KeptForm(self, form.context, f"{form.objectName()}/{form.typed_as}")
+        self.on_submit = self._send
+        FormAutosave(self, form.context, f"{form.objectName()}/{form.autosave_key}")
 
     async def _send(self) -> None:
-        at = self.at.ms()
-        if self.at.passed():
-            self.at.setFocus()
-            raise BadInput(_("This time has passed. Choose a later one, or publish it now."))
-        self.accepted.connect(lambda: self._plan(at))
+        publish_at = self.publish_at.validated_timestamp()
+        if self.publish_at.is_past():
+            self.publish_at.setFocus()
+            raise InvalidInputError(_("This time is in the past. Choose a later time or publish now."))
+        self.accepted.connect(lambda: self._schedule(publish_at))
 
 
 class DraftsCard(Card):
-    """The drafts of one kind in a course, above what is published; hidden where there are none."""
+    """Lists a course's drafts of one content type. Hidden when there are none."""
 
     def __init__(
-        self, part: CoursePart, kind: type[api.Content], edit: Callable[[api.Draft[Any]], None]
+        self, tab: CourseTab, kind: type[api.Content], on_edit: Callable[[api.Draft[Any]], None]
     ) -> None:
-        self._rows = Rows()
-        note = label(_("Not published: only instructors see this"), "small")
-        super().__init__(row(note, margins=(12, 6, 12, 0)), self._rows, gap=0, padding=6)
-        self._part = part
+        self._rows = DividedRows()
+        note = label(_("Drafts (visible to instructors only)"), "small")
+        super().__init__(hbox(note, margins=(12, 6, 12, 0)), self._rows, gap=0, padding=6)
+        self._tab = tab
         self._kind = kind
-        self._edit = edit
+        self._on_edit = on_edit
         self.hide()
 
-    def show_course(self, shown: CourseDetails) -> None:
-        """Show the drafts of a course."""
-        drafts = [each for each in shown.drafts if isinstance(each.content, self._kind)]
-        clear(self._rows.box)
-        for each in drafts:
-            self._rows.box.addWidget(self._row(each, shown))
+    def show_course(self, details: CourseDetails) -> None:
+        """Rebuild the list from the course's drafts."""
+        drafts = [draft for draft in details.drafts if isinstance(draft.content, self._kind)]
+        clear_layout(self._rows.box)
+        for draft in drafts:
+            self._rows.box.addWidget(self._build_row(draft, details))
         self.setVisible(bool(drafts))
 
-    def _row(self, draft: api.Draft[Any], shown: CourseDetails) -> QWidget:
-        zone, now, planned = self._part.context.zone, now_ms(), draft.row.planned
+    def _build_row(self, draft: api.Draft[Any], details: CourseDetails) -> QWidget:
+        zone, now, scheduled_at = self._tab.context.zone, now_ms(), draft.row.scheduled_at
         title, name = draft.content.title, f"course.draft.{draft.number}"
-        facts = [_("by {name}").format(name=draft.row.author_name), when(draft.row.stamp, zone, now)]
+        summary = [
+            _("by {name}").format(name=draft.row.author_name),
+            format_datetime(draft.row.timestamp, zone, now),
+        ]
         if draft.row.conflicting:
-            facts.append(_("somebody else changed it too"))
-        state = _("Draft") if planned is None else _appears(planned, zone)
+            summary.append(_("conflicts with another edit"))
+        state = _("Draft") if scheduled_at is None else _format_schedule(scheduled_at, zone)
         is_ready = False
-        if solved := api.solutions_of(draft.content):
-            deadline = shown.last_deadlines.get(solved)
-            is_ready = deadline is not None and deadlines.passed(deadline, now)
-            titles = solutions.assignment_titles(shown.assignments, shown.drafts)
+        if solved := api.get_solved_assignment(draft.content):
+            deadline = details.last_deadlines.get(solved)
+            is_ready = deadline is not None and deadlines.has_passed(deadline, now)
+            titles = solutions.get_assignment_titles(details.assignments, details.drafts)
             kind = (
-                _("Solutions of “{title}”").format(title=titles[solved])
+                _("Solutions for “{title}”").format(title=titles[solved])
                 if solved in titles
                 else _("Solutions")
             )
-            facts = [kind, _deadline_text(deadline, zone), *facts[2:]]
+            summary = [kind, _deadline_text(deadline, zone), *summary[2:]]
         main: QWidget = list_row(
             name,
             title,
-            "  ·  ".join(facts),
-            lead=IconLabel("edit", "muted", 22),
-            trailing=(pill(state, "" if planned is None else "accent"),),
-            spoken=f"{title}, {state}, {', '.join(facts)}",
-            on_click=lambda: self._edit(draft),
+            "  ·  ".join(summary),
+            leading=IconLabel("edit", "muted", 22),
+            trailing=(pill(state, "" if scheduled_at is None else "accent"),),
+            accessible_name=f"{title}, {state}, {', '.join(summary)}",
+            on_click=lambda: self._on_edit(draft),
         )
         if is_ready:
             release = button(_("Release solutions"), f"{name}.release", on_click=lambda: self._release(draft))
             main = with_menu(main, release)
-        about = _("More about {title}").format(title=title)
-        return with_menu(main, more_menu(f"{name}.more", about, self._actions(draft)))
+        menu_name = _("More actions for {title}").format(title=title)
+        return with_menu(main, more_menu(f"{name}.more", menu_name, self._build_actions(draft)))
 
-    def _actions(self, draft: api.Draft[Any]) -> Actions:
-        part, title = self._part, draft.content.title
-        again = partial(api.keep, part.session, course=part.course, content=draft.content, draft=draft)
-        publish = partial(api.publish, part.session, course=part.course, content=draft.content, draft=draft)
-        actions: Actions = {_("&Edit ..."): lambda: self._edit(draft)}
-        if api.solutions_of(draft.content):
+    def _build_actions(self, draft: api.Draft[Any]) -> MenuActions:
+        tab, title = self._tab, draft.content.title
+        unschedule = partial(
+            api.save_draft, tab.session, course=tab.course, content=draft.content, draft=draft
+        )
+        publish = partial(api.publish, tab.session, course=tab.course, content=draft.content, draft=draft)
+        actions: MenuActions = {_("&Edit ..."): lambda: self._on_edit(draft)}
+        if api.get_solved_assignment(draft.content):
             actions[_("&Release solutions ...")] = lambda: self._release(draft)
         else:
-            published = _("“{title}” is published").format(title=title)
-            actions[_("&Publish now")] = lambda: part.do(publish(), published)
-        if draft.row.planned is not None:
-            kept = _("“{title}” does not appear by itself any more").format(title=title)
-            actions[_("Do &not publish it by itself")] = lambda: part.do(again(), kept)
+            published = _("“{title}” published").format(title=title)
+            actions[_("&Publish now")] = lambda: tab.run_action(publish(), published)
+        if draft.row.scheduled_at is not None:
+            unscheduled = _("“{title}” is no longer scheduled").format(title=title)
+            actions[_("Ca&ncel schedule")] = lambda: tab.run_action(unschedule(), unscheduled)
         actions[_("&Delete ...")] = lambda: self._delete(draft)
         return actions
 
     def _release(self, draft: api.Draft[Any]) -> None:
-        self._part.page.tasks.start(self._confirm_release(draft), key="release")
+        self._tab.page.tasks.start(self._confirm_release(draft), key="release")
 
     async def _confirm_release(self, draft: api.Draft[Any]) -> None:
-        part, title = self._part, draft.content.title
-        current = await course_page(part.session, course=part.course)
+        tab, title = self._tab, draft.content.title
+        current = await load_course_details(tab.session, course=tab.course)
         deadline = current.last_deadlines.get(draft.content.solutions.assignment)
-        is_early = deadline is None or not deadlines.passed(deadline, now_ms())
+        is_early = deadline is None or not deadlines.has_passed(deadline, now_ms())
 
         async def release() -> None:
-            await solutions.release(part.session, draft, to_tutor=not is_early)
-            part.messages.success(_("“{title}” is published").format(title=title))
-            part.page.refresh()
+            await solutions.release(tab.session, draft, to_tutor=not is_early)
+            tab.messages.success(_("“{title}” published").format(title=title))
+            tab.page.refresh()
 
-        question = YesOrNo(
+        question = ConfirmPrompt(
             _("Release “{title}” to students?").format(title=title),
-            release_warning(deadline, part.context.zone),
+            format_release_warning(deadline, tab.context.zone),
             _("&Release early") if is_early else _("&Release solutions"),
             danger=is_early,
         )
-        confirm(part, "course.release_ask", question, part.messages, release)
+        confirm(tab, "course.release_ask", question, tab.messages, release)
 
     def _delete(self, draft: api.Draft[Any]) -> None:
-        part, title = self._part, draft.content.title
+        tab, title = self._tab, draft.content.title
 
-        async def work() -> None:
-            await api.drop(part.session, draft=draft)
-            part.page.refresh()
+        async def delete() -> None:
+            await api.delete_draft(tab.session, draft=draft)
+            tab.page.refresh()
 
         confirm(
             self,
             "course.draft_ask",
-            YesOrNo(
+            ConfirmPrompt(
                 _("Delete the draft “{title}”?").format(title=title),
-                _("It is gone for all instructors of the course."),
+                _("The draft will be deleted for all instructors of this course."),
                 _("&Delete"),
                 danger=True,
             ),
-            part.messages,
-            work,
+            tab.messages,
+            delete,
         )
 
 
-def release_warning(deadline: int | None, zone: str) -> str:
+def format_release_warning(deadline: int | None, zone: str) -> str:
     """Explain what releasing solutions means, given the last deadline (ms UTC; None if unpublished)."""
     consequence = _(
         "Once released, every student can read the solutions, including those who submit late or get an "
@@ -324,16 +333,18 @@ def release_warning(deadline: int | None, zone: str) -> str:
 def _deadline_text(deadline: int | None, zone: str) -> str:
     if deadline is None:
         return _("The assignment is not published.")
-    if deadlines.passed(deadline, now_ms()):
+    if deadlines.has_passed(deadline, now_ms()):
         return _("The due date and all extensions have passed.")
-    return _("Students have until {time}, including extensions.").format(time=when(deadline, zone, now_ms()))
+    return _("Students have until {time}, including extensions.").format(
+        time=format_datetime(deadline, zone, now_ms())
+    )
 
 
-def _appears(at: int, zone: str) -> str:
-    return _("Appears {time}").format(time=when(at, zone, now_ms()))
+def _format_schedule(publish_at: int, zone: str) -> str:
+    return _("Scheduled for {time}").format(time=format_datetime(publish_at, zone, now_ms()))
 
 
-def _tomorrow(zone: str) -> int:
-    """Before the first lesson of the next day (ms UTC)."""
-    day = deadlines.local(now_ms(), zone).date() + timedelta(days=1)
+def _default_publish_time(zone: str) -> int:
+    """Return 08:00 tomorrow in `zone`, in ms UTC."""
+    day = deadlines.to_local(now_ms(), zone).date() + timedelta(days=1)
     return deadlines.from_local(datetime.combine(day, time(8)), zone)

@@ -1,4 +1,4 @@
-"""What a material or an assignment was before: its versions, each to be opened and saved."""
+"""The version history of a material or assignment."""
 
 from __future__ import annotations
 
@@ -8,121 +8,129 @@ from typing import TypeVar
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import versions as api
-from lms_desktop.client.files.files import StoredFiles
-from lms_desktop.client.grading.points import points_text
+from lms_desktop.client.files.blobs import StoredFiles
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.i18n import _
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.materials import Material
-from lms_desktop.school.versions import RevisionRow
-from lms_desktop.translation import _
-from lms_desktop.views.courses.parts import files_text
-from lms_desktop.views.reading.file_actions import FileActions
-from lms_desktop.views.reading.reader import FilesPage
-from lms_desktop.views.screen.page import Context, Place
+from lms_desktop.school.revisions import RevisionRow
+from lms_desktop.views.courses.base import format_file_set
+from lms_desktop.views.screen.page import PageContext, Route
+from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.viewer.file_pages import FilesPage
+from lms_desktop.views.widgets.common import button, hbox, label, relabel
 from lms_desktop.views.widgets.dialogs import Dialog
-from lms_desktop.views.widgets.formats import now_ms, when
+from lms_desktop.views.widgets.formatting import format_datetime, now_ms
 from lms_desktop.views.widgets.tables import Column, Table
-from lms_desktop.views.widgets.widgets import button, label, relabel, row
 
-TEXT_SHOWN = 400  # characters
+MAX_PREVIEW_CHARS = 400
 
 C = TypeVar("C", Assignment, Material)
 Version = RevisionRow[Assignment] | RevisionRow[Material]
 
 
-class VersionsDialog(Dialog):
-    """The versions of a thing with such a content, the newest first. Enter opens the selected one."""
+class VersionHistoryDialog(Dialog):
+    """Lists an item's revisions, newest first, and opens or saves the selected one."""
 
-    def __init__(self, parent: QWidget, context: Context, content: type[C], thing: int) -> None:
-        super().__init__(parent, "versions", _("Versions"), _("&Open"), context.messages, width=720)
+    def __init__(self, parent: QWidget, context: PageContext, content_type: type[C], item_id: int) -> None:
+        super().__init__(parent, "versions", _("Version history"), _("&Open"), context.messages, width=720)
         self._context = context
         zone = context.zone
         columns: list[Column[Version]] = [
             Column("", lambda version: str(version.number), 50, key=lambda version: version.number),
-            Column(_("When"), lambda version: when(version.stamp, zone, now_ms()), 150),
+            Column(_("Date"), lambda version: format_datetime(version.timestamp, zone, now_ms()), 150),
             Column(_("Title"), _title, strong=True, tip=_title),
-            Column("", _state, 120, tone=lambda version: "success" if version.current else ""),
+            Column("", _format_status, 120, tone=lambda version: "success" if version.current else ""),
         ]
-        if content is Assignment:
-            columns.insert(3, Column(_("Due"), lambda one: when(one.content.due, zone, now_ms()), 160))
+        if content_type is Assignment:
+            columns.insert(
+                3,
+                Column(
+                    _("Due date"), lambda version: format_datetime(version.content.due, zone, now_ms()), 160
+                ),
+            )
         self.table: Table[Version] = Table(
             "versions.table",
-            _("Versions, the newest first"),
+            _("Versions, newest first"),
             columns,
             identity=lambda version: version.revision,
         )
-        self.table.picked.connect(self._on_pick)
-        self.table.chosen.connect(lambda _version: self._open())
+        self.table.row_selected.connect(self._on_selection_changed)
+        self.table.row_activated.connect(lambda _version: self._open())
         self._files = FileActions(self, context, self.tasks)
-        self._save = button(_("&Save a copy ..."), "versions.save", symbol="download", on_click=self._on_save)
+        self._save = button(
+            _("&Save a copy ..."), "versions.save", icon_name="download", on_click=self._on_save
+        )
         self._text = label("", "muted", wrap=True)
-        self.add(self.table, self._text, row(self._save, None))
-        relabel(self.cancel, _("Close"))
-        self.main.clicked.disconnect()
-        self.main.clicked.connect(self._open)
-        self._on_pick(None)
-        self.tasks.start(self._load(content, thing), on_error=self.show_problem)
+        self.add(self.table, self._text, hbox(self._save, None))
+        relabel(self.cancel_button, _("Close"))
+        self.submit_button.clicked.disconnect()
+        self.submit_button.clicked.connect(self._open)
+        self._on_selection_changed(None)
+        self.tasks.start(self._load(content_type, item_id), on_error=self.show_error)
 
-    async def _load(self, content: type[C], thing: int) -> None:
-        found = await api.versions(self._context.session, content, thing)
-        self.table.show_rows(found)
-        self.table.fit(8)
-        if found:
-            self.table.select(found[0].revision)
+    async def _load(self, content_type: type[C], item_id: int) -> None:
+        revisions = await api.list_revisions(self._context.session, content_type, item_id)
+        self.table.set_rows(revisions)
+        self.table.fit_to_rows(8)
+        if revisions:
+            self.table.select(revisions[0].revision)
             self.table.setFocus()
-        self.fit()
+        self.fit_to_content()
 
-    def _on_pick(self, version: Version | None) -> None:
-        can_be_read = version is not None and _can_be_read(version)
-        self.main.setEnabled(can_be_read)
-        self._save.setEnabled(can_be_read)
-        self._text.setText(_about(version) if version is not None else "")
-        self.fit()
+    def _on_selection_changed(self, version: Version | None) -> None:
+        has_content = version is not None and _has_content(version)
+        self.submit_button.setEnabled(has_content)
+        self._save.setEnabled(has_content)
+        self._text.setText(_format_details(version) if version is not None else "")
+        self.fit_to_content()
 
     def _open(self) -> None:
-        version = self.table.current()
-        if version is not None and _can_be_read(version):
+        version = self.table.selected_row()
+        if version is not None and _has_content(version):
             self.accept()
-            self._context.go(Place("earlier", version.revision, version.content.title, version))
+            self._context.navigate(Route("revision", version.revision, version.content.title, version))
 
     def _on_save(self) -> None:
-        version = self.table.current()
+        version = self.table.selected_row()
         if version is not None:
             title = _("{title} (version {number})").format(title=version.content.title, number=version.number)
-            self._files.save_files(title, partial(self._stored, version))
+            self._files.save_files(title, partial(self._get_files, version))
 
-    async def _stored(self, version: Version) -> StoredFiles:
-        return api.stored(self._context.session, version.content)
+    async def _get_files(self, version: Version) -> StoredFiles:
+        return api.get_stored_files(self._context.session, version.content)
 
 
-class EarlierPage(FilesPage):
-    """The files of one version; `place.item` is the version."""
+class RevisionPage(FilesPage):
+    """Displays the files of the revision given as the route's `item`."""
 
     async def open_files(self) -> StoredFiles:
-        """The files as they were, and a word that they are not what counts."""
-        version: Version = self.place.item
+        """Return the revision's files, and show a notice if it is not the current revision."""
+        version: Version = self.route.item
         if not version.current:
             self.note.setText(
-                _("Version {number}, of {time}. A newer one has taken its place.").format(
-                    number=version.number, time=when(version.stamp, self.context.zone, now_ms())
+                _("Version {number} ({time}). A newer version is available.").format(
+                    number=version.number,
+                    time=format_datetime(version.timestamp, self.context.zone, now_ms()),
                 )
             )
             self.note.show()
-        return api.stored(self.session, version.content)
+        return api.get_stored_files(self.session, version.content)
 
 
-def _about(version: Version) -> str:
-    """What the table has no room for: who made it, its points and file, and the beginning of its text."""
+def _format_details(version: Version) -> str:
+    """Return the revision's author, points, attachments and the start of its text."""
     parts, content = [_("By {name}").format(name=version.name)], version.content
     if isinstance(content, Assignment):
-        parts.append(_("{points} points").format(points=points_text(content.points)))
+        parts.append(_("{points} points").format(points=format_points(content.points)))
     if content.files:
-        parts.append(files_text(content.files))
+        parts.append(format_file_set(content.files))
     text = content.text or (content.link if isinstance(content, Material) else "")
-    return "  ·  ".join(parts) + (f"\n{text[:TEXT_SHOWN]}" if text else "")
+    return "  ·  ".join(parts) + (f"\n{text[:MAX_PREVIEW_CHARS]}" if text else "")
 
 
-def _can_be_read(version: Version) -> bool:
-    """Whether there is a file, or a page that was written here."""
+def _has_content(version: Version) -> bool:
+    """Return whether the revision has attachments or is a Markdown page."""
     content = version.content
     return content.files is not None or (isinstance(content, Material) and bool(content.text))
 
@@ -131,7 +139,7 @@ def _title(version: Version) -> str:
     return version.content.title
 
 
-def _state(version: Version) -> str:
+def _format_status(version: Version) -> str:
     if version.current:
         return _("Current")
-    return _("Kept beside") if version.conflicting else ""
+    return _("Conflict") if version.conflicting else ""

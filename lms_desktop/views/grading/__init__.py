@@ -1,1 +1,1 @@
-"""The grading room and the gradebook."""
+"""The grading page and the gradebook."""

@@ -1,4 +1,4 @@
-"""The form beside the work: points, feedback, and the state of both."""
+"""The form for entering one student's points and feedback."""
 
 from __future__ import annotations
 
@@ -7,125 +7,129 @@ from PySide6.QtCore import QEvent, QObject, QSize, Qt, Signal
 from PySide6.QtGui import QKeyEvent, QKeySequence, QResizeEvent
 from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QWidget
 
-from lms_desktop.client.courses.asked import in_words
-from lms_desktop.client.errors import BadInput
-from lms_desktop.client.files.file_names import in_short
-from lms_desktop.client.grading.grading import Clash, StudentRow
-from lms_desktop.client.grading.points import parse_points, points_text
-from lms_desktop.client.sealed import GradeContent, Returned
-from lms_desktop.school.deadlines import Reason
-from lms_desktop.translation import _
-from lms_desktop.views.widgets.dialogs import field
-from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formats import now_ms, way, when
-from lms_desktop.views.widgets.widgets import (
+from lms_desktop.client.courses.file_requirements import format_requirements
+from lms_desktop.client.encryption import FeedbackFiles, GradeContent
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.grading.grades import GradeConflict, GradingRow
+from lms_desktop.client.grading.points import format_points, parse_points
+from lms_desktop.i18n import _
+from lms_desktop.school.deadlines import DeadlineSource
+from lms_desktop.views.widgets.common import (
     Banner,
     Card,
-    as_given,
-    boxed,
     button,
-    column,
+    escape_mnemonics,
+    hbox,
     icon_button,
     label,
     named,
     pill,
     relabel,
     restyle,
-    row,
+    vbox,
+    wrap_layout,
 )
+from lms_desktop.views.widgets.dialogs import form_field
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.formatting import format_datetime, format_submission_timeline, now_ms
 
-LATELY_MS = 10 * 60 * 1000
+RECENT_EDIT_MS = 10 * 60 * 1000
 
 
 class GradingForm(QWidget):
-    """One student's points and feedback. `edited` comes with each keystroke."""
+    """Edits one student's points and feedback. Emits `edited` on every keystroke."""
 
     edited = Signal()
-    go_on = Signal()
-    left = Signal()
-    undo = Signal()  # Ctrl+Z in a field with no typing to take back
-    correct = Signal()
-    show_history = Signal()
+    next_requested = Signal()
+    escape_pressed = Signal()
+    undo_requested = Signal()  # Ctrl+Z in a field that has no typing to undo.
+    regrade_requested = Signal()
+    history_requested = Signal()
     version_chosen = Signal(object)
-    attach = Signal()
-    show_returned = Signal()
-    settle = Signal(bool)  # a clash of two graders is decided: mine, or theirs
+    attach_requested = Signal()
+    returned_files_requested = Signal()
+    conflict_resolved = Signal(bool)  # True keeps the user's grade, False the colleague's.
 
     def __init__(self, zone: str) -> None:
         super().__init__()
         self._zone = zone
         self._maximum = 0
-        self._row: StudentRow | None = None
-        self.changed = False
+        self._row: GradingRow | None = None
+        self.is_dirty = False
         self._name = label("", "section", wrap=True)
         self._state = pill()
-        self._handed_in = label("", "small", wrap=True)
+        self._submission_label = label("", "small", wrap=True)
         self._versions = DropDown("grading.version", _("Version"))
         self._versions.activated.connect(
             lambda number: self.version_chosen.emit(self._versions.itemData(number))
         )
         self._note_text = label("", wrap=True, selectable=True)
         self._note = Card(
-            label(_("STUDENT'S NOTE"), "eyebrow"), self._note_text, role="inset", gap=4, padding=10
+            label(_("STUDENT COMMENT"), "eyebrow"), self._note_text, role="inset", gap=4, padding=10
         )
         self.points = named(QLineEdit(), "grading.points", _("Points"))
         self.points.setFixedWidth(90)
-        self._of = label("", "muted")
-        self.problem = Banner("", "danger")
+        self._maximum_label = label("", "muted")
+        self.error_banner = Banner("", "danger")
         self._unreadable = Banner("", "danger")
         self.feedback = named(QPlainTextEdit(), "grading.feedback", _("Feedback"))
         self.feedback.setTabChangesFocus(True)
-        self.feedback.setPlaceholderText(_("What was good, what to work on ..."))
-        self.returned: Returned | None = None
+        self.feedback.setPlaceholderText(_("Add feedback for the student ..."))
+        self.returned: FeedbackFiles | None = None
         self.attach_button = button(
-            _("Return &files ..."), "grading.attach", symbol="upload", on_click=self.attach.emit
+            _("Return &files ..."), "grading.attach", icon_name="upload", on_click=self.attach_requested.emit
         )
-        self.return_edited = button(_("Return edited file"), "grading.return_edited", symbol="edit")
+        self.return_edited = button(_("Return edited file"), "grading.return_edited", icon_name="edit")
         self.return_edited.hide()
         self._open_returned = button(
-            "", "grading.returned", kind="link", symbol="file", on_click=self.show_returned.emit
+            "", "grading.returned", kind="link", icon_name="file", on_click=self.returned_files_requested.emit
         )
-        self._drop_returned = icon_button(
-            "close", "grading.drop_returned", _("Return nothing"), lambda: self.set_returned(None)
+        self._remove_returned = icon_button(
+            "close", "grading.drop_returned", _("Remove returned files"), lambda: self.set_returned(None)
         )
         self._outdated = Banner("", "warning")
-        self._keep = button("", "grading.keep", on_click=self._on_edit)
-        self._others = Banner("", "accent")
-        self._clash = Banner("", "warning")
-        self._mine = button("", "grading.take_mine", on_click=lambda: self.settle.emit(True))
-        self._theirs = button("", "grading.keep_theirs", on_click=lambda: self.settle.emit(False))
-        self._choice = boxed(row(self._mine, self._theirs, None))
-        self._kept = label("", "small", wrap=True)
-        self.correct_button = button(
-            _("Release the c&orrection ..."), "grading.correct", kind="primary", on_click=self.correct.emit
+        self._reapply_button = button("", "grading.keep", on_click=self._on_edit)
+        self._other_grader_banner = Banner("", "accent")
+        self._conflict_banner = Banner("", "warning")
+        self._keep_mine_button = button(
+            "", "grading.keep_mine", on_click=lambda: self.conflict_resolved.emit(True)
+        )
+        self._keep_theirs_button = button(
+            "", "grading.keep_theirs", on_click=lambda: self.conflict_resolved.emit(False)
+        )
+        self._conflict_buttons = wrap_layout(hbox(self._keep_mine_button, self._keep_theirs_button, None))
+        self._save_status = label("", "small", wrap=True)
+        self.regrade_button = button(
+            _("&Update grade ..."), "grading.correct", kind="primary", on_click=self.regrade_requested.emit
         )
         self._history = button(
-            _("&History"), "grading.history", symbol="history", on_click=self.show_history.emit
+            _("&History"), "grading.history", icon_name="history", on_click=self.history_requested.emit
         )
-        points_line = boxed(row(self.points, self._of, None))
-        points_field = field(_("Points (&G)"), points_line)
-        points_field.findChild(type(self._of)).setBuddy(self.points)
+        points_line = wrap_layout(hbox(self.points, self._maximum_label, None))
+        points_field = form_field(_("Points (&G)"), points_line)
+        points_field.findChild(type(self._maximum_label)).setBuddy(self.points)
         self.setLayout(
-            column(
-                column(self._name, row(self._state, None), gap=6),
-                self._handed_in,
+            vbox(
+                vbox(self._name, hbox(self._state, None), gap=6),
+                self._submission_label,
                 self._versions,
                 self._note,
                 self._unreadable,
                 self._outdated,
-                self._keep,
-                self._others,
-                self._clash,
-                self._choice,
+                self._reapply_button,
+                self._other_grader_banner,
+                self._conflict_banner,
+                self._conflict_buttons,
                 points_field,
-                self.problem,
-                field(_("Feedback (&C)"), self.feedback),
-                row(self.return_edited, None),
-                row(self.attach_button, None),
-                row(self._open_returned, self._drop_returned, None),
-                self._kept,
-                self.correct_button,
-                row(self._history, None),
+                self.error_banner,
+                form_field(_("Feedback (&C)"), self.feedback),
+                hbox(self.return_edited, None),
+                hbox(self.attach_button, None),
+                hbox(self._open_returned, self._remove_returned, None),
+                self._save_status,
+                self.regrade_button,
+                hbox(self._history, None),
                 gap=10,
                 stretch=12,
             )
@@ -138,166 +142,175 @@ class GradingForm(QWidget):
             edit.installEventFilter(self)
 
     def minimumSizeHint(self) -> QSize:
-        # With its lines wrapped at the width that it has: the page scrolls where there is less room.
-        least = super().minimumSizeHint()
-        width = max(self.width(), least.width())
-        return QSize(least.width(), max(least.height(), self.layout().totalMinimumHeightForWidth(width)))
+        # Include wrapped lines at the current width, so that the page scrolls if it is too short.
+        minimum = super().minimumSizeHint()
+        width = max(self.width(), minimum.width())
+        return QSize(minimum.width(), max(minimum.height(), self.layout().totalMinimumHeightForWidth(width)))
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         super().resizeEvent(event)
         if event.oldSize().width() != self.width():
-            self.updateGeometry()  # its lines wrap anew
+            self.updateGeometry()  # The text wraps differently now.
 
-    def show_row(self, student: StudentRow) -> None:
-        """Start with a student's draft, else the released value, else nothing."""
-        self._put_in(student.value or GradeContent())
-        self.changed = student.unsaved
-        self.problem.say("")
+    def show_row(self, student: GradingRow) -> None:
+        """Reset the form to a student's latest grade."""
+        self._set_fields(student.latest_grade or GradeContent())
+        self.is_dirty = student.has_local_draft
+        self.error_banner.set_message("")
         self._note.hide()
-        self.show_clash(None)
+        self.show_conflict(None)
         self.update_row(student)
 
-    def update_row(self, student: StudentRow) -> None:
-        """Take on what changed about the student, but not over what is being typed."""
+    def update_row(self, student: GradingRow) -> None:
+        """Update the student's status without changing the input fields."""
         self._row, self._maximum = student, student.points
         self._name.setText(student.name)
-        self._of.setText(_("of {points}").format(points=points_text(student.points)))
+        self._maximum_label.setText(_("of {points}").format(points=format_points(student.points)))
         released = student.released is not None
         text, tone = (
-            (_("Changed since the release"), "warning")
-            if released and student.changed
-            else (_("Released, seen") if student.seen_at is not None else _("Released"), "success")
+            (_("Changed since release"), "warning")
+            if released and student.has_unreleased_changes
+            else (_("Released, viewed") if student.seen_at is not None else _("Released"), "success")
             if released
             else (_("Draft"), "warning")
-            if student.value
+            if student.latest_grade
             else (_("Not graded"), "")
         )
         self._state.setText(text)
         restyle(self._state, tone=tone)
-        self._handed_in.setText(self._handed_in_text(student))
+        self._submission_label.setText(self._submission_text(student))
         self._show_versions(student)
-        self._unreadable.say(student.problem, "danger")
+        self._unreadable.set_message(student.decryption_error, "danger")
         self._show_outdated(student)
-        self._others.say(_being_graded(student, self._zone), "accent")
-        self._history.setVisible(student.written is not None)
-        self._say_kept()
+        self._other_grader_banner.set_message(_other_grader_notice(student, self._zone), "accent")
+        self._history.setVisible(student.saved_grade is not None)
+        self._update_save_status()
 
-    def _handed_in_text(self, student: StudentRow) -> str:
-        version, extended = student.counting, student.reason is Reason.EXTENSION
-        if student.excused and version is None:
-            return _("Excused: neither missing nor counted.")
+    def _submission_text(self, student: GradingRow) -> str:
+        version, extended = student.current_version, student.reason is DeadlineSource.EXTENSION
+        if student.exempt and version is None:
+            return _("Exempt: not included in totals.")
         if version is None and student.versions:
-            return _("The student took the work back.")
+            return _("The student unsubmitted this assignment.")
         if version is None:
-            return _("Nothing handed in. Has an extension.") if extended else _("Nothing handed in.")
+            return _("Not submitted. Extension granted.") if extended else _("Not submitted.")
         text = _("Version {number}, {when}.").format(
-            number=version.number, when=when(version.stamp, self._zone, now_ms())
+            number=version.number, when=format_datetime(version.timestamp, self._zone, now_ms())
         )
-        if version.late:
-            times = way(version.queued_at, version.earliest_ticket, version.stamp, self._zone, now_ms())
+        if version.is_late:
+            times = format_submission_timeline(
+                version.queued_at, version.earliest_attestation, version.timestamp, self._zone, now_ms()
+            )
             text = _("Version {number}, {late_text}: {times}.").format(
                 number=version.number, late_text=version.late_text, times=times
             )
-        if student.lacking:
-            missing = _("Missing: {files}.").format(files=in_words(student.lacking))
+        if student.missing_files:
+            missing = _("Missing: {files}.").format(files=format_requirements(student.missing_files))
             text = f"{text} {missing}"
-        return _("{text} Has an extension.").format(text=text) if extended else text
+        return _("{text} Extension granted.").format(text=text) if extended else text
 
-    def _show_versions(self, student: StudentRow) -> None:
+    def _show_versions(self, student: GradingRow) -> None:
         listed = [self._versions.itemData(number) for number in range(self._versions.count())]
         if listed != list(student.versions):
             self._versions.clear()
             for version in student.versions:
                 text = (
-                    _("Version {number}") if version.withdrawn is None else _("Version {number}, taken back")
+                    _("Version {number}")
+                    if version.withdrawn is None
+                    else _("Version {number} (unsubmitted)")
                 )
                 self._versions.addItem(text.format(number=version.number), version)
-            if student.counting is not None:
-                self._versions.setCurrentIndex(student.versions.index(student.counting))
+            if student.current_version is not None:
+                self._versions.setCurrentIndex(student.versions.index(student.current_version))
         self._versions.setVisible(len(student.versions) > 1)
 
-    def _show_outdated(self, student: StudentRow) -> None:
-        """Say that another version counts by now; who keeps the grade for it need not type it again."""
+    def _show_outdated(self, student: GradingRow) -> None:
+        """Warn if the grade is for another version, and offer to apply it to the current one."""
         text = ""
-        if student.outdated:
-            text = _("This grade is not for version {number}, which counts now.")
-            text = text.format(number=student.counting.number)
-            relabel(self._keep, _("&Keep it for version {number}").format(number=student.counting.number))
-        self._outdated.say(text, "warning")
-        self._keep.setVisible(student.outdated and not self.changed)
+        if student.is_outdated:
+            text = _("This grade is not for the current submission (version {number}).")
+            text = text.format(number=student.current_version.number)
+            relabel(
+                self._reapply_button,
+                _("&Keep for version {number}").format(number=student.current_version.number),
+            )
+        self._outdated.set_message(text, "warning")
+        self._reapply_button.setVisible(student.is_outdated and not self.is_dirty)
 
     def show_note(self, note: str) -> None:
-        """Show the note that came with the version."""
+        """Show the student's submission comment."""
         self._note_text.setText(note)
         self._note.setVisible(bool(note))
 
     def value(self) -> GradeContent:
-        """What the form says; no points where there are none that count."""
+        """Return the entered grade. Blank or invalid points give None."""
         try:
             points = parse_points(self.points.text(), maximum=self._maximum)
-        except BadInput:
+        except InvalidInputError:
             points = None
         return GradeContent(points, self.feedback.toPlainText().strip(), self.returned)
 
-    def put_down(self) -> None:
-        """What the form says is on its way to the class."""
-        self.changed = False
-        self._say_kept()
+    def mark_clean(self) -> None:
+        """Clear the dirty flag once the draft has been queued for saving."""
+        self.is_dirty = False
+        self._update_save_status()
 
     def fill(self, content: GradeContent) -> None:
-        """Say something else, as if it had been typed."""
-        self._put_in(content)
+        """Replace the form's contents and treat that as a user edit."""
+        self._set_fields(content)
         self._on_edit()
 
-    def _put_in(self, value: GradeContent) -> None:
+    def _set_fields(self, value: GradeContent) -> None:
         self._filling = True
-        self.points.setText("" if value.points is None else points_text(value.points))
+        self.points.setText("" if value.points is None else format_points(value.points))
         self.feedback.setPlainText(value.feedback)
         self.returned = value.returned
         self._filling = False
         self._show_returned()
 
-    def insert(self, text: str, points: int | None) -> None:
-        """Put a comment of the bank where the cursor is, on a line of its own; `points` are the new ones."""
+    def insert_comment(self, text: str, points: int | None) -> None:
+        """Insert a comment on a new line at the cursor, and set the score to `points`."""
         cursor = self.feedback.textCursor()
         self._filling = True
         cursor.insertText(text if cursor.atBlockStart() else f"\n{text}")
-        self.points.setText("" if points is None else points_text(points))
+        self.points.setText("" if points is None else format_points(points))
         self._filling = False
         self._on_edit()
 
-    def set_returned(self, returned: Returned | None) -> None:
-        """Take files into the grade, or out of it."""
+    def set_returned(self, returned: FeedbackFiles | None) -> None:
+        """Attach returned files to the grade, or remove them if `returned` is None."""
         self.returned = returned
         self._show_returned()
         self._on_edit()
 
     def _show_returned(self) -> None:
-        there = self.returned is not None
-        name = in_short(self.returned.names) if self.returned is not None else ""
+        has_files = self.returned is not None
+        name = summarize_names(self.returned.names) if self.returned is not None else ""
         shown = self.fontMetrics().elidedText(name, Qt.TextElideMode.ElideMiddle, 170)
-        relabel(self._open_returned, as_given(shown), _("Open what is returned: {name}").format(name=name))
-        self._open_returned.setVisible(there)
-        self._drop_returned.setVisible(there)
-
-    def show_clash(self, clash: Clash | None) -> None:
-        """Offer the choice between what two people wrote at the same time; None: there is none."""
-        self._choice.setVisible(clash is not None)
-        if clash is None:
-            self._clash.say("")
-            return
-        mine, theirs = points_text(clash.mine.points), points_text(clash.theirs.points)
-        text = _("{name} graded this at the same time. Both are kept; theirs counts until you choose.")
-        self._clash.say(text.format(name=clash.by), "warning")
         relabel(
-            self._mine,
+            self._open_returned, escape_mnemonics(shown), _("Open returned files: {name}").format(name=name)
+        )
+        self._open_returned.setVisible(has_files)
+        self._remove_returned.setVisible(has_files)
+
+    def show_conflict(self, conflict: GradeConflict | None) -> None:
+        """Offer a choice between two conflicting grades, or hide it if `conflict` is None."""
+        self._conflict_buttons.setVisible(conflict is not None)
+        if conflict is None:
+            self._conflict_banner.set_message("")
+            return
+        mine, theirs = format_points(conflict.mine.points), format_points(conflict.theirs.points)
+        text = _("{name} graded this at the same time. Their grade applies until you choose which to keep.")
+        self._conflict_banner.set_message(text.format(name=conflict.other_grader), "warning")
+        relabel(
+            self._keep_mine_button,
             _("Mine: {points}").format(points=mine),
-            _("Take my grade: {points}").format(points=mine),
+            _("Keep my grade: {points}").format(points=mine),
         )
         relabel(
-            self._theirs,
+            self._keep_theirs_button,
             _("Theirs: {points}").format(points=theirs),
-            _("Keep {name}'s grade: {points}").format(name=clash.by, points=theirs),
+            _("Keep {name}'s grade: {points}").format(name=conflict.other_grader, points=theirs),
         )
 
     def _on_text(self) -> None:
@@ -305,57 +318,56 @@ class GradingForm(QWidget):
             self._on_edit()
 
     def _on_edit(self) -> None:
-        self.changed = True
-        self._keep.hide()
+        self.is_dirty = True
+        self._reapply_button.hide()
         try:
             parse_points(self.points.text(), maximum=self._maximum)
-            self.problem.say("")
-        except BadInput as error:
-            self.problem.say(f"{error.what} {error.next_step}".strip(), "danger")
-        restyle(self.points, invalid=bool(self.problem.text()))
-        self._say_kept()
+            self.error_banner.set_message("")
+        except InvalidInputError as error:
+            self.error_banner.set_message(f"{error.message} {error.hint}".strip(), "danger")
+        restyle(self.points, invalid=bool(self.error_banner.text()))
+        self._update_save_status()
         self.edited.emit()
 
-    def _say_kept(self) -> None:
+    def _update_save_status(self) -> None:
         released = self._row is not None and self._row.released is not None
-        self.correct_button.setVisible(released and (self.changed or self._row.changed))
-        written = self._row.written if self._row is not None else None
+        self.regrade_button.setVisible(released and (self.is_dirty or self._row.has_unreleased_changes))
+        written = self._row.saved_grade if self._row is not None else None
         stored = replace(written, feedback=written.feedback.strip()) if written else GradeContent()
         if released:
-            text = _("Released. Changes are seen when you release the correction.")
-        elif self.changed or self.value() != stored:
-            text = _("Draft only on this computer so far. The student sees nothing until you release.")
+            text = _("Released. The student sees changes after you update the grade.")
+        elif self.is_dirty or self.value() != stored:
+            text = _("Draft saved on this computer. Hidden from the student until released.")
         elif written is not None:
-            text = _("Draft saved on the school's computers. The student sees nothing until you release.")
+            text = _("Draft synced. Hidden from the student until released.")
         else:
-            text = _("The student sees nothing until you release.")
-        self._kept.setText(text)
+            text = _("Hidden from the student until released.")
+        self._save_status.setText(text)
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
         if isinstance(event, QKeyEvent) and event.type() == QEvent.Type.KeyPress:
             if event.key() == Qt.Key.Key_Escape:
-                self.left.emit()
+                self.escape_pressed.emit()
                 return True
             enter = event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter)
             if enter and event.modifiers() & Qt.KeyboardModifier.ControlModifier:
-                self.go_on.emit()
+                self.next_requested.emit()
                 return True
-            if event.matches(QKeySequence.StandardKey.Undo) and not self._has_typing(watched):
-                self.undo.emit()
+            if event.matches(QKeySequence.StandardKey.Undo) and not self._can_undo_typing(watched):
+                self.undo_requested.emit()
                 return True
         return False
 
-    def _has_typing(self, field: QObject) -> bool:
-        """Whether there is typing in this field that it can take back itself."""
+    def _can_undo_typing(self, field: QObject) -> bool:
         if field is self.points:
             return self.points.isUndoAvailable()
         return field is self.feedback and self.feedback.document().isUndoAvailable()
 
 
-def _being_graded(student: StudentRow, zone: str) -> str:
-    """Say softly that somebody else is at it: their draft came a moment ago."""
-    now, theirs = now_ms(), student.colleagues
-    if theirs is None or now - theirs.stamp > LATELY_MS or student.released is not None:
+def _other_grader_notice(student: GradingRow, zone: str) -> str:
+    """Return a notice if another grader has recently saved a draft for this student."""
+    now, draft = now_ms(), student.other_grader_row
+    if draft is None or now - draft.timestamp > RECENT_EDIT_MS or student.released is not None:
         return ""
-    text = _("{name} is grading this: the last change came {when}.")
-    return text.format(name=theirs.author_name, when=when(theirs.stamp, zone, now))
+    text = _("{name} is grading this submission (last edit: {when}).")
+    return text.format(name=draft.author_name, when=format_datetime(draft.timestamp, zone, now))

@@ -1,1 +1,1 @@
-"""The first screen of each role."""
+"""The dashboard shown after signing in."""

@@ -1,1 +1,1 @@
-"""The machines of the school, their backups, and the demo's row of seats."""
+"""The Computers and Backups pages."""

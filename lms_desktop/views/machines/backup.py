@@ -1,4 +1,4 @@
-"""Backups of the school from this computer: where and when, how they went, what lies in the folder."""
+"""The Backups page: this machine's backup schedule, latest result and stored backups."""
 
 from __future__ import annotations
 
@@ -7,84 +7,104 @@ from pathlib import Path
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QProgressBar, QSpinBox
 
-from lms_desktop.client.errors import NodeRefused
+from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.machines import backup as api
-from lms_desktop.protocol.local import BackupFound, BackupProgress, BackupState, Covers
-from lms_desktop.translation import _, ngettext, whole
-from lms_desktop.views.screen.kept import KeptForm
-from lms_desktop.views.screen.page import Context, Page, Place
-from lms_desktop.views.widgets.dialogs import field, open_folder
+from lms_desktop.i18n import _, format_integer, ngettext
+from lms_desktop.protocol.local import BackupContents, BackupInfo, BackupProgress, BackupState
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    ScrollPage,
+    button,
+    hbox,
+    label,
+    named,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import choose_folder, form_field
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formats import now_ms, size_text, when
+from lms_desktop.views.widgets.formatting import format_datetime, format_size, now_ms
 from lms_desktop.views.widgets.tables import Column, Table
-from lms_desktop.views.widgets.widgets import Banner, Card, Scroll, boxed, button, column, label, named, row
 
-REFRESH_MS = 1000
-STEPS = 1000  # of the progress bar
+REFRESH_INTERVAL_MS = 1000
+PROGRESS_STEPS = 1000
 
 
-def in_numbers(covers: Covers) -> str:
-    """Return what a backup covers, in a sentence's part."""
+def format_backup_contents(contents: BackupContents) -> str:
+    """Return a backup's contents as a phrase, such as "120 entries, 30 people, 2 courses, ..."."""
     parts = (
-        ngettext("{n} entry", "{n} entries", covers.entries).format(n=whole(covers.entries)),
-        ngettext("{n} person", "{n} people", covers.people).format(n=whole(covers.people)),
-        ngettext("{n} course", "{n} courses", covers.courses).format(n=whole(covers.courses)),
-        ngettext("{n} assignment", "{n} assignments", covers.assignments).format(n=whole(covers.assignments)),
-        ngettext("{n} submission", "{n} submissions", covers.submissions).format(n=whole(covers.submissions)),
-        ngettext("{n} file", "{n} files", covers.files).format(n=whole(covers.files))
-        + f" ({size_text(covers.bytes)})",
-        *([_("{n} of them missing").format(n=whole(covers.missing))] if covers.missing else []),
+        ngettext("{n} entry", "{n} entries", contents.entries).format(n=format_integer(contents.entries)),
+        ngettext("{n} person", "{n} people", contents.people).format(n=format_integer(contents.people)),
+        ngettext("{n} course", "{n} courses", contents.courses).format(n=format_integer(contents.courses)),
+        ngettext("{n} assignment", "{n} assignments", contents.assignments).format(
+            n=format_integer(contents.assignments)
+        ),
+        ngettext("{n} submission", "{n} submissions", contents.submissions).format(
+            n=format_integer(contents.submissions)
+        ),
+        ngettext("{n} file", "{n} files", contents.files).format(n=format_integer(contents.files))
+        + f" ({format_size(contents.bytes)})",
+        *([_("{n} of them missing").format(n=format_integer(contents.missing))] if contents.missing else []),
     )
     return ", ".join(parts)
 
 
 class BackupPage(Page):
-    """Asked again every second while it is on the screen; the folder itself only when something changed."""
+    """Polls the backup state every second. Lists the folder only when it or the latest backup changes."""
 
-    def __init__(self, context: Context, place: Place) -> None:
+    def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
-        self._shown: BackupState | None = None
+        self._state: BackupState | None = None
         self._warning = Banner("", "warning")
         self._unsaved = Banner("", "accent")
         self._failure = Banner("", "danger")
         self._incomplete = Banner("", "warning")
         self._last = label("", wrap=True)
-        self._covers = label("", "muted", wrap=True)
+        self._contents = label("", "muted", wrap=True)
         self.folder = named(QLineEdit(), "backup.folder", _("Backup folder"))
         self.folder.setMaxLength(1000)
-        choose = button(_("&Choose ..."), "backup.choose", symbol="open", on_click=self._choose)
-        self.hour = DropDown("backup.hour", _("Hour of the night"))
+        choose = button(_("&Choose ..."), "backup.choose", icon_name="open", on_click=self._choose)
+        self.hour = DropDown("backup.hour", _("Backup time"))
         for hour in range(24):
             self.hour.addItem(f"{hour:02d}:00", hour)
-        self.keep = named(QSpinBox(), "backup.keep", _("Backups that stay"))
+        self.keep = named(QSpinBox(), "backup.keep", _("Backups to keep"))
         self.keep.setRange(1, 365)
         self.elsewhere = named(
-            QCheckBox(_("&Another computer makes the school's backups")),
+            QCheckBox(_("&Another computer handles backups")),
             "backup.elsewhere",
-            _("Another computer makes the school's backups"),
+            _("Another computer handles backups"),
         )
         self._save = button(_("&Save"), "backup.save", kind="primary", on_click=self._on_save)
-        self._now = button(_("&Back up now"), "backup.now", symbol="download", on_click=self._on_now)
-        self._cancel = button(_("S&top"), "backup.cancel", symbol="stop", on_click=self._on_cancel)
-        self._bar = named(QProgressBar(), "backup.progress", _("Progress"))
-        self._bar.setRange(0, STEPS)
-        self._bar.setTextVisible(False)
-        self._doing = label("", "muted")
-        self._progress = boxed(column(self._doing, row(self._bar, self._cancel, stretch=0), gap=4))
-        self._progress.hide()
-        self._check = button(
-            _("C&heck the chosen one"), "backup.check", symbol="check-circle", on_click=self._on_check
+        self._start_button = button(
+            _("&Back up now"), "backup.now", icon_name="download", on_click=self._on_start
         )
-        self._checked = label("", "muted", wrap=True)
+        self._cancel = button(_("S&top"), "backup.cancel", icon_name="stop", on_click=self._on_cancel)
+        self._bar = named(QProgressBar(), "backup.progress", _("Progress"))
+        self._bar.setRange(0, PROGRESS_STEPS)
+        self._bar.setTextVisible(False)
+        self._progress_label = label("", "muted")
+        self._progress = wrap_layout(
+            vbox(self._progress_label, hbox(self._bar, self._cancel, stretch=0), gap=4)
+        )
+        self._progress.hide()
+        self._verify_button = button(
+            _("&Verify backup"), "backup.check", icon_name="check-circle", on_click=self._on_verify
+        )
+        self._verify_result = label("", "muted", wrap=True)
         self._unreachable = Banner("", "danger")
         zone = context.zone
-        self.table: Table[BackupFound] = Table(
+        self.table: Table[BackupInfo] = Table(
             "backup.table",
-            _("Backups in the folder"),
+            _("Available backups"),
             [
                 Column(
-                    _("Made"),
-                    lambda item: when(item.made_ms, zone, now_ms()) if not item.problem else item.name,
+                    _("Created"),
+                    lambda item: (
+                        format_datetime(item.created_ms, zone, now_ms()) if not item.problem else item.name
+                    ),
                     strong=True,
                     key=lambda item: item.name,
                 ),
@@ -94,29 +114,31 @@ class BackupPage(Page):
                         _("Damaged")
                         if item.problem
                         else _("Incomplete")
-                        if item.covers.missing
-                        else _("Whole")
+                        if item.contents.missing
+                        else _("Complete")
                     ),
                     115,
                     tone=lambda item: (
-                        "danger" if item.problem else "warning" if item.covers.missing else "success"
+                        "danger" if item.problem else "warning" if item.contents.missing else "success"
                     ),
-                    tip=lambda item: item.problem,
+                    tip=lambda item: str(item.problem),
                 ),
                 Column(
-                    _("Up to"),
-                    lambda item: "" if item.problem else when(item.covers.reaches_ms, zone, now_ms()),
+                    _("Last change"),
+                    lambda item: (
+                        "" if item.problem else format_datetime(item.contents.last_entry_ms, zone, now_ms())
+                    ),
                     165,
                     muted=True,
-                    key=lambda item: item.covers.reaches_ms,
+                    key=lambda item: item.contents.last_entry_ms,
                 ),
                 *(
                     Column(
                         title,
-                        lambda item, name=name: "" if item.problem else f"{getattr(item.covers, name)}",
+                        lambda item, name=name: "" if item.problem else f"{getattr(item.contents, name)}",
                         width,
                         right=True,
-                        key=lambda item, name=name: getattr(item.covers, name),
+                        key=lambda item, name=name: getattr(item.contents, name),
                     )
                     for title, name, width in (
                         (_("Entries"), "entries", 85),
@@ -128,22 +150,22 @@ class BackupPage(Page):
                 ),
                 Column(
                     _("Size"),
-                    lambda item: "" if item.problem else size_text(item.covers.bytes),
+                    lambda item: "" if item.problem else format_size(item.contents.bytes),
                     105,
                     right=True,
-                    key=lambda item: item.covers.bytes,
+                    key=lambda item: item.contents.bytes,
                 ),
             ],
             identity=lambda item: item.name,
         )
-        self.table.picked.connect(self._on_pick)
-        self._none = label(_("None yet."), "muted")
-        self._none.hide()
+        self.table.row_selected.connect(self._on_selected)
+        self._empty_label = label(_("No backups yet."), "muted")
+        self._empty_label.hide()
         self.set_content(
-            Scroll(
-                row(
-                    column(label(_("Backups"), "display"), self._last, self._covers, gap=2),
-                    self._now,
+            ScrollPage(
+                hbox(
+                    vbox(label(_("Backups"), "display"), self._last, self._contents, gap=2),
+                    self._start_button,
                     stretch=0,
                 ),
                 self._warning,
@@ -151,73 +173,72 @@ class BackupPage(Page):
                 self._incomplete,
                 self._progress,
                 Card(
-                    label(_("Where and when"), "section"),
+                    label(_("Backup settings"), "section"),
                     self._unsaved,
-                    row(
-                        field(
+                    hbox(
+                        form_field(
                             _("&Folder or share"),
                             self.folder,
                             _(
-                                "Off this room: a disk that is taken home, or a share elsewhere. What lies "
-                                "there is encrypted: only the school's recovery key opens it."
+                                "Use a removable drive or a network share outside this lab. Backups are "
+                                "encrypted and can only be opened with the school's recovery key."
                             ),
                         ),
                         choose,
                         stretch=0,
                     ),
-                    row(
-                        field(_("Each ni&ght at"), self.hour),
-                        field(_("Backups that sta&y"), self.keep),
+                    hbox(
+                        form_field(_("Each ni&ght at"), self.hour),
+                        form_field(_("Backups to &keep"), self.keep),
                         None,
                         gap=24,
                     ),
                     self.elsewhere,
-                    row(None, self._save),
+                    hbox(None, self._save),
                     gap=12,
                 ),
-                row(label(_("In the folder"), "section"), None, self._check),
-                self._checked,
+                hbox(label(_("Available backups"), "section"), None, self._verify_button),
+                self._verify_result,
                 self._unreachable,
-                self._none,
+                self._empty_label,
                 self.table,
                 None,
                 gap=12,
             )
         )
-        self._on_pick(None)
-        self._timer = QTimer(self, interval=REFRESH_MS)
+        self._on_selected(None)
+        self._timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
         self._timer.timeout.connect(self.refresh)
         self._timer.start()
 
     async def load(self) -> None:
-        """Ask and show."""
-        self.show_state(await api.backup_state(self.session))
+        self.show_state(await api.get_backup_state(self.session))
 
-    def leave(self) -> None:
+    def on_leave(self) -> None:
         self._timer.stop()
 
     def show_state(self, state: BackupState) -> None:
-        """Show what the client found."""
-        before, self._shown = self._shown, state
-        if before is None or (before.folder, before.hour, before.keep, before.elsewhere) != (
+        """Update the page. The form is overwritten only if the saved settings have changed."""
+        previous, self._state = self._state, state
+        if previous is None or (previous.folder, previous.hour, previous.keep, previous.elsewhere) != (
             state.folder,
             state.hour,
             state.keep,
             state.elsewhere,
         ):
             self._fill(state)
-            if before is None:
-                self._draft = KeptForm(self, self.context, "settings")
+            if previous is None:
+                self._draft = FormAutosave(self, self.context, "settings")
                 self._draft.restored.connect(
-                    lambda: self._unsaved.say(_("Your unsaved changes were restored."))
+                    lambda: self._unsaved.set_message(_("Your unsaved changes were restored."))
                 )
             else:
                 self._draft.clear()
-                self._unsaved.say("")
-        self._warning.say(api.warning(state), "warning")
-        self._failure.say(
-            _("The backup of {when} failed. {words}").format(
-                when=when(state.failed_ms, self.context.zone, now_ms()), words=state.words
+                self._unsaved.set_message("")
+        self._warning.set_message(api.format_backup_warning(state), "warning")
+        self._failure.set_message(
+            _("Backup failed ({when}). {message}").format(
+                when=format_datetime(state.failed_ms, self.context.zone, now_ms()), message=state.error
             )
             if state.failed_ms
             else "",
@@ -225,47 +246,47 @@ class BackupPage(Page):
         )
         self._show_last(state)
         self._show_running(state.running)
-        self._checked.setText(state.checked)
-        self._checked.setVisible(bool(state.checked))
-        self._now.setEnabled(bool(state.folder) and state.running is None)
-        self._on_pick(self.table.current())
-        if before is None or (before.folder, before.made) != (state.folder, state.made):
-            self.tasks.start(self._list(), key="list")
+        self._verify_result.setText(str(state.check_result))
+        self._verify_result.setVisible(bool(state.check_result))
+        self._start_button.setEnabled(bool(state.folder) and state.running is None)
+        self._on_selected(self.table.selected_row())
+        if previous is None or (previous.folder, previous.completed) != (state.folder, state.completed):
+            self.tasks.start(self._load_backups(), key="list")
 
     def _show_last(self, state: BackupState) -> None:
-        made = state.made
-        if made is None:
+        latest = state.completed
+        if latest is None:
             last = state.last
             self._last.setText(
                 _("No backup has been made from this computer yet.")
                 if last is None
-                else _("{machine} made the last one {when}.").format(
-                    machine=last.machine, when=when(last.made_ms, self.context.zone, now_ms())
+                else _("Latest backup: {when}, by {machine}.").format(
+                    machine=last.machine, when=format_datetime(last.created_ms, self.context.zone, now_ms())
                 )
             )
-            self._covers.setText("")
-            self._incomplete.say("")
+            self._contents.setText("")
+            self._incomplete.set_message("")
             return
         self._last.setText(
-            _("The last one was made and read back {when}.").format(
-                when=when(made.made_ms, self.context.zone, now_ms())
+            _("Latest backup: {when}, verified.").format(
+                when=format_datetime(latest.created_ms, self.context.zone, now_ms())
             )
         )
-        self._covers.setText(
-            _("It covers {numbers}, up to {when}.").format(
-                numbers=in_numbers(made.covers),
-                when=when(made.covers.reaches_ms, self.context.zone, now_ms()),
+        self._contents.setText(
+            _("It contains {numbers}, up to {when}.").format(
+                numbers=format_backup_contents(latest.contents),
+                when=format_datetime(latest.contents.last_entry_ms, self.context.zone, now_ms()),
             )
         )
-        missing = made.covers.missing
-        self._incomplete.say(
+        missing = latest.contents.missing
+        self._incomplete.set_message(
             ngettext(
                 "{n} file was not on this computer, and is not in the backup.",
                 "{n} files were not on this computer, and are not in the backup.",
                 missing,
             ).format(n=missing)
             + " "
-            + _("Only a keeper has all that is handed in: let one make the backups.")
+            + _("Run backups on a storage computer, which has all submitted files.")
             if missing
             else "",
             "warning",
@@ -275,26 +296,26 @@ class BackupPage(Page):
         self._progress.setVisible(running is not None)
         if running is None:
             return
-        what = _("Reading back") if running.what == "check" else _("Backing up and reading back")
-        self._doing.setText(
+        activity = _("Verifying") if running.operation == "check" else _("Backing up and verifying")
+        self._progress_label.setText(
             _("{what}: {done} of {total}").format(
-                what=what, done=size_text(running.done), total=size_text(running.total)
+                what=activity, done=format_size(running.done), total=format_size(running.total)
             )
         )
-        self._bar.setValue(STEPS * running.done // max(1, running.total))
+        self._bar.setValue(PROGRESS_STEPS * running.done // max(1, running.total))
 
-    async def _list(self) -> None:
-        self._unreachable.say("")
+    async def _load_backups(self) -> None:
+        self._unreachable.set_message("")
         try:
-            found = await api.backups(self.session)
-        except NodeRefused as error:
-            self._unreachable.say(f"{error.what} {error.next_step}".strip(), "danger")
-            found = ()
-        self.table.show_rows(found)
-        self.table.fit(10)
-        self.table.setVisible(bool(found))
-        self._none.setVisible(not found and self._unreachable.isHidden())
-        self._on_pick(self.table.current())
+            backups = await api.list_backups(self.session)
+        except NodeRequestError as error:
+            self._unreachable.set_message(f"{error.message} {error.hint}".strip(), "danger")
+            backups = ()
+        self.table.set_rows(backups)
+        self.table.fit_to_rows(10)
+        self.table.setVisible(bool(backups))
+        self._empty_label.setVisible(not backups and self._unreachable.isHidden())
+        self._on_selected(self.table.selected_row())
 
     def _fill(self, state: BackupState) -> None:
         self.folder.setText(state.folder)
@@ -303,21 +324,21 @@ class BackupPage(Page):
         self.elsewhere.setChecked(state.elsewhere)
 
     def _choose(self) -> None:
-        open_folder(self, _("Where the backups go"), self._take_folder)
+        choose_folder(self, _("Choose a backup folder"), self._set_folder)
 
-    def _take_folder(self, path: Path) -> None:
+    def _set_folder(self, path: Path) -> None:
         self.folder.setText(str(path))
         self.elsewhere.setChecked(False)
 
-    def _on_pick(self, found: BackupFound | None) -> None:
-        idle = self._shown is not None and self._shown.running is None
-        self._check.setEnabled(found is not None and idle)
+    def _on_selected(self, backup: BackupInfo | None) -> None:
+        idle = self._state is not None and self._state.running is None
+        self._verify_button.setEnabled(backup is not None and idle)
 
     def _on_save(self) -> None:
         folder, elsewhere = self.folder.text().strip(), self.elsewhere.isChecked()
 
         async def work() -> None:
-            await api.set_backup(
+            await api.configure_backup(
                 self.session,
                 folder=folder,
                 hour=self.hour.currentData(),
@@ -325,22 +346,22 @@ class BackupPage(Page):
                 elsewhere=elsewhere,
             )
             if folder:
-                hint = _("“Back up now” shows at once whether the folder can be used.")
-                self.messages.success(_("Saved: the school is backed up each night."), hint=hint)
+                hint = _("Use “Back up now” to test the folder.")
+                self.messages.success(_("Saved. Backups will run every night."), hint=hint)
             elif elsewhere:
-                self.messages.success(_("Saved: another computer makes the backups."))
+                self.messages.success(_("Saved. Another computer handles backups."))
             else:
-                self.messages.warning(_("Saved: this computer makes no backups."))
+                self.messages.warning(_("Saved. Backups are turned off on this computer."))
             await self.load()
 
         self.tasks.start(work(), key="save", busy=self._save)
 
-    def _on_now(self) -> None:
+    def _on_start(self) -> None:
         async def work() -> None:
-            await api.backup_now(self.session)
+            await api.start_backup(self.session)
             await self.load()
 
-        self.tasks.start(work(), key="now", busy=self._now)
+        self.tasks.start(work(), key="now", busy=self._start_button)
 
     def _on_cancel(self) -> None:
         async def work() -> None:
@@ -349,13 +370,13 @@ class BackupPage(Page):
 
         self.tasks.start(work(), key="cancel", busy=self._cancel)
 
-    def _on_check(self) -> None:
-        found = self.table.current()
-        if found is None:
+    def _on_verify(self) -> None:
+        backup = self.table.selected_row()
+        if backup is None:
             return
 
         async def work() -> None:
-            await api.check_backup(self.session, name=found.name)
+            await api.verify_backup(self.session, name=backup.name)
             await self.load()
 
-        self.tasks.start(work(), key="check", busy=self._check)
+        self.tasks.start(work(), key="check", busy=self._verify_button)

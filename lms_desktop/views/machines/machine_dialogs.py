@@ -1,4 +1,4 @@
-"""Dialogs of the machines page: how machines join, their names, shutting down the room, the restart."""
+"""Dialogs of the Computers page: provisioning, renaming, the shutdown check and disaster recovery."""
 
 from __future__ import annotations
 
@@ -8,86 +8,86 @@ from pathlib import Path
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QSpinBox, QWidget
 
 from lms_desktop.client.machines import machines as api
-from lms_desktop.client.machines.restarting import Outlook, restart_school
-from lms_desktop.protocol.local import MachineSeen
+from lms_desktop.client.machines.disaster_recovery import RecoveryPlan, recover_school
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.protocol.local import MachineInfo
 from lms_desktop.school import limits
 from lms_desktop.school.machines import TokenRow
-from lms_desktop.translation import _, ngettext
-from lms_desktop.views.screen.kept import KeptForm
-from lms_desktop.views.screen.page import Context
-from lms_desktop.views.widgets.dialogs import Dialog, field, save_as
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import Banner, button, escape_mnemonics, hbox, label, named
+from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path, form_field
 from lms_desktop.views.widgets.fields import DropDown
-from lms_desktop.views.widgets.formats import full_day
-from lms_desktop.views.widgets.messages import Messages
+from lms_desktop.views.widgets.formatting import format_full_date
+from lms_desktop.views.widgets.notifications import Notifier
 from lms_desktop.views.widgets.tables import Column, Table
-from lms_desktop.views.widgets.widgets import Banner, as_given, button, label, named, row
 
 
 class ProvisioningDialog(Dialog):
-    """Make the file with which machines join."""
+    """Creates a provisioning file, with which other machines join the school."""
 
-    def __init__(self, parent: QWidget, context: Context) -> None:
+    def __init__(self, parent: QWidget, context: PageContext) -> None:
         super().__init__(
-            parent, "provisioning", _("Make a provisioning file"), _("&Save as ..."), context.messages
+            parent, "provisioning", _("Create provisioning file"), _("&Save as ..."), context.messages
         )
         self._session = context.session
-        self.label = named(QLineEdit(), "provisioning.label", _("For which room or machines"))
-        self.label.setMaxLength(limits.NAME)
-        self.label.setPlaceholderText(_("Lab machines"))
-        self.kind = DropDown("provisioning.kind", _("Machines that"))
-        self.kind.addItem(_("keep their disk"), False)
-        self.kind.addItem(_("are reset at each boot (guest seats)"), True)
+        self.label = named(QLineEdit(), "provisioning.label", _("Label"))
+        self.label.setMaxLength(limits.MAX_NAME_LENGTH)
+        self.label.setPlaceholderText(_("Lab computers"))
+        self.kind = DropDown("provisioning.kind", _("Computer type"))
+        self.kind.addItem(_("Standard (data is kept after a restart)"), False)
+        self.kind.addItem(_("Guest (reset at every restart)"), True)
         self.kind.currentIndexChanged.connect(lambda _number: self._on_kind())
-        self._explained = label("", "muted", wrap=True)
-        self.uses = _count("provisioning.uses", _("How many machines may join with it"), 30, 1000)
-        self.days = _count("provisioning.days", _("Days until it expires"), 7, 400)
+        self._explanation = label("", "muted", wrap=True)
+        self.uses = _create_spin_box("provisioning.uses", _("Maximum number of computers"), 30, 1000)
+        self.days = _create_spin_box("provisioning.days", _("Days until it expires"), 7, 400)
         self.add(
             label(
                 _(
-                    "It carries the school's number, the addresses of some machines and a token that only "
-                    "opens the door. It holds no one's data."
+                    "The file contains the school's ID, some computer addresses and a token for joining. "
+                    "It contains no personal data."
                 ),
                 "muted",
                 wrap=True,
             ),
-            field(_("&For"), self.label),
-            field(_("Machines &that"), self.kind),
-            self._explained,
-            row(
-                field(_("&Machines that may join"), self.uses),
-                field(_("&Days it works"), self.days),
+            form_field(_("&Label"), self.label),
+            form_field(_("Computer &type"), self.kind),
+            self._explanation,
+            hbox(
+                form_field(_("&Maximum computers"), self.uses),
+                form_field(_("Valid for (&days)"), self.days),
                 None,
                 gap=16,
             ),
         )
         self._on_kind()
-        self.main.clicked.disconnect()
-        self.main.clicked.connect(self._ask_where)
-        KeptForm(self, context, "new")
+        self.submit_button.clicked.disconnect()
+        self.submit_button.clicked.connect(self._choose_destination)
+        FormAutosave(self, context, "new")
 
     def _on_kind(self) -> None:
         guests = self.kind.currentData()
         self.uses.setEnabled(not guests)
         self.days.setValue(365 if guests else 7)
-        self._explained.setText(
+        self._explanation.setText(
             _(
-                "The file stays on these seats: each joins by itself at every boot, as a new machine; its "
-                "old record ends within a day. A guest seat never keeps the school's work."
+                "The file stays on each guest computer, which joins as a new computer at every start. Its "
+                "old entry expires within a day. Guest computers are never used for storage."
             )
             if guests
-            else _("A machine uses the file once. It is removed as soon as the machine has joined.")
+            else _("Each computer uses the file once and deletes it after joining.")
         )
-        self.fit()
+        self.fit_to_content()
 
-    def _ask_where(self) -> None:
-        save_as(self, _("Save the provisioning file"), "provision.json", self.save_to)
+    def _choose_destination(self) -> None:
+        choose_save_path(self, _("Save the provisioning file"), "provision.json", self.save_to)
 
     def save_to(self, path: Path) -> None:
         """Write the file to `path`."""
-        self.tasks.start(self._save(path), busy=self.main, on_error=self.show_problem)
+        self.tasks.start(self._save(path), busy=self.submit_button, on_error=self.show_error)
 
     async def _save(self, path: Path) -> None:
-        written = await api.make_provisioning(
+        written = await api.create_provisioning_file(
             self._session,
             destination=path,
             label=self.label.text().strip(),
@@ -101,187 +101,193 @@ class ProvisioningDialog(Dialog):
         self.accept()
 
 
-def _count(name: str, spoken: str, value: int, most: int) -> QSpinBox:
-    """A whole number from 1; the arrow keys count up and down."""
-    box = named(QSpinBox(), name, spoken)
-    box.setRange(1, most)
+def _create_spin_box(name: str, accessible_name: str, value: int, maximum: int) -> QSpinBox:
+    box = named(QSpinBox(), name, accessible_name)
+    box.setRange(1, maximum)
     box.setValue(value)
     return box
 
 
-class FilesDialog(Dialog):
-    """The provisioning files that still let machines in, and their end."""
+class ProvisioningFilesDialog(Dialog):
+    """Lists the active provisioning files and lets an administrator revoke them."""
 
-    def __init__(self, parent: QWidget, context: Context) -> None:
+    def __init__(self, parent: QWidget, context: PageContext) -> None:
         super().__init__(
             parent, "provisioning_files", _("Provisioning files"), _("&Done"), context.messages, width=680
         )
         self._session = context.session
-        self.cancel.hide()
+        self.cancel_button.hide()
         zone = context.zone
         self.table: Table[TokenRow] = Table(
             "provisioning_files.table",
             _("Provisioning files"),
             [
-                Column(_("For"), lambda item: item.label, strong=True),
-                Column(_("Lets in"), _lets_in, 220),
-                Column(_("Until"), lambda item: full_day(item.expires, zone), 230, muted=True),
+                Column(_("Label"), lambda item: item.label, strong=True),
+                Column(_("Valid for"), _format_remaining_uses, 220),
+                Column(_("Expires"), lambda item: format_full_date(item.expires, zone), 230, muted=True),
             ],
             identity=lambda item: item.token,
         )
-        self._none = label(_("No file lets a machine in now."), "muted")
-        self._end = button(
-            _("&End this file"),
-            "provisioning_files.end",
+        self._empty_label = label(_("No active provisioning files."), "muted")
+        self._revoke_button = button(
+            _("&Revoke"),
+            "provisioning_files.revoke",
             kind="danger",
-            symbol="close",
+            icon_name="close",
             on_click=self._revoke,
         )
-        self.table.picked.connect(lambda picked: self._end.setEnabled(picked is not None))
-        self._end.setEnabled(False)
+        self.table.row_selected.connect(lambda picked: self._revoke_button.setEnabled(picked is not None))
+        self._revoke_button.setEnabled(False)
         self.add(
             label(
-                _("A file that is ended lets nobody in any more. Machines that have joined stay."),
+                _(
+                    "A revoked file can no longer be used to join. Computers that have already joined"
+                    " stay, but guest computers cannot rejoin."
+                ),
                 "muted",
                 wrap=True,
             ),
             self.table,
-            self._none,
-            row(self._end, None),
+            self._empty_label,
+            hbox(self._revoke_button, None),
         )
         self.tasks.start(self._load())
 
     async def _load(self) -> None:
-        files = await api.provisioning_files(self._session)
-        self.table.show_rows(files)
-        self.table.fit(8)
+        files = await api.list_provisioning_tokens(self._session)
+        self.table.set_rows(files)
+        self.table.fit_to_rows(8)
         self.table.setVisible(bool(files))
-        self._none.setVisible(not files)
-        self._end.setVisible(bool(files))
-        self.fit()
+        self._empty_label.setVisible(not files)
+        self._revoke_button.setVisible(bool(files))
+        self.fit_to_content()
 
     def _revoke(self) -> None:
-        file = self.table.current()
+        file = self.table.selected_row()
         if file is not None:
-            self.tasks.start(self._end_file(file), busy=self._end, on_error=self.show_problem)
+            self.tasks.start(self._revoke_file(file), busy=self._revoke_button, on_error=self.show_error)
 
-    async def _end_file(self, file: TokenRow) -> None:
-        await api.revoke_provisioning(self._session, token=file.token)
+    async def _revoke_file(self, file: TokenRow) -> None:
+        await api.revoke_provisioning_token(self._session, token=file.token)
         await self._load()
 
 
-class RenameDialog(Dialog):
-    """Another name for a machine."""
+class RenameMachineDialog(Dialog):
+    """Changes a machine's display name."""
 
     def __init__(
-        self, parent: QWidget, context: Context, machine: MachineSeen, then: Callable[[], None]
+        self, parent: QWidget, context: PageContext, machine: MachineInfo, on_renamed: Callable[[], None]
     ) -> None:
         title = _("Rename {name}").format(name=machine.name)
         super().__init__(parent, "rename_machine", title, _("&Rename"), context.messages, width=440)
         self._session = context.session
         self._machine = machine
-        self._then = then
+        self._on_renamed = on_renamed
         self.name = named(QLineEdit(machine.name), "rename_machine.name", _("Name"))
-        self.name.setMaxLength(limits.NAME)
+        self.name.setMaxLength(limits.MAX_NAME_LENGTH)
         self.name.selectAll()
-        self.add(field(_("&Name"), self.name, _("As it stands on the case, so that people find it.")))
-        self.work = self._rename
-        KeptForm(self, context, str(machine.machine))
+        self.add(
+            form_field(_("&Name"), self.name, _("Use the label on the computer so that it is easy to find."))
+        )
+        self.on_submit = self._rename
+        FormAutosave(self, context, str(machine.machine))
 
     async def _rename(self) -> None:
         await api.rename_machine(self._session, machine=self._machine.machine, name=self.name.text())
-        self._then()
+        self._on_renamed()
 
 
-class RoomDialog(Dialog):
-    """Is it safe to shut down everything? One sentence, and what it hangs on."""
+class LabShutdownDialog(Dialog):
+    """Shows whether all machines can be shut down and, if not, which hold unsynced work."""
 
-    def __init__(self, parent: QWidget, messages: Messages, page: api.MachinesOverview) -> None:
-        super().__init__(parent, "room", _("Shut down the room?"), _("&Close"), messages, width=560)
-        self.cancel.hide()
-        answer = api.of_room(page)
-        self.answer = Banner(answer.text, "success" if answer.safe and not answer.unheard else "warning")
+    def __init__(self, parent: QWidget, messages: Notifier, overview: api.MachinesOverview) -> None:
+        super().__init__(
+            parent, "shutdown_check", _("Is it safe to shut down the lab?"), _("&Close"), messages, width=560
+        )
+        self.cancel_button.hide()
+        check = api.check_lab_shutdown(overview)
+        self.answer = Banner(check.text, "success" if check.safe and not check.unknown else "warning")
         self.add(self.answer)
-        if answer.awaited:
-            names = ", ".join(answer.awaited)
+        if check.needed:
+            names = ", ".join(check.needed)
             self.add(
                 label(
-                    _("It waits for machines that are off. Switch on: {names}.").format(names=names),
+                    _("Turn on these computers to finish syncing: {names}.").format(names=names),
                     wrap=True,
                 )
             )
-        if not answer.safe:
-            self.add(
-                label(_("What is held there is handed over by itself, usually within seconds."), wrap=True)
-            )
-        on = [item for item in page.machines if item.online]
+        if not check.safe:
+            self.add(label(_("Work syncs automatically, usually within seconds."), wrap=True))
+        online = [item for item in overview.machines if item.online]
         self.add(
             label(
                 ngettext(
-                    "{n} machine is on. The keepers may be shut down with the others; in the morning the "
-                    "school goes on as soon as most of them are back.",
-                    "{n} machines are on. The keepers may be shut down with the others; in the morning the "
-                    "school goes on as soon as most of them are back.",
-                    len(on),
-                ).format(n=len(on)),
+                    "{n} computer is online. Storage computers can be shut down with the rest. Syncing "
+                    "resumes once most of them are back on.",
+                    "{n} computers are online. Storage computers can be shut down with the rest. Syncing "
+                    "resumes once most of them are back on.",
+                    len(online),
+                ).format(n=len(online)),
                 "muted",
                 wrap=True,
             )
         )
 
 
-def _lets_in(file: TokenRow) -> str:
+def _format_remaining_uses(file: TokenRow) -> str:
     if file.uses is None:
-        return _("the seats of a room, at each boot")
-    left = file.uses - file.used
-    return ngettext("{n} more machine", "{n} more machines", left).format(n=left)
+        return _("Unlimited guest computers")
+    remaining = file.uses - file.used
+    return ngettext("{n} more computer", "{n} more computers", remaining).format(n=remaining)
 
 
-class RestartDialog(Dialog):
-    """What is kept, what is lost, who comes along."""
+class DisasterRecoveryDialog(Dialog):
+    """Confirms disaster recovery: shows what would be lost and asks which machines remain members."""
 
     def __init__(
-        self, parent: QWidget, context: Context, outlook: Outlook, on_done: Callable[[], None]
+        self, parent: QWidget, context: PageContext, plan: RecoveryPlan, on_done: Callable[[], None]
     ) -> None:
         super().__init__(
             parent,
             "restart",
-            _("Bring the lost records back")
-            if outlook.has_more
-            else _("Restart the school from this machine"),
-            _("&Bring them back") if outlook.has_more else _("&Restart the school"),
+            _("Restore lost records")
+            if plan.holds_lost_entries
+            else _("Recover the school from this computer"),
+            _("&Restore records") if plan.holds_lost_entries else _("&Recover school"),
             context.messages,
         )
         self._session = context.session
-        self._outlook = outlook
+        self._plan = plan
         self._on_done = on_done
-        self.add(Banner(outlook.warning, "danger"), *(label(text, wrap=True) for text in outlook.sentences()))
+        self.add(
+            Banner(plan.warning, "danger"), *(label(text, wrap=True) for text in plan.describe_consequences())
+        )
         self.boxes: list[tuple[int, QCheckBox]] = []
-        if outlook.machines:
-            self.add(label(_("These machines come along; the others leave the school:"), "section"))
-        for number, name in outlook.machines:
-            box = named(QCheckBox(as_given(name)), f"restart.along.{number}", name)
+        if plan.machines:
+            self.add(label(_("Select the computers to keep. The rest will be removed:"), "section"))
+        for number, name in plan.machines:
+            box = named(QCheckBox(escape_mnemonics(name)), f"restart.keep.{number}", name)
             box.setChecked(True)
             self.boxes.append((number, box))
             self.add(box)
-        self.name = named(QLineEdit(), "restart.name", _("The school's name"))
-        asked = _("Type the school's &name to confirm: {school}")
-        self.add(field(asked.format(school=as_given(context.session.school)), self.name))
-        self.main.setEnabled(False)
+        self.name = named(QLineEdit(), "restart.name", _("School name"))
+        prompt = _("Type the school's &name to confirm: {school}")
+        self.add(form_field(prompt.format(school=escape_mnemonics(context.session.school)), self.name))
+        self.submit_button.setEnabled(False)
         self.name.textChanged.connect(self._on_typed)
-        self.main.clicked.disconnect()
-        self.main.clicked.connect(self._go)
+        self.submit_button.clicked.disconnect()
+        self.submit_button.clicked.connect(self._on_confirm)
 
     def _on_typed(self, text: str) -> None:
-        self.main.setEnabled(text.strip() == self._session.school)
+        self.submit_button.setEnabled(text.strip() == self._session.school)
 
-    def _go(self) -> None:
-        self.tasks.start(self._restart(), busy=self.main, on_error=self.show_problem)
+    def _on_confirm(self) -> None:
+        self.tasks.start(self._recover(), busy=self.submit_button, on_error=self.show_error)
 
-    async def _restart(self) -> None:
+    async def _recover(self) -> None:
         retire = tuple(number for number, box in self.boxes if not box.isChecked())
         typed = self.name.text()
-        await restart_school(self._session, outlook=self._outlook, typed_name=typed, retire=retire)
-        self.messages.success(_("The school goes on from this machine."))
+        await recover_school(self._session, plan=self._plan, typed_name=typed, retire=retire)
+        self.messages.success(_("The school has been recovered from this computer."))
         self._on_done()
         self.accept()

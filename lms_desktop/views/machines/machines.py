@@ -1,7 +1,4 @@
-"""The machines of the school.
-
-Which are on, what each does, whether it may be switched off, who was refused, and how their tutors answer.
-"""
+"""The Computers page: each machine's status and role, GPU hosts, and rejected connection attempts."""
 
 from __future__ import annotations
 
@@ -11,153 +8,172 @@ from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.machines import machines as api
-from lms_desktop.client.machines.restarting import outlook
+from lms_desktop.client.machines.disaster_recovery import plan_recovery
 from lms_desktop.client.session import Role
-from lms_desktop.protocol.local import MachineSeen, TutorState
-from lms_desktop.protocol.peers import Attempt
+from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext
+from lms_desktop.protocol.local import MachineInfo, TutorState
+from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.translation import N_, _, decimal, ngettext, whole
 from lms_desktop.views.machines.machine_dialogs import (
-    FilesDialog,
+    DisasterRecoveryDialog,
+    LabShutdownDialog,
     ProvisioningDialog,
-    RenameDialog,
-    RestartDialog,
-    RoomDialog,
+    ProvisioningFilesDialog,
+    RenameMachineDialog,
 )
-from lms_desktop.views.screen.page import Context, Page, Place
-from lms_desktop.views.widgets.dialogs import Dialog, YesOrNo, confirm
-from lms_desktop.views.widgets.flow import Flow
-from lms_desktop.views.widgets.formats import ago, now_ms, size_text
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.widgets.common import Banner, ScrollPage, button, hbox, label, relabel, vbox
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
+from lms_desktop.views.widgets.formatting import format_size, format_time_ago, now_ms
+from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import Column, Table
-from lms_desktop.views.widgets.widgets import Banner, Scroll, button, column, label, relabel, row
 
-REFRESH_MS = 2000
-TUTORS = {
-    "ready": (N_("Runs the tutor"), "success"),
-    "starting": (N_("Tutor starts"), "accent"),
-    "indexing": (N_("Tutor reads"), "accent"),
-    "down": (N_("Tutor is down"), "danger"),
+REFRESH_INTERVAL_MS = 2000
+TUTOR_STATE_LABELS = {
+    "ready": (N_("Running"), "success"),
+    "starting": (N_("Starting"), "accent"),
+    "indexing": (N_("Indexing"), "accent"),
+    "down": (N_("Not running"), "danger"),
     "unreachable": (N_("Unreachable"), "danger"),
 }
 
 
-def duty(machine: MachineSeen) -> str:
-    """Return what a machine does, in plain words."""
+def format_role(machine: MachineInfo) -> str:
+    """Return the translated name of a machine's role in the cluster."""
     if machine.role == "leader":
-        return _("Keeper, in charge now")
+        return _("Storage (leader)")
     if machine.role == "voter":
-        return _("Keeper")
-    if machine.keeper:
-        return _("Keeper, catching up")
+        return _("Storage")
+    if machine.storage_node:
+        return _("Storage (catching up)")
     if machine.guest:
-        return _("Guest seat")
+        return _("Guest computer")
     return _("Workstation") if machine.active else _("Removed")
 
 
-def presence(machine: MachineSeen) -> tuple[str, str]:
-    """Return whether a machine is on: words and tone. One that runs from an earlier disk is not heard."""
+def presence_badge(machine: MachineInfo) -> tuple[str, str]:
+    """Return the text and colour of a machine's online status. A rolled-back one is not online."""
     if machine.online:
-        return _("On"), "success"
-    return (_("Put back"), "warning") if machine.set_back else (_("Off"), "")
+        return _("Online"), "success"
+    return (_("Rolled back"), "warning") if machine.rolled_back else (_("Offline"), "")
 
 
-def tutoring(machine: MachineSeen, tutor: TutorState | None) -> tuple[str, str]:
-    """Return what a machine does for the tutor, which is so if it answered: words and tone; nothing unless
-    the machine is tagged a GPU host."""
+def tutor_badge(machine: MachineInfo, tutor: TutorState | None) -> tuple[str, str]:
+    """Return the text and colour of a GPU host's tutor status, or empty strings for other machines."""
     if not machine.gpu_host:
         return "", ""
     if not machine.online:
-        return _("GPU host, off"), "warning"
-    if tutor is None or tutor.state not in TUTORS:
+        return _("GPU host, offline"), "warning"
+    if tutor is None or tutor.state not in TUTOR_STATE_LABELS:
         return _("GPU host"), "accent"
-    words, tone = TUTORS[tutor.state]
-    return _(words), "warning" if tutor.words and tone == "success" else tone
+    text, tone = TUTOR_STATE_LABELS[tutor.state]
+    return _(text), "warning" if tutor.message and tone == "success" else tone
 
 
-def switching_off(machine: MachineSeen, page: api.MachinesOverview | None) -> tuple[str, str]:
-    """Return whether the machine may be shut down: words and tone."""
-    if page is None:
+def shutdown_badge(machine: MachineInfo, overview: api.MachinesOverview | None) -> tuple[str, str]:
+    """Return the text and colour that say whether a machine is safe to shut down."""
+    if overview is None:
         return "", ""
-    answer = api.of_machine(machine, page)
-    return answer.text, "" if answer.safe is None else "success" if answer.safe else "warning"
+    check = api.check_machine_shutdown(machine, overview)
+    return check.text, "" if check.safe is None else "success" if check.safe else "warning"
 
 
 class MachinesPage(Page):
-    """Live: asked again every two seconds while it is on the screen."""
+    """Lists the school's machines, refreshed every two seconds. Only administrators get the actions."""
 
-    shows = Changes.MACHINES
+    reload_on = Changes.MACHINES
 
-    def __init__(self, context: Context, place: Place) -> None:
+    def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
-        self._page: api.MachinesOverview | None = None
+        self._overview: api.MachinesOverview | None = None
         zone = context.zone
-        self._facts = label("", "muted")
+        self._summary = label("", "muted")
         self._alarm = Banner("", "danger")
-        self._differing = Banner("", "danger")
+        self._divergence = Banner("", "danger")
         self._clock = Banner("", "warning")
         self._tutor = Banner("", "warning")
-        self._raise = button(_("Use them no&w ..."), "machines.raise", on_click=self._ask_raise)
-        self._outdated = Banner("", "accent", self._raise)
-        self._room = button(
-            _("&Shut down the room?"), "machines.room", symbol="power", on_click=self._show_room
+        self._upgrade_button = button(
+            _("Enable no&w ..."), "machines.upgrade", on_click=self._confirm_upgrade
+        )
+        self._outdated = Banner("", "accent", self._upgrade_button)
+        self._shutdown_check = button(
+            _("&Shutdown check"),
+            "machines.shutdown_check",
+            icon_name="power",
+            on_click=self._show_shutdown_check,
         )
         self._files = button(
-            _("Provisioning &files ..."), "machines.files", symbol="key", on_click=self._show_files
+            _("Provisioning &files ..."), "machines.files", icon_name="key", on_click=self._show_files
         )
-        self._rename = button(_("Re&name ..."), "machines.rename", symbol="edit", on_click=self._ask_name)
-        self._make = button(
-            _("Make a &provisioning file ..."),
+        self._rename = button(
+            _("Re&name ..."), "machines.rename", icon_name="edit", on_click=self._show_rename
+        )
+        self._provision_button = button(
+            _("Create &provisioning file ..."),
             "machines.provision",
             kind="primary",
-            symbol="plus",
+            icon_name="plus",
             on_click=self._provision,
         )
-        self._keeper = button(
-            _("Make &keeper"), "machines.keeper", symbol="shield", on_click=self._ask_keeper
+        self._storage_button = button(
+            _("&Use for storage"),
+            "machines.storage_node",
+            icon_name="shield",
+            on_click=self._confirm_storage_role,
         )
-        self._gpu = button(_("Make &GPU host"), "machines.gpu", symbol="tutor", on_click=self._ask_gpu)
-        self._remove = button(_("&Remove ..."), "machines.remove", symbol="close", on_click=self._ask_remove)
-        self._restart = button(
-            _("Restart the school from &here ..."),
+        self._gpu = button(
+            _("Use as &GPU host"), "machines.gpu", icon_name="tutor", on_click=self._confirm_gpu_host
+        )
+        self._remove = button(
+            _("&Remove ..."), "machines.remove", icon_name="close", on_click=self._confirm_remove
+        )
+        self._recover_button = button(
+            _("Recover sc&hool ..."),
             "machines.restart",
-            symbol="alert",
-            on_click=self._ask_restart,
+            icon_name="alert",
+            on_click=self._confirm_recovery,
         )
         self._rebuild = button(
             _("Re&build this computer's records ..."),
             "machines.rebuild",
-            symbol="alert",
-            on_click=self._ask_rebuild,
+            icon_name="alert",
+            on_click=self._confirm_rebuild,
         )
         self._stop = button(
-            _("S&top this computer's service ..."), "machines.stop", symbol="power", on_click=self._ask_stop
+            _("S&top background service ..."), "machines.stop", icon_name="power", on_click=self._confirm_stop
         )
-        self.table: Table[MachineSeen] = Table(
+        self.table: Table[MachineInfo] = Table(
             "machines.table",
-            _("Machines"),
+            _("Computers"),
             [
                 Column(
-                    _("Machine"),
-                    lambda item: _("{name} (here)").format(name=item.name) if item.here else item.name,
+                    _("Computer"),
+                    lambda item: (
+                        _("{name} (this one)").format(name=item.name) if item.is_local else item.name
+                    ),
                     strong=True,
                 ),
-                Column("", lambda item: presence(item)[0], 80, tone=lambda item: presence(item)[1]),
-                Column(_("What it does"), duty, 170),
+                Column(
+                    "", lambda item: presence_badge(item)[0], 80, tone=lambda item: presence_badge(item)[1]
+                ),
+                Column(_("Role"), format_role, 170),
                 Column(
                     _("Tutor"),
-                    lambda item: tutoring(item, self._tutor_on(item))[0],
+                    lambda item: tutor_badge(item, self._tutor_on(item))[0],
                     90,
-                    tone=lambda item: tutoring(item, self._tutor_on(item))[1],
+                    tone=lambda item: tutor_badge(item, self._tutor_on(item))[1],
                     tip=self._tutor_tip,
                 ),
                 Column(
                     _("Records"),
-                    self._records,
+                    self._format_replication,
                     100,
-                    tone=lambda item: "danger" if item.differs else None,
+                    tone=lambda item: "danger" if item.diverged_at else None,
                     tip=lambda item: (
-                        _("They differ from the others' at entry {index}.").format(index=item.differs)
-                        if item.differs
+                        _("Differs from the other computers at log entry {index}.").format(
+                            index=item.diverged_at
+                        )
+                        if item.diverged_at
                         else ""
                     ),
                     muted=True,
@@ -165,14 +181,18 @@ class MachinesPage(Page):
                 ),
                 Column(
                     _("Safe to shut down?"),
-                    lambda item: switching_off(item, self._page)[0],
+                    lambda item: shutdown_badge(item, self._overview)[0],
                     150,
-                    tone=lambda item: switching_off(item, self._page)[1],
-                    tip=lambda item: switching_off(item, self._page)[0],
+                    tone=lambda item: shutdown_badge(item, self._overview)[1],
+                    tip=lambda item: shutdown_badge(item, self._overview)[0],
                 ),
                 Column(
-                    _("Seen"),
-                    lambda item: "" if item.last_seen_ms is None else ago(item.last_seen_ms, zone, now_ms()),
+                    _("Last seen"),
+                    lambda item: (
+                        ""
+                        if item.last_seen_ms is None
+                        else format_time_ago(item.last_seen_ms, zone, now_ms())
+                    ),
                     90,
                     muted=True,
                 ),
@@ -180,13 +200,13 @@ class MachinesPage(Page):
             ],
             identity=lambda item: item.machine,
         )
-        self.table.picked.connect(self._on_pick)
-        self.attempts: Table[Attempt] = Table(
+        self.table.row_selected.connect(self._on_selected)
+        self.attempts: Table[RejectedConnection] = Table(
             "machines.attempts",
-            _("Refused attempts to join"),
+            _("Rejected connections"),
             [
                 Column(_("Address"), lambda item: item.address, 180, strong=True),
-                Column(_("Why it was refused"), lambda item: item.reason),
+                Column(_("Reason"), lambda item: item.reason),
                 Column(
                     _("Key"),
                     lambda item: item.key.hex()[:16] + " ...",
@@ -194,204 +214,227 @@ class MachinesPage(Page):
                     muted=True,
                     tip=lambda item: item.key.hex(),
                 ),
-                Column(_("Times"), lambda item: str(item.count), 70, right=True, key=lambda item: item.count),
-                Column(_("Last"), lambda item: ago(item.last_ms, zone, now_ms()), 150, muted=True),
+                Column(
+                    _("Attempts"), lambda item: str(item.count), 70, right=True, key=lambda item: item.count
+                ),
+                Column(
+                    _("Last attempt"),
+                    lambda item: format_time_ago(item.last_ms, zone, now_ms()),
+                    150,
+                    muted=True,
+                ),
             ],
             identity=lambda item: (item.key, item.address),
         )
-        self._tutors = Tutors(context)
-        self._none_refused = label(_("None since this computer was started."), "muted")
-        head = row(
-            column(label(_("Machines"), "display"), self._facts, gap=2),
-            Flow(self._room, self._files, self._make),
+        self._tutors = TutorHostsPanel(context)
+        self._no_attempts = label(_("None since this computer was started."), "muted")
+        head = hbox(
+            vbox(label(_("Computers"), "display"), self._summary, gap=2),
+            FlowLayout(self._shutdown_check, self._files, self._provision_button),
             stretch=1,
         )
         self.set_content(
-            Scroll(
+            ScrollPage(
                 head,
                 self._alarm,
-                self._differing,
-                row(self._rebuild, self._restart, None),
+                self._divergence,
+                hbox(self._rebuild, self._recover_button, None),
                 self._clock,
                 self._tutor,
                 self._outdated,
-                Flow(self._rename, self._keeper, self._gpu, self._remove, self._stop),
+                FlowLayout(self._rename, self._storage_button, self._gpu, self._remove, self._stop),
                 self.table,
                 self._tutors,
                 8,
-                label(_("Refused attempts to join"), "section"),
-                self._none_refused,
+                label(_("Rejected connections"), "section"),
+                self._no_attempts,
                 self.attempts,
                 None,
                 gap=12,
             )
         )
-        self._administrates = administrator = context.session.person.role == Role.ADMINISTRATOR
-        self._restart.setVisible(False)
+        self._is_administrator = administrator = context.session.person.role == Role.ADMINISTRATOR
+        self._recover_button.setVisible(False)
         self._rebuild.setVisible(False)
         for widget in (
             self._files,
-            self._make,
+            self._provision_button,
             self._rename,
-            self._keeper,
+            self._storage_button,
             self._gpu,
             self._remove,
             self._stop,
-            self._raise,
+            self._upgrade_button,
         ):
             widget.setVisible(administrator)
-        self._on_pick(None)
-        self._timer = QTimer(self, interval=REFRESH_MS)
+        self._on_selected(None)
+        self._timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
         self._timer.timeout.connect(self.refresh)
         self._timer.start()
 
     async def load(self) -> None:
-        """Ask and show."""
-        self.show_machines(await api.machines_page(self.session))
+        self.show_machines(await api.load_overview(self.session))
 
-    def show_machines(self, page: api.MachinesOverview) -> None:
-        """Show what the client found."""
-        self._page, status = page, page.status
-        on = sum(machine.online or machine.set_back for machine in page.members)
-        keepers = sum(machine.keeper for machine in page.members)
-        self._facts.setText(
+    def show_machines(self, overview: api.MachinesOverview) -> None:
+        """Update the tables, banners and buttons."""
+        self._overview, status = overview, overview.status
+        online = sum(machine.online or machine.rolled_back for machine in overview.members)
+        storage_nodes = sum(machine.storage_node for machine in overview.members)
+        self._summary.setText(
             ngettext(
-                "{on} of {count} on, {keepers} keeper", "{on} of {count} on, {keepers} keepers", keepers
-            ).format(on=on, count=len(page.members), keepers=keepers)
+                "{on} of {count} online, {storage_nodes} storage computer",
+                "{on} of {count} online, {storage_nodes} storage computers",
+                storage_nodes,
+            ).format(on=online, count=len(overview.members), storage_nodes=storage_nodes)
         )
-        has_more = status.forgotten is not None and status.forgotten.here
+        holds_lost_entries = status.majority_rollback is not None and status.majority_rollback.is_local
         relabel(
-            self._restart,
-            _("&Bring the lost records back ...") if has_more else _("Restart the school from &here ..."),
+            self._recover_button,
+            _("Restore &lost records ...") if holds_lost_entries else _("Recover sc&hool ..."),
         )
-        self._restart.setVisible(
-            (has_more or not status.quorum) and not status.removed and self._administrates
+        self._recover_button.setVisible(
+            (holds_lost_entries or not status.quorum) and not status.is_removed and self._is_administrator
         )
-        self._rebuild.setVisible(status.unsound and self._administrates)
-        self._alarm.say(status.alarm, "danger")
-        self._clock.say(page.clock, "warning")
-        differing = ", ".join(
-            item.name for item in page.machines if item.differs and not item.here and status.forgotten is None
+        self._rebuild.setVisible(status.needs_rebuild and self._is_administrator)
+        self._alarm.set_message(status.alarm_text, "danger")
+        self._clock.set_message(overview.clock_warning, "warning")
+        diverged = ", ".join(
+            item.name
+            for item in overview.machines
+            if item.diverged_at and not item.is_local and status.majority_rollback is None
         )
-        self._differing.say(
+        self._divergence.set_message(
             _(
-                "The records of {names} differ from those of the other machines. Keep the data folder there, "
-                "sign in there as an administrator, and rebuild that computer's records on this page."
-            ).format(names=differing)
-            if differing
+                "The records on {names} differ from the other computers. Do not delete the data folder. "
+                "Sign in there as an administrator and rebuild the records from this page."
+            ).format(names=diverged)
+            if diverged
             else "",
             "danger",
         )
-        tutors = [(item.name, tutor.words) for item in page.machines if (tutor := page.tutor_on(item))]
-        self._tutor.say(" ".join(f"{name}: {words}" for name, words in tutors if words), "warning")
-        outdated = _("New functions wait until LMS Desktop is updated on: {names}.")
-        self._outdated.say(outdated.format(names=", ".join(page.outdated)) if page.outdated else "")
-        self.table.show_rows(page.machines)
-        self.table.fit(12)
-        self._tutors.show_tutors(page.tutors)
-        self.attempts.show_rows(page.attempts)
-        self.attempts.fit(6)
-        self.attempts.setVisible(bool(page.attempts))
-        self._none_refused.setVisible(not page.attempts)
-        self._on_pick(self.table.current())
+        tutors = [
+            (item.name, str(tutor.message))
+            for item in overview.machines
+            if (tutor := overview.tutor_on(item))
+        ]
+        self._tutor.set_message(" ".join(f"{name}: {text}" for name, text in tutors if text), "warning")
+        outdated = _("New features will be enabled once LMS Desktop is updated on: {names}.")
+        self._outdated.set_message(
+            outdated.format(names=", ".join(overview.outdated)) if overview.outdated else ""
+        )
+        self.table.set_rows(overview.machines)
+        self.table.fit_to_rows(12)
+        self._tutors.show_tutors(overview.tutors)
+        self.attempts.set_rows(overview.attempts)
+        self.attempts.fit_to_rows(6)
+        self.attempts.setVisible(bool(overview.attempts))
+        self._no_attempts.setVisible(not overview.attempts)
+        self._on_selected(self.table.selected_row())
 
-    def _tutor_on(self, machine: MachineSeen) -> TutorState | None:
-        return self._page.tutor_on(machine) if self._page else None
+    def _tutor_on(self, machine: MachineInfo) -> TutorState | None:
+        return self._overview.tutor_on(machine) if self._overview else None
 
-    def _tutor_tip(self, machine: MachineSeen) -> str:
+    def _tutor_tip(self, machine: MachineInfo) -> str:
         tutor = self._tutor_on(machine)
-        return tutor.words or tutor.model or tutor.engine if tutor else ""
+        return str(tutor.message) or tutor.model or tutor.engine if tutor else ""
 
-    def _records(self, machine: MachineSeen) -> str:
-        if machine.differs:
-            return _("Differ")
-        if self._page is None or not machine.applied:  # it has not told this one how far it is
+    def _format_replication(self, machine: MachineInfo) -> str:
+        if machine.diverged_at:
+            return _("Mismatch")
+        if self._overview is None or not machine.applied:  # it has not reported its applied index
             return ""
-        if self._page.status.forgotten is not None:  # who lost records may have written more since
+        if self._overview.status.majority_rollback is not None:  # indexes are not comparable after a rollback
             return ""
-        newest = max(item.applied for item in self._page.machines)
+        newest = max(item.applied for item in self._overview.machines)
         behind = newest - machine.applied
-        return _("Complete") if behind <= 0 else _("{behind} behind").format(behind=behind)
+        return _("Up to date") if behind <= 0 else _("{behind} behind").format(behind=behind)
 
-    def _on_pick(self, machine: MachineSeen | None) -> None:
-        there = machine is not None and machine.active
-        self._rename.setEnabled(there)
-        self._keeper.setEnabled(there and not machine.guest)
-        self._gpu.setEnabled(there and not machine.guest)
-        tagged = machine is not None and machine.gpu_host
-        relabel(self._gpu, _("No longer &GPU host") if tagged else _("Make &GPU host"))
-        self._remove.setEnabled(there and not machine.here)
-        keeps = machine is not None and machine.keeper
-        relabel(self._keeper, _("No longer &keeper") if keeps else _("Make &keeper"))
+    def _on_selected(self, machine: MachineInfo | None) -> None:
+        is_member = machine is not None and machine.active
+        self._rename.setEnabled(is_member)
+        self._storage_button.setEnabled(is_member and not machine.guest)
+        self._gpu.setEnabled(is_member and not machine.guest)
+        is_gpu_host = machine is not None and machine.gpu_host
+        relabel(self._gpu, _("Stop using as &GPU host") if is_gpu_host else _("Use as &GPU host"))
+        self._remove.setEnabled(is_member and not machine.is_local)
+        is_storage_node = machine is not None and machine.storage_node
+        relabel(
+            self._storage_button, _("Stop &using for storage") if is_storage_node else _("&Use for storage")
+        )
 
     def _provision(self) -> None:
         ProvisioningDialog(self, self.context).open()
 
     def _show_files(self) -> None:
-        FilesDialog(self, self.context).open()
+        ProvisioningFilesDialog(self, self.context).open()
 
-    def _show_room(self) -> None:
-        if self._page is not None:
-            RoomDialog(self, self.messages, self._page).open()
+    def _show_shutdown_check(self) -> None:
+        if self._overview is not None:
+            LabShutdownDialog(self, self.messages, self._overview).open()
 
-    def _ask_name(self) -> None:
-        machine = self.table.current()
+    def _show_rename(self) -> None:
+        machine = self.table.selected_row()
         if machine is not None:
-            RenameDialog(self, self.context, machine, self.refresh).open()
+            RenameMachineDialog(self, self.context, machine, self.refresh).open()
 
-    def _ask_keeper(self) -> None:
-        machine = self.table.current()
+    def _confirm_storage_role(self) -> None:
+        machine = self.table.selected_row()
         if machine is None:
             return
-        keeper = not machine.keeper
+        storage_node = not machine.storage_node
 
         async def work() -> None:
-            await api.set_keeper(self.session, machine=machine.machine, keeper=keeper)
+            await api.set_storage_node(self.session, machine=machine.machine, storage_node=storage_node)
             self.refresh()
 
         text = (
             _(
-                "A keeper stays on and keeps its disk. It holds every submission; nothing is accepted unless "
-                "most keepers are on."
+                "A storage computer holds every submission, so it should stay on and never be reset. "
+                "Changes sync only while most storage computers are on."
             )
-            if keeper
-            else _("It stays a workstation. With fewer keepers less may fail.")
+            if storage_node
+            else _(
+                "It will remain a workstation. Fewer storage computers means less protection against "
+                "failures."
+            )
         )
         title = (
-            _("Make {name} a keeper?").format(name=machine.name)
-            if keeper
-            else _("{name}: no longer a keeper?").format(name=machine.name)
+            _("Use {name} for storage?").format(name=machine.name)
+            if storage_node
+            else _("Stop using {name} for storage?").format(name=machine.name)
         )
-        confirm(self, "machines.keeper_ask", YesOrNo(title, text, _("&Yes")), self.messages, work)
+        confirm(self, "machines.storage_node_ask", ConfirmPrompt(title, text, _("&Yes")), self.messages, work)
 
-    def _ask_gpu(self) -> None:
-        machine = self.table.current()
+    def _confirm_gpu_host(self) -> None:
+        machine = self.table.selected_row()
         if machine is None:
             return
-        on = not machine.gpu_host
+        enabled = not machine.gpu_host
 
         async def work() -> None:
-            await api.set_gpu_host(self.session, machine=machine.machine, on=on)
+            await api.set_gpu_host(self.session, machine=machine.machine, enabled=enabled)
             self.refresh()
 
         text = (
             _(
-                "It runs the tutor for the whole school: it checks what students ask, quotes the courses' "
-                "pages and, where a language model was added, writes answers. Choose a machine that stays "
-                "on, best one with a graphics card."
+                "It will run the tutor for the whole school, and generate answers if a language model is "
+                "installed. Choose a computer that stays on, ideally with a graphics card."
             )
-            if on
-            else _("Its tutor stops. Students' own machines then quote the course's pages, without a model.")
+            if enabled
+            else _(
+                "Its tutor will stop. Without a GPU host, students' own computers quote the course "
+                "materials instead."
+            )
         )
         title = (
-            _("Make {name} a GPU host?").format(name=machine.name)
-            if on
-            else _("{name}: no longer a GPU host?").format(name=machine.name)
+            _("Use {name} as a GPU host?").format(name=machine.name)
+            if enabled
+            else _("Stop using {name} as a GPU host?").format(name=machine.name)
         )
-        confirm(self, "machines.gpu_ask", YesOrNo(title, text, _("&Yes")), self.messages, work)
+        confirm(self, "machines.gpu_ask", ConfirmPrompt(title, text, _("&Yes")), self.messages, work)
 
-    def _ask_remove(self) -> None:
-        machine = self.table.current()
+    def _confirm_remove(self) -> None:
+        machine = self.table.selected_row()
         if machine is None:
             return
 
@@ -399,13 +442,15 @@ class MachinesPage(Page):
             await api.remove_machine(self.session, machine=machine.machine)
             self.refresh()
 
-        text = _("It can no longer talk to the others. To come back it joins anew, with a provisioning file.")
+        text = _(
+            "It will be disconnected from the other computers and will need a provisioning file to rejoin."
+        )
         confirm(
             self,
             "machines.remove_ask",
-            YesOrNo(
+            ConfirmPrompt(
                 _("Remove {name} from the school?").format(name=machine.name),
-                " ".join(filter(None, (api.before_removal(machine), text))),
+                " ".join(filter(None, (api.format_removal_warning(machine), text))),
                 _("&Remove"),
                 danger=True,
             ),
@@ -413,27 +458,26 @@ class MachinesPage(Page):
             work,
         )
 
-    def _ask_restart(self) -> None:
-        self.tasks.start(self._look_ahead(), busy=self._restart)
+    def _confirm_recovery(self) -> None:
+        self.tasks.start(self._show_recovery_plan(), busy=self._recover_button)
 
-    async def _look_ahead(self) -> None:
-        RestartDialog(self, self.context, await outlook(self.session), self.refresh).open()
+    async def _show_recovery_plan(self) -> None:
+        DisasterRecoveryDialog(self, self.context, await plan_recovery(self.session), self.refresh).open()
 
-    def _ask_rebuild(self) -> None:
+    def _confirm_rebuild(self) -> None:
         async def work() -> None:
-            await api.rebuild(self.session)
-            self.messages.info(_("This computer fetches the school's records anew."))
+            await api.rebuild_ledger(self.session)
+            self.messages.info(_("Downloading the school's records again."))
 
         confirm(
             self,
             "machines.rebuild_ask",
-            YesOrNo(
+            ConfirmPrompt(
                 _("Rebuild this computer's records?"),
                 _(
-                    "It fetches everything anew from the other machines, which takes some minutes; most "
-                    "keepers must be on. What it holds now is kept beside its data, what was kept as "
-                    "evidence too. Work that waits here to be handed in goes on. Nothing on the other "
-                    "machines changes."
+                    "This downloads all records again from the other computers and takes a few minutes. "
+                    "Most storage computers must be on. The current data and any evidence files are set "
+                    "aside, pending submissions still sync, and other computers are not affected."
                 ),
                 _("&Rebuild"),
                 danger=True,
@@ -442,31 +486,31 @@ class MachinesPage(Page):
             work,
         )
 
-    def _ask_raise(self) -> None:
+    def _confirm_upgrade(self) -> None:
         async def work() -> None:
-            await api.raise_rules(self.session)
+            await api.upgrade_rules_version(self.session)
             self.refresh()
 
-        text = _(
-            "Until they are updated, these computers show what was before, and what is done there waits: "
-            "{names}."
+        text = _("These computers will stop syncing until they are updated: {names}.")
+        names = ", ".join(self._overview.outdated) if self._overview else ""
+        question = ConfirmPrompt(
+            _("Enable new features now?"), text.format(names=names), _("&Enable"), danger=True
         )
-        names = ", ".join(self._page.outdated) if self._page else ""
-        question = YesOrNo(
-            _("Use the new functions now?"), text.format(names=names), _("&Use them"), danger=True
-        )
-        confirm(self, "machines.raise_ask", question, self.messages, work)
+        confirm(self, "machines.upgrade_ask", question, self.messages, work)
 
-    def _ask_stop(self) -> None:
+    def _confirm_stop(self) -> None:
         async def work() -> None:
             await api.stop_node(self.session)
 
         confirm(
             self,
             "machines.stop_ask",
-            YesOrNo(
-                _("Stop the service on this computer?"),
-                _("The app here stops working until the service is started again. Others go on without it."),
+            ConfirmPrompt(
+                _("Stop the background service on this computer?"),
+                _(
+                    "The app will not work on this computer until the service is started again. Other "
+                    "computers continue without it."
+                ),
                 _("&Stop"),
                 danger=True,
             ),
@@ -475,83 +519,82 @@ class MachinesPage(Page):
         )
 
     def close_page(self) -> None:
-        """Ask no more."""
         self._timer.stop()
         super().close_page()
 
 
-def answers_with(tutor: TutorState) -> str:
-    """Return what the tutor's answers are made by."""
+def format_model(tutor: TutorState) -> str:
+    """Return the tutor's model name, or "Quoted passages" if it runs without one."""
     return tutor.model or (_("Quoted passages") if tutor.engine else "")
 
 
-def speed(tutor: TutorState) -> str:
-    """Return how fast its language model writes, where that is known."""
-    return _("{n} tokens a second").format(n=whole(tutor.speed)) if tutor.speed else ""
+def format_speed(tutor: TutorState) -> str:
+    """Return the tutor's generation speed in tokens per second, or "" if it is unknown."""
+    return _("{n} tokens/s").format(n=format_integer(tutor.speed)) if tutor.speed else ""
 
 
-class Tutors(QWidget):
-    """Hidden while no machine answers for all."""
+class TutorHostsPanel(QWidget):
+    """A table of each GPU host's model and load. Hidden while there are none."""
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: PageContext) -> None:
         super().__init__()
         self._context = context
         self.table: Table[TutorState] = Table(
             "machines.tutors",
             _("Tutors"),
             [
-                Column(_("Machine"), lambda item: item.machine, strong=True),
-                Column(_("Answers with"), answers_with, 220),
-                Column(_("Answering"), lambda item: whole(item.active), 90, right=True),
-                Column(_("Waiting"), lambda item: whole(item.queued), 90, right=True),
-                Column(_("Speed"), speed, 150, muted=True),
+                Column(_("Computer"), lambda item: item.machine, strong=True),
+                Column(_("Model"), format_model, 220),
+                Column(_("In progress"), lambda item: format_integer(item.active), 90, right=True),
+                Column(_("Queued"), lambda item: format_integer(item.queued), 90, right=True),
+                Column(_("Speed"), format_speed, 150, muted=True),
                 Column(
-                    _("Memory"), lambda item: size_text(item.memory) if item.memory else "", 90, muted=True
+                    _("Memory"), lambda item: format_size(item.memory) if item.memory else "", 90, muted=True
                 ),
             ],
             identity=lambda item: item.number or 0,
         )
         self._ask = button(
-            _("Ask a sample &question ..."), "machines.sample", symbol="tutor", on_click=self._ask_sample
+            _("Ask a sample &question ..."), "machines.sample", icon_name="tutor", on_click=self._ask_sample
         )
-        self.setLayout(column(row(label(_("Tutors"), "section"), None, self._ask), self.table, gap=8))
+        self.setLayout(vbox(hbox(label(_("Tutors"), "section"), None, self._ask), self.table, gap=8))
         self.hide()
 
     def show_tutors(self, tutors: Sequence[TutorState]) -> None:
-        """Show how they are now."""
-        self.table.show_rows(tutors)
-        self.table.fit(6)
+        """Update the table, and hide the panel if it is empty."""
+        self.table.set_rows(tutors)
+        self.table.fit_to_rows(6)
         self.setVisible(bool(tutors))
 
     def _ask_sample(self) -> None:
-        tutor = self.table.current() or self.table.rows.row_at(0)
-        SampleDialog(self, self._context, tutor).open()
+        tutor = self.table.selected_row() or self.table.rows.row_at(0)
+        SampleQuestionDialog(self, self._context, tutor).open()
 
 
-class SampleDialog(Dialog):
-    """A question about a text that every tutor brings along, and its answer."""
+class SampleQuestionDialog(Dialog):
+    """Tests a GPU host with the built-in sample question and shows the answer and its latency."""
 
-    def __init__(self, parent: QWidget, context: Context, tutor: TutorState) -> None:
+    def __init__(self, parent: QWidget, context: PageContext, tutor: TutorState) -> None:
         title = _("Ask the tutor on {machine}").format(machine=tutor.machine)
         super().__init__(parent, "sample", title, _("&Ask"), context.messages)
         self._session = context.session
         self._machine = tutor.number or 0
         self.answer = label("", wrap=True)
-        self._seconds = label("", "small", wrap=True)
-        self.add(label(_(api.SAMPLE_QUESTION), "strong", wrap=True), self.answer, self._seconds)
-        self.cancel.setText(_("Close"))
-        self.main.clicked.disconnect()
-        self.main.clicked.connect(self._start)
+        self._timing = label("", "small", wrap=True)
+        self.add(label(_(api.SAMPLE_QUESTION), "strong", wrap=True), self.answer, self._timing)
+        self.cancel_button.setText(_("Close"))
+        self.submit_button.clicked.disconnect()
+        self.submit_button.clicked.connect(self._start)
 
     def _start(self) -> None:
-        self.problem.say("")
-        self.tasks.start(self._work(), key="work", busy=self.main, on_error=self.show_problem)
+        self.error_banner.set_message("")
+        self.tasks.start(self._ask(), key="work", busy=self.submit_button, on_error=self.show_error)
 
-    async def _work(self) -> None:
-        found = await api.ask_sample(self._session, machine=self._machine)
-        self.answer.setText(found.text)
-        self._seconds.setText(
-            _("First words after {first} s, all after {whole} s.").format(
-                first=decimal(found.first_s), whole=decimal(found.whole_s)
+    async def _ask(self) -> None:
+        sample = await api.ask_sample_question(self._session, machine=self._machine)
+        self.answer.setText(sample.text)
+        self._timing.setText(
+            _("First response after {first} s, completed in {total} s.").format(
+                first=format_decimal(sample.first_token_s), total=format_decimal(sample.total_s)
             )
         )

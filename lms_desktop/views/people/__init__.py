@@ -1,1 +1,1 @@
-"""People, their slips, the audit, and erasing."""
+"""Screens for user accounts, invitations, the audit log and data erasure."""

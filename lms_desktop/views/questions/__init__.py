@@ -1,1 +1,1 @@
-"""Asking the tutor or the instructor, and answering."""
+"""Pages for tutor conversations, tutor settings and discussions with course staff."""

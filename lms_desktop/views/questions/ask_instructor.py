@@ -1,29 +1,31 @@
-"""Handing a question over to the instructor: what it says, what goes with it, and who can read it."""
+"""The dialog in which a student sends a private question to course staff."""
 
 from __future__ import annotations
 
 from PySide6.QtWidgets import QCheckBox, QPlainTextEdit, QWidget
 
 from lms_desktop.client.courses.sources import Source
-from lms_desktop.client.errors import BadInput
-from lms_desktop.client.questions import questions as api
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.questions import discussions as api
 from lms_desktop.client.questions.conversations import Conversation
+from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.school import limits
-from lms_desktop.translation import _, ngettext, whole
-from lms_desktop.views.screen.kept import KeptForm
-from lms_desktop.views.screen.page import Context, Place
-from lms_desktop.views.widgets.dialogs import Dialog, field
-from lms_desktop.views.widgets.messages import Action
-from lms_desktop.views.widgets.widgets import Banner, label, named
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext, Route
+from lms_desktop.views.widgets.common import Banner, label, named
+from lms_desktop.views.widgets.dialogs import Dialog, form_field
+from lms_desktop.views.widgets.notifications import ToastAction
 
-MOST = limits.POST
+MAX_QUESTION_CHARS = limits.MAX_POST_LENGTH
 
 
-def cited(conversation: Conversation | None, also: tuple[Source, ...] = ()) -> tuple[Source, ...]:
-    """Return the pages that a conversation quoted, each passage once, the newest first."""
+def collect_citations(
+    conversation: Conversation | None, extra: tuple[Source, ...] = ()
+) -> tuple[Source, ...]:
+    """Return `extra` and the conversation's citations, newest first, deduplicated and cut to the limit."""
     exchanges = reversed(conversation.exchanges) if conversation is not None else ()
-    found = dict.fromkeys([*also, *(source for exchange in exchanges for source in exchange.sources)])
-    return tuple(found)[: limits.CITATIONS]
+    unique = dict.fromkeys([*extra, *(source for exchange in exchanges for source in exchange.sources)])
+    return tuple(unique)[: limits.MAX_CITATIONS]
 
 
 class AskInstructorDialog(Dialog):
@@ -32,7 +34,7 @@ class AskInstructorDialog(Dialog):
     def __init__(
         self,
         parent: QWidget,
-        context: Context,
+        context: PageContext,
         *,
         course: int,
         assignment: int | None,
@@ -46,91 +48,95 @@ class AskInstructorDialog(Dialog):
             _("Ask the instructor"),
             _("&Send to the instructor"),
             context.messages,
-            care="seen",
+            risk="visible",
             width=600,
         )
         self._context = context
-        self._about = (course, assignment)
+        self._scope = (course, assignment)
         self._conversation = conversation
-        self._pages = cited(conversation, pages)
+        self._pages = collect_citations(conversation, pages)
         name = "ask_instructor"
         self.text = named(QPlainTextEdit(question), f"{name}.text", _("Your question"))
         self.text.setTabChangesFocus(True)
         self.text.setFixedHeight(130)
-        self._left = label("", "small")
-        self.text.textChanged.connect(self._count)
-        asked = len(conversation.exchanges) if conversation is not None else 0
-        along = ngettext(
-            "Point to my &conversation with the tutor ({n} question)",
-            "Point to my &conversation with the tutor ({n} questions)",
-            asked,
-        ).format(n=asked)
-        self.along = named(
-            QCheckBox(along),
+        self._length_label = label("", "small")
+        self.text.textChanged.connect(self._update_length)
+        exchange_count = len(conversation.exchanges) if conversation is not None else 0
+        link_text = ngettext(
+            "Link my &conversation with the tutor ({n} question)",
+            "Link my &conversation with the tutor ({n} questions)",
+            exchange_count,
+        ).format(n=exchange_count)
+        self.link_conversation = named(
+            QCheckBox(link_text),
             f"{name}.conversation",
-            along.replace("&", ""),
+            link_text.replace("&", ""),
         )
-        self.along.setChecked(asked > 0)
-        self.along.setVisible(asked > 0)
-        self.anyway = label(
-            _("Your teachers can read that conversation with or without this."), "small", wrap=True
+        self.link_conversation.setChecked(exchange_count > 0)
+        self.link_conversation.setVisible(exchange_count > 0)
+        self.visibility_note = label(
+            _("Your instructors can read that conversation either way."), "small", wrap=True
         )
-        self.anyway.setVisible(asked > 0)
-        places = "; ".join(dict.fromkeys(source.place for source in self._pages))
-        self.with_pages = named(
-            QCheckBox(_("Send the cited &pages along")),
+        self.visibility_note.setVisible(exchange_count > 0)
+        locations = "; ".join(dict.fromkeys(source.location for source in self._pages))
+        self.include_pages = named(
+            QCheckBox(_("Include cited &pages")),
             f"{name}.pages",
-            _("Send the cited pages along: {places}").format(places=places),
+            _("Include cited pages: {places}").format(places=locations),
         )
-        self.with_pages.setChecked(bool(self._pages))
-        self.with_pages.setVisible(bool(self._pages))
-        self._places = label(places, "small", wrap=True)
-        self._places.setVisible(bool(self._pages))
-        who = Banner(
+        self.include_pages.setChecked(bool(self._pages))
+        self.include_pages.setVisible(bool(self._pages))
+        self._pages_label = label(locations, "small", wrap=True)
+        self._pages_label.setVisible(bool(self._pages))
+        privacy_note = Banner(
             _(
-                "Only you and those who teach this course can read it: it is sealed to you and them. "
-                "An answer to the whole class never shows your name."
+                "Only you and course staff can read this question. If it is answered for the whole class, "
+                "your name is not shown."
             ),
             "accent",
         )
         self.add(
-            field(_("&Question"), self.text),
-            self._left,
-            self.along,
-            self.anyway,
-            self.with_pages,
-            self._places,
-            who,
+            form_field(_("&Question"), self.text),
+            self._length_label,
+            self.link_conversation,
+            self.visibility_note,
+            self.include_pages,
+            self._pages_label,
+            privacy_note,
         )
-        KeptForm(self, context, f"{course}/{assignment or 0}/{question}")
-        self.work = self._send
-        self._count()
+        FormAutosave(self, context, f"{course}/{assignment or 0}/{question}")
+        self.on_submit = self._send
+        self._update_length()
 
-    def _count(self) -> None:
+    def _update_length(self) -> None:
         length = len(self.text.toPlainText().strip())
-        self._left.setText(_("{length} of {MOST} characters").format(length=whole(length), MOST=whole(MOST)))
-        self.main.setEnabled(0 < length <= MOST)
+        self._length_label.setText(
+            _("{length} of {limit} characters").format(
+                length=format_integer(length), limit=format_integer(MAX_QUESTION_CHARS)
+            )
+        )
+        self.submit_button.setEnabled(0 < length <= MAX_QUESTION_CHARS)
 
     async def _send(self) -> None:
         text = self.text.toPlainText().strip()
         if not text:
-            raise BadInput(_("Write your question first."))
-        course, assignment = self._about
-        along = self._conversation is not None and self.along.isChecked()
+            raise InvalidInputError(_("Write your question first."))
+        course, assignment = self._scope
+        is_linked = self._conversation is not None and self.link_conversation.isChecked()
         sent = await api.ask_instructor(
             self._context.session,
             course=course,
             assignment=assignment,
             text=text,
-            conversation=self._conversation.begun.conversation if along else None,
-            pages=self._pages if self.with_pages.isChecked() else (),
+            conversation=self._conversation.first_exchange.conversation if is_linked else None,
+            pages=self._pages if self.include_pages.isChecked() else (),
         )
-        told = (
-            _("Your question is kept here and goes to your instructor by itself")
-            if sent.waiting
-            else _("Your question is with your instructor")
+        message = (
+            _("Your question is saved on this computer and will be sent automatically")
+            if sent.is_pending
+            else _("Question sent to your instructor")
         )
-        action = Action(
-            _("Show my questions"), lambda: self._context.go(Place("questions", 0, _("Questions")))
+        action = ToastAction(
+            _("View my questions"), lambda: self._context.navigate(Route("questions", 0, _("Discussions")))
         )
-        self.messages.success(told, action=action)
+        self.messages.success(message, action=action)

@@ -1,1 +1,1 @@
-"""What every screen is, what it is given, and what outlives it."""
+"""The base class of pages, their shared context, and state that outlives a page."""

@@ -8,11 +8,11 @@ class Intervals:
     """Timer intervals in milliseconds.
 
     Attributes:
-        frame_debounce_ms: From a change until the sidebar and inbox reload, which takes many queries.
+        sidebar_debounce_ms: From a change until the sidebar and inbox reload, which takes many queries.
         grade_autosave_ms: From the last keystroke until a draft grade is written to the ledger.
         receipt_poll_ms: Between requests for a receipt whose submission is not replicated yet.
     """
 
-    frame_debounce_ms: int = 1_000
+    sidebar_debounce_ms: int = 1_000
     grade_autosave_ms: int = 4_000
     receipt_poll_ms: int = 5_000

@@ -1,7 +1,4 @@
-"""What every screen of a signed-in person is: it loads, shows, and loads again when the school changed.
-
-What a person must see themselves is shown while they are at the seat, else once they are back.
-"""
+"""The base class of signed-in pages, with the routes and shared context that they use."""
 
 from __future__ import annotations
 
@@ -12,31 +9,31 @@ from typing import Any, ClassVar
 from PySide6.QtCore import Qt, QTimer
 from PySide6.QtWidgets import QProgressBar, QStackedLayout, QWidget
 
-from lms_desktop.client.errors import ClientError, SignedOut
+from lms_desktop.client.errors import ClientError, SignedOutError
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
-from lms_desktop.school.deadlines import over_at, passed
+from lms_desktop.school.deadlines import end_of_minute, has_passed
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.translation import _
 from lms_desktop.views.screen.intervals import Intervals
-from lms_desktop.views.screen.talk import Talk
-from lms_desktop.views.widgets.focus import HOME, go_on
-from lms_desktop.views.widgets.formats import now_ms
-from lms_desktop.views.widgets.messages import Messages, explain
+from lms_desktop.views.screen.tutor_chat import TutorChat
+from lms_desktop.views.widgets.common import EmptyState, button, clear_layout, hbox, label, vbox, wrap_layout
+from lms_desktop.views.widgets.focus import FOCUS_SCOPE_PROPERTY, restore_focus
+from lms_desktop.views.widgets.formatting import now_ms
+from lms_desktop.views.widgets.notifications import Notifier, describe_error
 from lms_desktop.views.widgets.preferences import Preferences
-from lms_desktop.views.widgets.tasks import Afresh, Tasks, Until
-from lms_desktop.views.widgets.widgets import EmptyState, boxed, button, clear, column, label, row
+from lms_desktop.views.widgets.tasks import DeadlineTimer, ReloadTimer, TaskScope
 
-LOADING_SHOWN_AFTER_MS = 300
-SETTLE_MS = 60
+LOADING_INDICATOR_DELAY_MS = 300
+RELOAD_DELAY_MS = 60
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
-    """Somewhere to go: a screen's name and the number of what it shows (course, assignment, ...).
+class Route:
+    """A navigation target: a page's `name` and the ID (`key`) of the record that it shows.
 
-    `item` carries what a number cannot name, such as one version of a hand-in.
+    `item` carries anything that an ID cannot express, such as one version of a submission.
     """
 
     name: str
@@ -46,21 +43,28 @@ class Place:
 
 
 @dataclass(frozen=True, slots=True)
-class Context:
-    """What a screen is given: who is signed in, the route to the person, and how to go elsewhere."""
+class PageContext:
+    """The session and window services that every page receives.
+
+    Attributes:
+        refresh_status: Updates the sync indicator after starting a write that has raised no event yet.
+        run_in_background: Like `TaskScope.start`, for tasks that continue after the user leaves the page.
+        run_save: Runs a background save that must finish before the user locks the app or signs out.
+        tutor_chats: Open tutor conversations by (course, assignment). Cleared on lock.
+        presence: Defers dialogs while the app is locked.
+        rewrapper: Rewraps students' earlier work in the courses that the user teaches.
+    """
 
     session: Session
-    messages: Messages
-    go: Callable[[Place], None]
-    refresh_status: Callable[[], None]  # a write has begun that no event tells of yet
+    messages: Notifier
+    navigate: Callable[[Route], None]
+    refresh_status: Callable[[], None]
     preferences: Preferences
-    later: Callable[..., Any]  # `Tasks.start`, for work that goes on when the person leaves the screen
-    save: Callable[[Coroutine[Any, Any, bool]], Any]  # such work that they may not leave the seat before
-    talks: dict[
-        tuple[int, int | None], Talk
-    ]  # with the tutor, by course and assignment, until the seat locks
-    presence: Presence  # what must not be shown over a locked seat, nor be lost by a lock
-    rewrapper: Rewrapper  # of past work, where this person teaches
+    run_in_background: Callable[..., Any]
+    run_save: Callable[[Coroutine[Any, Any, bool]], Any]
+    tutor_chats: dict[tuple[int, int | None], TutorChat]
+    presence: Presence
+    rewrapper: Rewrapper
     intervals: Intervals
 
     @property
@@ -70,141 +74,143 @@ class Context:
 
 
 class Page(QWidget):
-    """One screen. Subclasses call `set_content` once and write `load`, which asks the client and shows the
-    answer.
+    """Base class of pages. A subclass calls `set_content` once and implements `load`.
 
-    `shows` says which changes of the school concern it, `keys` which keys it adds, for the ? overlay.
+    Attributes:
+        reload_on: The areas whose changes make the page reload.
+        shortcut_help: (keys, description) of the page's shortcuts, for the help overlay.
     """
 
-    shows: ClassVar[Changes] = Changes(0)
-    keys: ClassVar[tuple[tuple[str, str], ...]] = ()
+    reload_on: ClassVar[Changes] = Changes(0)
+    shortcut_help: ClassVar[tuple[tuple[str, str], ...]] = ()
 
-    def __init__(self, context: Context) -> None:
+    def __init__(self, context: PageContext) -> None:
         super().__init__()
-        self.setFocusPolicy(Qt.FocusPolicy.StrongFocus)  # where the focus lands on coming here
-        self.setProperty(HOME, True)
+        self.setFocusPolicy(Qt.FocusPolicy.StrongFocus)  # receives the focus after navigation
+        self.setProperty(FOCUS_SCOPE_PROPERTY, True)
         self.context = context
         self.messages = context.messages
         self.session = context.session
-        self.tasks = Tasks(context.messages)
+        self.tasks = TaskScope(context.messages)
         self._loaded = False
         self._stack = QStackedLayout(self)
-        self._instead = column()
-        """What stands in the content's place until that is loaded."""
-        self._stack.addWidget(boxed(self._instead))
+        self._placeholder = vbox()
+        """Holds the loading indicator or error until the content has loaded."""
+        self._stack.addWidget(wrap_layout(self._placeholder))
         self._content: QWidget | None = None
-        self._late = QTimer(self, singleShot=True, interval=LOADING_SHOWN_AFTER_MS)
-        self._late.timeout.connect(lambda: self._show_instead(_loading()))
-        self._afresh = Afresh(self, self.tasks, "load", self.refresh, SETTLE_MS)
-        self._until = Until(self, self._afresh.soon)
+        self._loading_timer = QTimer(self, singleShot=True, interval=LOADING_INDICATOR_DELAY_MS)
+        self._loading_timer.timeout.connect(lambda: self._show_placeholder(_loading_indicator()))
+        self._reload_timer = ReloadTimer(self, self.tasks, "load", self.refresh, RELOAD_DELAY_MS)
+        self._deadline_timer = DeadlineTimer(self, self._reload_timer.schedule)
 
     def set_content(self, content: QWidget) -> None:
-        """Say what is shown once `load` has succeeded."""
+        """Set the widget to show once `load` has succeeded."""
         self._content = content
         self._stack.addWidget(content)
 
     async def load(self) -> None:
-        """Ask and show. Errors may be raised."""
+        """Fetch the page's data and update its widgets. The base class reports any exception."""
 
     @property
-    def loaded(self) -> bool:
-        """True once the screen shows what it is for."""
+    def is_loaded(self) -> bool:
+        """Whether `load` has succeeded at least once."""
         return self._loaded
 
     def refresh(self) -> None:
-        """Load (again)."""
+        """Start loading the page, cancelling any load in progress."""
         if not self._loaded:
-            self._late.start()
+            self._loading_timer.start()
         self.tasks.start(self._load(), key="load")
 
-    def refresh_after(self, named: Iterable[int]) -> None:
-        """Load again once the next of these times, as people named them (ms UTC), is over: nobody's change
-        tells that something has become overdue."""
+    def refresh_after(self, due_dates: Iterable[int]) -> None:
+        """Reload when the next of these due dates (Unix ms) passes, because that raises no change event."""
         now = now_ms()
-        ahead = [over_at(each) for each in named if not passed(each, now)]
-        if ahead:
-            self._until.wait(min(ahead))
+        upcoming = [end_of_minute(due) for due in due_dates if not has_passed(due, now)]
+        if upcoming:
+            self._deadline_timer.set_deadline(min(upcoming))
         else:
-            self._until.stop()
+            self._deadline_timer.stop()
 
     def on_changes(self, flags: Changes) -> None:
-        """The school changed: load again shortly if that concerns this screen; many changes make one load."""
-        if flags & self.shows:
-            self._afresh.soon()
+        """Schedule a coalesced reload if any changed area is in `reload_on`."""
+        if flags & self.reload_on:
+            self._reload_timer.schedule()
 
-    def on_item(self, item: OutboxItem) -> None:
-        """A write of this person moved on."""
+    def on_outbox_item(self, item: OutboxItem) -> None:
+        """Called when one of the user's outbox items changes state."""
 
     def on_files_edited(self) -> None:
         """Called when the user's edited working copies may have changed."""
 
-    def leave(self) -> None:
-        """Called before the person goes elsewhere."""
+    def on_leave(self) -> None:
+        """Called before the user navigates away."""
 
     def close_page(self) -> None:
-        """End all work of the screen."""
-        self._late.stop()
-        self._afresh.stop()
-        self._until.stop()
-        self.leave()
+        """Stop the page's timers, call `on_leave` and cancel its tasks."""
+        self._loading_timer.stop()
+        self._reload_timer.stop()
+        self._deadline_timer.stop()
+        self.on_leave()
         self.tasks.cancel()
 
     async def _load(self) -> None:
         try:
             await self.load()
-        except SignedOut:
+        except SignedOutError:
             return
         except ClientError as error:
-            self._late.stop()
+            self._loading_timer.stop()
             if self._loaded:
                 raise
-            message = explain(error)
+            message = describe_error(error)
             retry = button(_("&Try again"), "page.retry", on_click=self.refresh)
-            self._show_instead(EmptyState("alert", message.text, message.hint, retry))
+            self._show_placeholder(EmptyState("alert", message.text, message.hint, retry))
             return
-        self._late.stop()
+        self._loading_timer.stop()
         self._loaded = True
         if self._content is not None:
             self._stack.setCurrentWidget(self._content)
-            QTimer.singleShot(0, self, lambda: go_on(self.window()))  # what was lost may have come only now
-        clear(self._instead)
+            QTimer.singleShot(0, self, lambda: restore_focus(self.window()))  # its target may only exist now
+        clear_layout(self._placeholder)
 
-    def _show_instead(self, what: QWidget) -> None:
-        clear(self._instead)
-        self._instead.addWidget(what)
-        QTimer.singleShot(0, self, lambda: go_on(self.window()))  # back to "Try again"
+    def _show_placeholder(self, widget: QWidget) -> None:
+        clear_layout(self._placeholder)
+        self._placeholder.addWidget(widget)
+        QTimer.singleShot(0, self, lambda: restore_focus(self.window()))  # back to "Try again"
 
 
-def _loading() -> QWidget:
+def _loading_indicator() -> QWidget:
     bar = QProgressBar()
     bar.setRange(0, 0)
     bar.setTextVisible(False)
     bar.setFixedWidth(200)
-    return boxed(column(None, row(None, label(_("Loading ..."), "muted"), None), row(None, bar, None), None))
+    return wrap_layout(
+        vbox(None, hbox(None, label(_("Loading ..."), "muted"), None), hbox(None, bar, None), None)
+    )
 
 
 class Presence:
-    """Whether the person is at the seat. What waits for them is in memory alone, and a sign-out ends it."""
+    """Defers UI that the user must see while the app is locked. Signing out discards the queue."""
 
     def __init__(self, shell: QWidget) -> None:
         self._shell = shell
-        self._away = False
-        self._waiting: list[Callable[[QWidget], None]] = []
+        self._is_away = False
+        self._deferred: list[Callable[[QWidget], None]] = []
 
-    def show(self, what: Callable[[QWidget], None]) -> None:
-        """Call `what` with the widget to show something over: now, or when the person is back."""
-        if self._away:
-            self._waiting.append(what)
+    def run_when_present(self, callback: Callable[[QWidget], None]) -> None:
+        """Call `callback` with the parent widget for dialogs, now or when the user unlocks the app."""
+        if self._is_away:
+            self._deferred.append(callback)
         else:
-            what(self._shell)
+            callback(self._shell)
 
-    def leave(self) -> None:
-        """The person goes. Say so before their dialogs are closed, which may have something to show again."""
-        self._away = True
+    def mark_away(self) -> None:
+        """Start deferring. Call this before closing dialogs, which may ask to be shown again."""
+        self._is_away = True
 
-    def come_back(self) -> None:
-        """The person is back: show what waited."""
-        self._away = False
-        waiting, self._waiting = self._waiting, []
-        for what in waiting:
-            what(self._shell)
+    def mark_present(self) -> None:
+        """Stop deferring and run the queued callbacks."""
+        self._is_away = False
+        deferred, self._deferred = self._deferred, []
+        for callback in deferred:
+            callback(self._shell)

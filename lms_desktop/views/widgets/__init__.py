@@ -1,1 +1,1 @@
-"""The parts that screens are made of: look, lists, dialogs, messages, and dates in words."""
+"""Reusable UI building blocks: theme, layouts, tables, dialogs, notifications and formatting."""

@@ -1,6 +1,6 @@
-"""Dialogs: a title, a form, a place for what is wrong, two buttons; closed when the person leaves the seat.
+"""Form, confirmation and file dialogs.
 
-Opened with `open()`, so that nothing blocks.
+All are shown with the non-blocking `open()`, and are closed when the user locks the app or signs out.
 """
 
 from __future__ import annotations
@@ -25,64 +25,64 @@ from PySide6.QtWidgets import (
 )
 
 from lms_desktop.client.errors import ClientError
-from lms_desktop.translation import _
-from lms_desktop.views.widgets.focus import look_after, tab_order
-from lms_desktop.views.widgets.messages import Messages, explain
-from lms_desktop.views.widgets.tasks import Tasks
-from lms_desktop.views.widgets.widgets import (
+from lms_desktop.i18n import _
+from lms_desktop.views.widgets.common import (
     Banner,
-    Frameless,
-    Item,
-    Sheet,
+    FramelessScrollArea,
+    HeightForWidthWidget,
+    LayoutItem,
+    add_to_layout,
     button,
-    column,
-    fill,
+    hbox,
     label,
     named,
-    row,
     shortcut,
+    vbox,
 )
+from lms_desktop.views.widgets.focus import recover_lost_focus, tab_order
+from lms_desktop.views.widgets.notifications import Notifier, describe_error
+from lms_desktop.views.widgets.tasks import TaskScope
 
-TOUCHES = (
+EDIT_SIGNALS = (
     (QLineEdit, "textEdited"),
     (QPlainTextEdit, "textChanged"),
     (QAbstractSpinBox, "editingFinished"),
     (QComboBox, "activated"),
     (QListWidget, "itemChanged"),
-    (QAbstractButton, "pressed"),  # before what it does, which may find something wrong anew
+    (QAbstractButton, "pressed"),  # fires before the button's action, which may report a new error
 )
-"""The kinds of field, and what each says when a person, or what they chose, changes it."""
-_HEEDED = "heeded"
+"""The signal that each type of input widget emits when it is edited."""
+_CONNECTED_PROPERTY = "clears_form_error"
 
 
-class Problem(Banner):
-    """The sentence about a form; hidden while there is none."""
+class FormErrorBanner(Banner):
+    """A form's error message. Hidden when empty."""
 
     def __init__(self, form: QWidget) -> None:
         super().__init__("", "danger")
         self._form = form
 
-    def say(self, text: str, tone: str = "danger") -> None:
-        """Show another sentence until a field of the form is touched; nothing at all hides it."""
-        super().say(text, tone)
-        for kind, signal in TOUCHES if text else ():
+    def set_message(self, text: str, tone: str = "danger") -> None:
+        """Show a message until the user edits a field of the form. Empty text hides the banner."""
+        super().set_message(text, tone)
+        for kind, signal in EDIT_SIGNALS if text else ():
             for field in self._form.findChildren(kind):
-                if not field.property(_HEEDED):
-                    field.setProperty(_HEEDED, True)
-                    getattr(field, signal).connect(self._on_touch)
+                if not field.property(_CONNECTED_PROPERTY):
+                    field.setProperty(_CONNECTED_PROPERTY, True)
+                    getattr(field, signal).connect(self._on_edit)
 
-    def _on_touch(self, *_what: object) -> None:
+    def _on_edit(self, *_args: object) -> None:
         if self.text():
-            self.say("")
+            self.set_message("")
 
 
-Care = Literal["", "seen", "danger"]
-"""Why a main button must not be pressed by chance: others see at once what it does, or it is for good."""
-EDGE = 24  # what of its window a dialog leaves free around itself, in pixels
+ActionRisk = Literal["", "visible", "danger"]
+"""Why an action must not be triggered by accident: others see it at once, or it is irreversible."""
+WINDOW_MARGIN = 24  # pixels between a dialog and the edges of its window
 
 
-class _Form(Frameless):
-    """What a dialog holds: as tall as it needs where there is room, and scrolled where there is none."""
+class _FormScrollArea(FramelessScrollArea):
+    """A dialog's body, which takes its full height if possible and otherwise scrolls."""
 
     def __init__(self, inner: QWidget) -> None:
         super().__init__(inner)
@@ -108,32 +108,35 @@ class _Form(Frameless):
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
         if event.type() == QEvent.Type.LayoutRequest:
             self.updateGeometry()
-            self._spare_bar()
+            self._update_scroll_bar()
         return super().eventFilter(watched, event)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         super().resizeEvent(event)
-        self._spare_bar()
+        self._update_scroll_bar()
 
-    def _spare_bar(self) -> None:
-        """Take the bar away where nothing is cut: its width would make lines wrap once more, and keep it."""
+    def _update_scroll_bar(self) -> None:
+        """Hide the scroll bar if the content fits.
+
+        Its width could add a line and so make itself necessary.
+        """
         policies = Qt.ScrollBarPolicy
         self.setVerticalScrollBarPolicy(
-            policies.ScrollBarAsNeeded if self.is_cut else policies.ScrollBarAlwaysOff
+            policies.ScrollBarAsNeeded if self.is_clipped else policies.ScrollBarAlwaysOff
         )
 
     @property
-    def is_cut(self) -> bool:
-        """Whether it has less height than it needs."""
+    def is_clipped(self) -> bool:
         return self.heightForWidth(self.width()) > self.height()
 
 
 class Dialog(QDialog):
-    """A dialog whose main button awaits `work` and closes when that succeeded; an error shows inside, nothing
-    is lost.
+    """A form dialog that awaits `on_submit` and closes on success.
 
-    Enter presses the main button, Esc closes. Where the press needs `care`, Enter in a field only goes on to
-    the next one: the button itself is pressed, or Ctrl+Enter.
+    Errors appear inline and keep the input.
+
+    Enter submits and Esc closes. If `risk` is set, Enter only moves to the next field, and submitting takes
+    the button or Ctrl+Enter.
     """
 
     def __init__(
@@ -141,310 +144,319 @@ class Dialog(QDialog):
         parent: QWidget,
         object_name: str,
         title: str,
-        main: str,
-        messages: Messages,
+        submit_text: str,
+        messages: Notifier,
         *,
-        care: Care = "",
+        risk: ActionRisk = "",
         width: int = 520,
     ) -> None:
         super().__init__(parent)
         named(self, object_name, title)
         self.setWindowTitle(title)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-        self.setMinimumWidth(min(width, self._screen_space().width()))
+        self.setMinimumWidth(min(width, self._available_size().width()))
         self.messages = messages
-        self.tasks = Tasks(messages)
-        self.work: Callable[[], Awaitable[Any]] | None = None
-        self.body = column(gap=12)
-        inner = Sheet()
+        self.tasks = TaskScope(messages)
+        self.on_submit: Callable[[], Awaitable[Any]] | None = None
+        self.body = vbox(gap=12)
+        inner = HeightForWidthWidget()
         inner.setLayout(self.body)
-        self._form = _Form(inner)
-        self.problem = Problem(self._form)
-        self.main = button(
-            main,
+        self._form = _FormScrollArea(inner)
+        self.error_banner = FormErrorBanner(self._form)
+        self.submit_button = button(
+            submit_text,
             f"{object_name}.ok",
-            kind="danger" if care == "danger" else "primary",
-            on_click=self.accept_work,
+            kind="danger" if risk == "danger" else "primary",
+            on_click=self.submit,
         )
-        self._deliberate = bool(care)
-        self.main.setDefault(not self._deliberate)
-        self.cancel = button(_("Cancel"), f"{object_name}.cancel", on_click=self.reject)
-        hint = [label(_("Or press Ctrl+Enter"), "small")] if self._deliberate else []
+        self._needs_explicit_submit = bool(risk)
+        self.submit_button.setDefault(not self._needs_explicit_submit)
+        self.cancel_button = button(_("Cancel"), f"{object_name}.cancel", on_click=self.reject)
+        hint = [label(_("Or press Ctrl+Enter"), "small")] if self._needs_explicit_submit else []
         if hint:
             for keys in ("Ctrl+Return", "Ctrl+Enter"):
-                shortcut(self, keys, self.main.click)
-        self.foot = row(*hint, None, self.cancel, self.main)
+                shortcut(self, keys, self.submit_button.click)
+        self.footer = hbox(*hint, None, self.cancel_button, self.submit_button)
         self.setLayout(
-            column(
+            vbox(
                 label(title, "title", wrap=True),
                 self._form,
-                self.problem,
+                self.error_banner,
                 4,
-                self.foot,
+                self.footer,
                 gap=12,
                 margins=(24, 20, 24, 20),
                 stretch=1,
             )
         )
-        leave_keys(self)
+        install_session_shortcuts(self)
         self.finished.connect(lambda _result: self.tasks.cancel())
 
-    def add(self, *items: Item) -> None:
-        """Put more into the dialog."""
-        fill(self.body, items)
+    def add(self, *items: LayoutItem) -> None:
+        """Append widgets, layouts or spacing to the dialog's body."""
+        add_to_layout(self.body, items)
 
     def open(self) -> None:
-        """Show it, with the keyboard in the form's first field; where there is none on the main button, or
-        on none where a press must be meant."""
-        chosen = self.focusWidget()
+        """Show the dialog and focus its first field or, if it has none and no `risk`, the submit button."""
+        focused = self.focusWidget()
         super().open()
-        self.fit()
-        if chosen is None:
+        self.fit_to_content()
+        if focused is None:
             self._first_field().setFocus()
 
     def event(self, event: QEvent) -> bool:
-        """Grow with what the form has come to hold."""
+        """Grow the dialog when its content no longer fits."""
         handled = super().event(event)
         laid_out = event.type() == QEvent.Type.LayoutRequest and self.isVisible()
-        if laid_out and (self._form.is_cut or self._widest() > self.width()):
-            self.fit()
+        if laid_out and (self._form.is_clipped or self._required_width() > self.width()):
+            self.fit_to_content()
         return handled
 
     def _first_field(self) -> QWidget:
-        return next(tab_order(self._form, None), self if self._deliberate else self.main)
+        return next(tab_order(self._form, None), self if self._needs_explicit_submit else self.submit_button)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Enter that no field and no button had a use for."""
-        if self._deliberate and event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
-            here = self.focusWidget()
-            fields = list(tab_order(self._form, here))
-            if here in fields[:-1]:
-                fields[fields.index(here) + 1].setFocus(Qt.FocusReason.TabFocusReason)
+        """If the action is risky, make an unhandled Enter move to the next field instead of submitting."""
+        if self._needs_explicit_submit and event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
+            focused = self.focusWidget()
+            fields = list(tab_order(self._form, focused))
+            if focused in fields[:-1]:
+                fields[fields.index(focused) + 1].setFocus(Qt.FocusReason.TabFocusReason)
             return
         super().keyPressEvent(event)
 
     def focusNextPrevChild(self, forward: bool) -> bool:
-        return look_after(self, self) or super().focusNextPrevChild(forward)
+        return recover_lost_focus(self, self) or super().focusNextPrevChild(forward)
 
     def changeEvent(self, event: QEvent) -> None:
         super().changeEvent(event)
         if event.type() == QEvent.Type.ActivationChange and self.isActiveWindow() and self.focusWidget():
-            look_after(self, self)
+            recover_lost_focus(self, self)
 
-    def accept_work(self) -> None:
-        """Do what the main button promises."""
-        if self.work is None:
+    def submit(self) -> None:
+        """Run `on_submit` in the background and accept the dialog if it succeeds."""
+        if self.on_submit is None:
             self.accept()
             return
-        self.problem.say("")
-        self.tasks.start(self._run(), key="work", busy=self.main, on_error=self.show_problem)
+        self.error_banner.set_message("")
+        self.tasks.start(self._run(), key="work", busy=self.submit_button, on_error=self.show_error)
 
     async def _run(self) -> None:
-        if self.work is not None:
-            await self.work()
+        if self.on_submit is not None:
+            await self.on_submit()
             self.accept()
 
-    def show_problem(self, error: Exception) -> bool:
-        """Show an error inside; False hands one that is no ClientError on to the messages."""
+    def show_error(self, error: Exception) -> bool:
+        """Show a `ClientError` inline and return True. Return False for any other error."""
         if not isinstance(error, ClientError):
             return False
-        message = explain(error)
-        self.problem.say(f"{message.text} {message.hint}".strip(), "danger")
-        self.fit()
+        message = describe_error(error)
+        self.error_banner.set_message(f"{message.text} {message.hint}".strip(), "danger")
+        self.fit_to_content()
         return True
 
-    def fit(self) -> None:
-        """Be as wide as its buttons and tables need, and then as tall as what is shown needs, wrapped lines
-        counted, as far as there is room; the rest is scrolled to."""
+    def fit_to_content(self) -> None:
+        """Resize to fit the content, including wrapped text, within the parent window. The rest scrolls."""
         self.body.activate()
         self._form.updateGeometry()
-        layout, width = self.layout(), max(self.width(), self._widest())
+        layout, width = self.layout(), max(self.width(), self._required_width())
         layout.activate()
         self.move(self.x() - (width - self.width()) // 2, self.y())
-        self.resize(width, min(layout.totalHeightForWidth(width), self._screen_space().height()))
+        self.resize(width, min(layout.totalHeightForWidth(width), self._available_size().height()))
 
-    def _widest(self) -> int:
-        """The width with which every button and table shows its texts whole, as far as there is room."""
+    def _required_width(self) -> int:
+        """Return the width at which no button or table is truncated, capped at the available width."""
         from lms_desktop.views.widgets.tables import Table  # not needed before the first dialog
 
         missing = (table.sizeHint().width() - table.width() for table in self.findChildren(Table))
         needed = max(self.width() + max(missing, default=0), self.layout().totalMinimumSize().width())
-        return min(needed, self._screen_space().width())
+        return min(needed, self._available_size().width())
 
-    def _screen_space(self) -> QSize:
-        """What there is for a dialog: its window, or the screen where that is not shown yet."""
+    def _available_size(self) -> QSize:
+        """Return the space in the parent window, or on the screen if that window is not visible yet."""
         window = self.parentWidget().window() if self.parentWidget() is not None else None
-        shown = window is not None and window.isVisible()
-        room = window.size() if window is not None and shown else self.screen().availableSize()
-        return room - QSize(EDGE, EDGE)
+        is_visible = window is not None and window.isVisible()
+        available = window.size() if window is not None and is_visible else self.screen().availableSize()
+        return available - QSize(WINDOW_MARGIN, WINDOW_MARGIN)
 
 
-def line_edit(object_name: str, accessible: str, text: str, most: int) -> QLineEdit:
-    """Return a field for one line of at most so many characters."""
-    edit = named(QLineEdit(text), object_name, accessible)
-    edit.setMaxLength(most)
+def line_edit(object_name: str, accessible_name: str, text: str, max_length: int) -> QLineEdit:
+    """Create a named single-line text field."""
+    edit = named(QLineEdit(text), object_name, accessible_name)
+    edit.setMaxLength(max_length)
     return edit
 
 
-def text_edit(object_name: str, accessible: str, text: str, height: int) -> QPlainTextEdit:
-    """Return a field for several lines; Tab leaves it."""
-    edit = named(QPlainTextEdit(text), object_name, accessible)
+def text_edit(object_name: str, accessible_name: str, text: str, height: int) -> QPlainTextEdit:
+    """Create a named multi-line text field, at least `height` pixels tall, in which Tab moves the focus."""
+    edit = named(QPlainTextEdit(text), object_name, accessible_name)
     edit.setTabChangesFocus(True)
     edit.setMinimumHeight(height)
     return edit
 
 
-def field(title: str, widget: QWidget, hint: str = "") -> QWidget:
-    """Return `widget` under its title, as one column.
+def form_field(title: str, widget: QWidget, hint: str = "") -> QWidget:
+    """Wrap a widget with a label above it and an optional hint below.
 
-    The title is its label for mnemonics and screen readers.
+    The label is the widget's buddy, for mnemonics and screen readers.
     """
     box = QWidget()
     caption = QLabel(title)
     caption.setProperty("role", "strong")
     caption.setBuddy(widget)
-    items: list[Item] = [caption, widget]
+    items: list[LayoutItem] = [caption, widget]
     if hint:
         items.append(label(hint, "small", wrap=True))
-    box.setLayout(column(*items, gap=4))
+    box.setLayout(vbox(*items, gap=4))
     return box
 
 
-class YesOrNo(NamedTuple):
-    """What is asked before something that cannot be taken back lightly; `main` is the button for yes."""
+class ConfirmPrompt(NamedTuple):
+    """The texts of a confirmation dialog. `danger` marks a destructive action."""
 
     title: str
-    sentence: str
-    main: str
+    message: str
+    confirm_text: str
     danger: bool = False
 
 
 class _Confirmation(Dialog):
-    """One sentence, and the work that a yes sets off."""
+    """A dialog with one message, which runs an action when confirmed."""
 
     def __init__(
         self,
         parent: QWidget,
         object_name: str,
-        question: YesOrNo,
-        messages: Messages,
-        work: Callable[[], Awaitable[Any]],
+        prompt: ConfirmPrompt,
+        messages: Notifier,
+        action: Callable[[], Awaitable[Any]],
     ) -> None:
-        care: Care = "danger" if question.danger else ""
-        super().__init__(parent, object_name, question.title, question.main, messages, care=care, width=440)
-        self.add(label(question.sentence, wrap=True))
-        self.work = work
+        risk: ActionRisk = "danger" if prompt.danger else ""
+        super().__init__(
+            parent, object_name, prompt.title, prompt.confirm_text, messages, risk=risk, width=440
+        )
+        self.add(label(prompt.message, wrap=True))
+        self.on_submit = action
 
 
 def confirm(
     parent: QWidget,
     object_name: str,
-    question: YesOrNo,
-    messages: Messages,
-    work: Callable[[], Awaitable[Any]],
+    prompt: ConfirmPrompt,
+    messages: Notifier,
+    action: Callable[[], Awaitable[Any]],
 ) -> Dialog:
-    """Ask, and await `work` after a yes."""
-    dialog = _Confirmation(parent, object_name, question, messages, work)
+    """Open a confirmation dialog that awaits `action` if the user confirms."""
+    dialog = _Confirmation(parent, object_name, prompt, messages, action)
     dialog.open()
     return dialog
 
 
-def _prepare(dialog: QFileDialog) -> None:
-    """Let the keys for leaving work; begin in the folder used last, at first in the person's documents."""
+def _prepare_file_dialog(dialog: QFileDialog) -> None:
+    """Install the session shortcuts and start in the last used folder, or in Documents."""
     dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-    leave_keys(dialog)
+    install_session_shortcuts(dialog)
     app = QCoreApplication.instance()
-    places = (QStandardPaths.StandardLocation.DocumentsLocation, QStandardPaths.StandardLocation.HomeLocation)
-    found = (QStandardPaths.writableLocation(place) for place in places)
-    start = app.property("last_folder") or next((path for path in found if Path(path).is_dir()), "")
+    locations = (
+        QStandardPaths.StandardLocation.DocumentsLocation,
+        QStandardPaths.StandardLocation.HomeLocation,
+    )
+    folders = (QStandardPaths.writableLocation(location) for location in locations)
+    start = app.property("last_folder") or next((path for path in folders if Path(path).is_dir()), "")
     dialog.setDirectory(start)
     dialog.fileSelected.connect(lambda path: app.setProperty("last_folder", str(Path(path).parent)))
 
 
-def begin_in(folder: Path) -> None:
-    """Let the next dialog for files or folders begin there."""
+def set_default_folder(folder: Path) -> None:
+    """Set the folder in which the next file dialog opens."""
     QCoreApplication.instance().setProperty("last_folder", str(folder))
 
 
-def save_as(parent: QWidget, title: str, suggestion: str, then: Callable[[Path], Any]) -> QFileDialog:
-    """Ask where to save and call `then` with the path."""
+def choose_save_path(
+    parent: QWidget, title: str, default_name: str, on_selected: Callable[[Path], Any]
+) -> QFileDialog:
+    """Open a Save As dialog and pass the chosen path to `on_selected`."""
     dialog = QFileDialog(parent, title)
     dialog.setAcceptMode(QFileDialog.AcceptMode.AcceptSave)
-    _prepare(dialog)
-    suffix = Path(suggestion).suffix
-    own = [f"{suffix[1:].upper()} (*{suffix})"] if suffix else []
-    dialog.setNameFilters([*own, _("All files (*)")])
+    _prepare_file_dialog(dialog)
+    suffix = Path(default_name).suffix
+    type_filter = [f"{suffix[1:].upper()} (*{suffix})"] if suffix else []
+    dialog.setNameFilters([*type_filter, _("All files (*)")])
     dialog.setDefaultSuffix(suffix[1:])
-    dialog.selectFile(suggestion)
-    dialog.fileSelected.connect(lambda path: then(Path(path)))
+    dialog.selectFile(default_name)
+    dialog.fileSelected.connect(lambda path: on_selected(Path(path)))
     dialog.open()
     return dialog
 
 
-def open_file(parent: QWidget, title: str, files: str, then: Callable[[Path], Any]) -> QFileDialog:
-    """Ask for one existing file and call `then` with its path."""
+def choose_file(
+    parent: QWidget, title: str, name_filter: str, on_selected: Callable[[Path], Any]
+) -> QFileDialog:
+    """Open a dialog for one existing file. `name_filter` is a Qt filter such as "PDF (*.pdf)"."""
     dialog = QFileDialog(parent, title)
     dialog.setFileMode(QFileDialog.FileMode.ExistingFile)
-    _prepare(dialog)
-    dialog.setNameFilters([files, _("All files (*)")])
-    dialog.fileSelected.connect(lambda path: then(Path(path)))
+    _prepare_file_dialog(dialog)
+    dialog.setNameFilters([name_filter, _("All files (*)")])
+    dialog.fileSelected.connect(lambda path: on_selected(Path(path)))
     dialog.open()
     return dialog
 
 
-def open_folder(parent: QWidget, title: str, then: Callable[[Path], Any]) -> QFileDialog:
-    """Ask for a folder and call `then` with its path."""
+def choose_folder(parent: QWidget, title: str, on_selected: Callable[[Path], Any]) -> QFileDialog:
+    """Open a folder dialog and pass the chosen path to `on_selected`."""
     dialog = QFileDialog(parent, title)
     dialog.setFileMode(QFileDialog.FileMode.Directory)
     dialog.setOption(QFileDialog.Option.ShowDirsOnly, True)
-    _prepare(dialog)
-    dialog.fileSelected.connect(lambda path: then(Path(path)))
+    _prepare_file_dialog(dialog)
+    dialog.fileSelected.connect(lambda path: on_selected(Path(path)))
     dialog.open()
     return dialog
 
 
-def open_files(
-    parent: QWidget, title: str, files: str, then: Callable[[tuple[Path, ...]], Any]
+def choose_files(
+    parent: QWidget, title: str, name_filter: str, on_selected: Callable[[tuple[Path, ...]], Any]
 ) -> QFileDialog:
-    """Ask for one or more existing files and call `then` with their paths."""
+    """Open a dialog for one or more existing files and pass their paths to `on_selected`."""
     dialog = QFileDialog(parent, title)
     dialog.setFileMode(QFileDialog.FileMode.ExistingFiles)
-    _prepare(dialog)
-    dialog.setNameFilters(list(dict.fromkeys((files, _("All files (*)")))))
-    dialog.fileSelected.connect(lambda path: then((Path(path),)))
-    dialog.filesSelected.connect(lambda paths: then(tuple(map(Path, paths))) if len(paths) > 1 else None)
+    _prepare_file_dialog(dialog)
+    dialog.setNameFilters(list(dict.fromkeys((name_filter, _("All files (*)")))))
+    dialog.fileSelected.connect(lambda path: on_selected((Path(path),)))
+    dialog.filesSelected.connect(
+        lambda paths: on_selected(tuple(map(Path, paths))) if len(paths) > 1 else None
+    )
     dialog.open()
     return dialog
 
 
-KEYS = (("Ctrl+L", "lock"), ("Ctrl+Shift+L", "switch"), ("Ctrl+Shift+Q", "sign_out"))
+SESSION_SHORTCUTS = (("Ctrl+L", "lock"), ("Ctrl+Shift+L", "switch"), ("Ctrl+Shift+Q", "sign_out"))
 
-_PUT_AWAY = "put_away"
+_SUSPENDED_PROPERTY = "suspended"
 
 
 class _Window(Protocol):
-    def leave(self, what: str) -> None: ...
+    def leave(self, mode: str) -> None: ...
 
 
-def leave_keys(dialog: QWidget) -> None:
-    """Let the keys work while this dialog lies over the window, which their own shortcuts do not reach."""
-    for keys, what in KEYS:
-        shortcut(dialog, keys, lambda what=what: _leave(dialog, what))
+def install_session_shortcuts(dialog: QWidget) -> None:
+    """Make the lock, switch user and sign out shortcuts work in a dialog, which blocks the window's own."""
+    for keys, action in SESSION_SHORTCUTS:
+        shortcut(dialog, keys, lambda action=action: _run_session_action(dialog, action))
 
 
-def put_away(dialog: QWidget) -> None:
-    """Close a dialog because the person leaves: what was typed in it is kept."""
-    dialog.setProperty(_PUT_AWAY, True)
+def suspend_dialog(dialog: QWidget) -> None:
+    """Close a dialog on lock or sign-out, keeping its autosaved input."""
+    dialog.setProperty(_SUSPENDED_PROPERTY, True)
     dialog.close()
 
 
-def was_put_away(dialog: QWidget) -> bool:
-    """Whether a dialog was closed because the person left, and not by the person's choice."""
-    return bool(dialog.property(_PUT_AWAY))
+def was_suspended(dialog: QWidget) -> bool:
+    """Return whether a dialog was closed by `suspend_dialog` rather than by the user."""
+    return bool(dialog.property(_SUSPENDED_PROPERTY))
 
 
-def _leave(widget: QWidget, what: str) -> None:
+def _run_session_action(widget: QWidget, action: str) -> None:
     top = widget
-    while (above := top.parentWidget()) is not None:
-        top = above
-    cast("_Window", top).leave(what)
+    while (parent := top.parentWidget()) is not None:
+        top = parent
+    cast("_Window", top).leave(action)

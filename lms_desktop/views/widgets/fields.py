@@ -1,4 +1,4 @@
-"""Fields of forms: questions, choices, time zones, words of a slip, the recovery key, dropped files."""
+"""Input widgets for messages, choices, time zones, passphrases, recovery keys and dropped files."""
 
 from __future__ import annotations
 
@@ -9,54 +9,56 @@ from PySide6.QtCore import QPoint, Qt, QTimeZone, Signal
 from PySide6.QtGui import QDragEnterEvent, QDragLeaveEvent, QDropEvent, QKeyEvent, QResizeEvent
 from PySide6.QtWidgets import QComboBox, QCompleter, QFrame, QLabel, QLineEdit, QPlainTextEdit, QWidget
 
+from lms_desktop.i18n import N_, _
 from lms_desktop.school import deadlines
-from lms_desktop.translation import N_, _
-from lms_desktop.views.widgets.dialogs import open_file, open_files
+from lms_desktop.views.widgets.common import button, hbox, label, named, restyle, vbox
+from lms_desktop.views.widgets.dialogs import choose_file, choose_files
 from lms_desktop.views.widgets.icons import IconLabel
 from lms_desktop.views.widgets.theme import theme
-from lms_desktop.views.widgets.widgets import button, column, label, named, restyle, row
 
-LINES = (2, 7)  # at least and at most this tall
+COMPOSER_LINE_RANGE = (2, 7)  # minimum and maximum height
 
 
 class Composer(QPlainTextEdit):
-    """Emits `sent` on Enter when it has text, even too much; `edited` at each change."""
+    """An auto-growing message box. Emits `sent` on Enter if it has text, even too much, and `edited`."""
 
     sent = Signal()
     edited = Signal()
 
-    def __init__(self, object_name: str, accessible: str, most: int) -> None:
+    def __init__(self, object_name: str, accessible_name: str, max_length: int) -> None:
         super().__init__()
-        named(self, object_name, accessible)
-        self.most = most
-        self.setPlaceholderText(accessible)
+        named(self, object_name, accessible_name)
+        self.max_length = max_length
+        self.setPlaceholderText(accessible_name)
         self.setTabChangesFocus(True)
         self.textChanged.connect(self._on_change)
         self._fit()
 
     @property
-    def typed(self) -> str:
-        """What was typed, without the space around it."""
+    def trimmed_text(self) -> str:
+        """The text without leading and trailing whitespace."""
         return self.toPlainText().strip()
 
     @property
-    def left(self) -> int:
-        """How many characters may still be typed; below 0 it is too long."""
-        return self.most - len(self.typed)
+    def remaining_length(self) -> int:
+        """The number of characters left. Negative if the text is too long."""
+        return self.max_length - len(self.trimmed_text)
 
     @property
-    def ready(self) -> bool:
-        """True when there is something to send, and not too much."""
-        return bool(self.typed) and self.left >= 0
+    def can_send(self) -> bool:
+        """Whether the text is neither empty nor too long."""
+        return bool(self.trimmed_text) and self.remaining_length >= 0
 
     def _on_change(self) -> None:
-        restyle(self, invalid="true" if self.left < 0 else "false")
+        restyle(self, invalid="true" if self.remaining_length < 0 else "false")
         self._fit()
         self.edited.emit()
 
     def _fit(self) -> None:
         line = self.fontMetrics().lineSpacing()
-        lines = min(max(round(self.document().size().height()), LINES[0]), LINES[1])
+        lines = min(
+            max(round(self.document().size().height()), COMPOSER_LINE_RANGE[0]), COMPOSER_LINE_RANGE[1]
+        )
         self.setFixedHeight(lines * line + 24)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
@@ -66,164 +68,172 @@ class Composer(QPlainTextEdit):
     def keyPressEvent(self, event: QKeyEvent) -> None:
         enter = event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter)
         if enter and not event.modifiers() & Qt.KeyboardModifier.ShiftModifier:
-            if self.typed:
+            if self.trimmed_text:
                 self.sent.emit()
             return
         super().keyPressEvent(event)
 
 
-ENTRIES = 10  # that are seen at once, where there is room
-AROUND = 10  # the list's border and padding, both sides together
+MAX_VISIBLE_ITEMS = 10
+POPUP_PADDING = 10  # border and padding of both sides, in pixels
 
 
 class DropDown(QComboBox):
-    """Its list is as wide as the longest entry, and shows as many whole ones as the screen has room for."""
+    """A combo box whose popup fits its longest item and shows only whole items."""
 
-    def __init__(self, object_name: str, accessible: str) -> None:
+    def __init__(self, object_name: str, accessible_name: str) -> None:
         super().__init__()
-        named(self, object_name, accessible)
+        named(self, object_name, accessible_name)
 
-    def renew(self, entries: Iterable[tuple[str, object]]) -> None:
-        """Offer these texts, each with its data, below the first entry. The choice stays where it can, and no
-        signal tells of this."""
-        chosen = self.currentData()
+    def replace_items(self, entries: Iterable[tuple[str, object]]) -> None:
+        """Replace all items but the first with (text, data) pairs, keeping the selection.
+
+        Emits no signals.
+        """
+        selected = self.currentData()
         self.blockSignals(True)
         while self.count() > 1:
             self.removeItem(1)
         for text, data in entries:
             self.addItem(text, data)
-        self.setCurrentIndex(max(self.findData(chosen), 0))
+        self.setCurrentIndex(max(self.findData(selected), 0))
         self.blockSignals(False)
 
     def showPopup(self) -> None:
         view, screen = self.view(), self.screen().availableGeometry()
         bar = view.verticalScrollBar().sizeHint().width()
-        view.setMinimumWidth(min(view.sizeHintForColumn(0) + bar + AROUND, screen.width()))
+        view.setMinimumWidth(min(view.sizeHintForColumn(0) + bar + POPUP_PADDING, screen.width()))
         top = self.mapToGlobal(QPoint()).y()
-        room = max(top - screen.top(), screen.bottom() - top - self.height()) - AROUND
-        self.setMaxVisibleItems(min(ENTRIES, max(room // max(view.sizeHintForRow(0), 1), 1)))
+        available = max(top - screen.top(), screen.bottom() - top - self.height()) - POPUP_PADDING
+        self.setMaxVisibleItems(min(MAX_VISIBLE_ITEMS, max(available // max(view.sizeHintForRow(0), 1), 1)))
         super().showPopup()
 
 
-def suggestions(entries: Sequence[str], parent: QWidget) -> QCompleter:
-    """Return what offers, below a field, the entries that hold what is typed there."""
+def make_completer(entries: Sequence[str], parent: QWidget) -> QCompleter:
+    """Create a themed completer that matches substrings, ignoring case."""
     completer = QCompleter(entries, parent)
     completer.setFilterMode(Qt.MatchFlag.MatchContains)
     completer.setCaseSensitivity(Qt.CaseSensitivity.CaseInsensitive)
     popup = completer.popup()
     popup.setProperty("role", "suggestions")
-    theme.dress(popup)  # Qt gives it no parent
+    theme.apply_to(popup)  # Qt gives it no parent
     longest = popup.fontMetrics().horizontalAdvance(max(entries, key=len, default=""))
-    popup.setMinimumWidth(longest + popup.verticalScrollBar().sizeHint().width() + 3 * AROUND)
+    popup.setMinimumWidth(longest + popup.verticalScrollBar().sizeHint().width() + 3 * POPUP_PADDING)
     return completer
 
 
-def zone_box(object_name: str, accessible: str, zone: str = "") -> QComboBox:
-    """A list of every IANA name that shows `zone`, else this computer's own, or UTC where it has none."""
-    box = DropDown(object_name, accessible)
-    zones = sorted(deadlines.zones())
+def time_zone_combo(object_name: str, accessible_name: str, zone: str = "") -> QComboBox:
+    """Create a combo box of IANA time zones, set to `zone`, or else the system zone, or else UTC."""
+    box = DropDown(object_name, accessible_name)
+    zones = sorted(deadlines.zone_names())
     box.addItems(zones)
     box.setEditable(True)
     box.setInsertPolicy(QComboBox.InsertPolicy.NoInsert)
-    box.setCompleter(suggestions(zones, box))
-    shown = zone or bytes(QTimeZone.systemTimeZoneId().data()).decode()
-    box.setCurrentIndex(zones.index(shown if shown in zones else "UTC"))  # the list opens there
+    box.setCompleter(make_completer(zones, box))
+    initial = zone or bytes(QTimeZone.systemTimeZoneId().data()).decode()
+    box.setCurrentIndex(zones.index(initial if initial in zones else "UTC"))  # the list opens there
     return box
 
 
-def words_note(edit: QLineEdit) -> QLabel:
-    """Return the line that watches `edit`; hidden while nothing is wrong.
+def passphrase_typo_label(edit: QLineEdit) -> QLabel:
+    """Create a label that flags unknown words as a passphrase or invitation code is typed into `edit`.
 
-    Where the field hides what is typed, the line says only which word it is.
+    If the field is masked, the label gives only the word's position.
     """
     note = label("", "small", tone="danger", wrap=True)
 
-    def look(text: str) -> None:
-        from lms_desktop.client.passphrase import wrong_word_text  # not before the first window is painted
+    def on_text_changed(text: str) -> None:
+        from lms_desktop.client.passphrase import describe_typo  # lazy, for faster start-up
 
-        wrong = wrong_word_text(text, hidden=edit.echoMode() != QLineEdit.EchoMode.Normal)
-        if bool(wrong) != bool(note.text()):
-            restyle(edit, invalid=bool(wrong))
-        note.setText(wrong)
-        note.setVisible(bool(wrong))
+        error = describe_typo(text, hidden=edit.echoMode() != QLineEdit.EchoMode.Normal)
+        if bool(error) != bool(note.text()):
+            restyle(edit, invalid=bool(error))
+        note.setText(error)
+        note.setVisible(bool(error))
 
-    edit.textChanged.connect(look)
+    edit.textChanged.connect(on_text_changed)
     note.hide()
     return note
 
 
-GROUPS, GROUP = 7, 5
+KEY_GROUPS, KEY_GROUP_LENGTH = 7, 5
 
 
-def grouped(text: str) -> str:
-    """Return what was typed or pasted as the paper has it: capitals, a hyphen after each group of five."""
-    characters = [character for character in text.upper() if character.isalnum()][: GROUPS * GROUP]
-    groups = ("".join(characters[start : start + GROUP]) for start in range(0, len(characters), GROUP))
+def format_recovery_key(text: str) -> str:
+    """Format input like the printed recovery key: upper case, in hyphenated groups of five."""
+    characters = [character for character in text.upper() if character.isalnum()][
+        : KEY_GROUPS * KEY_GROUP_LENGTH
+    ]
+    groups = (
+        "".join(characters[start : start + KEY_GROUP_LENGTH])
+        for start in range(0, len(characters), KEY_GROUP_LENGTH)
+    )
     return "-".join(groups)
 
 
 class RecoveryKeyEdit(QLineEdit):
-    """Sets the hyphens by itself. What is typed here is remembered nowhere."""
+    """A recovery key field that inserts hyphens automatically. Its content is never saved."""
 
     def __init__(self, object_name: str) -> None:
         super().__init__()
         named(self, object_name, _("Recovery key"))
-        self.setPlaceholderText("-".join(["XXXXX"] * GROUPS))
+        self.setPlaceholderText("-".join(["XXXXX"] * KEY_GROUPS))
         hints = Qt.InputMethodHint
         self.setInputMethodHints(
             hints.ImhSensitiveData | hints.ImhNoPredictiveText | hints.ImhPreferUppercase
         )
-        self.textEdited.connect(self._group)
+        self.textEdited.connect(self._reformat)
 
-    def _group(self, text: str) -> None:
+    def _reformat(self, text: str) -> None:
         before = sum(character.isalnum() for character in text[: self.cursorPosition()])
-        self.setText(grouped(text))
-        # Behind the same character as before.
-        self.setCursorPosition(before + max(before - 1, 0) // GROUP)
+        self.setText(format_recovery_key(text))
+        # Keep the cursor after the same character.
+        self.setCursorPosition(before + max(before - 1, 0) // KEY_GROUP_LENGTH)
 
 
 def dropped_paths(event: QDropEvent) -> tuple[Path, ...]:
-    """The files and folders of this computer that are dragged or dropped."""
+    """Return the local file and folder paths in a drag or drop event."""
     return tuple(Path(url.toLocalFile()) for url in event.mimeData().urls() if url.isLocalFile())
 
 
 class DropZone(QFrame):
-    """A dashed frame that takes one file, or `many`; from a drop and from the button alike.
+    """A drop target for files, with a browse button.
 
-    One file is `dropped(Path)`, several are `several(tuple of Path)`, in the order in which they came.
+    Emits `dropped(Path)` for one file. With `multiple`, it emits `dropped_many(tuple[Path, ...])` for
+    several, in their original order.
     """
 
     dropped = Signal(object)
-    several = Signal(object)
+    dropped_many = Signal(object)
 
     def __init__(
         self,
         object_name: str,
-        sentence: str,
+        prompt: str,
         *,
-        files: str = N_("PDF documents (*.pdf)"),
-        many: bool = False,
+        name_filter: str = N_("PDF documents (*.pdf)"),
+        multiple: bool = False,
     ) -> None:
         super().__init__()
-        named(self, object_name, sentence)
+        named(self, object_name, prompt)
         self.setProperty("role", "drop")
         self.setAcceptDrops(True)
-        self._files = files
-        self._many = many
-        self._sentence = label(sentence, "strong")
+        self._name_filter = name_filter
+        self._multiple = multiple
+        self._prompt = label(prompt, "strong")
         self.choose = button(
-            _("&Choose files ...") if many else _("&Choose a file ..."),
+            _("&Choose files ...") if multiple else _("&Choose a file ..."),
             f"{object_name}.choose",
-            symbol="file",
+            icon_name="file",
             on_click=self._choose,
         )
         hint = label(_("or"), "muted")
         self.setLayout(
-            column(
+            vbox(
                 None,
-                row(None, IconLabel("upload", "accent", 32), None),
-                row(None, self._sentence, None),
-                row(None, hint, self.choose, None),
+                hbox(None, IconLabel("upload", "accent", 32), None),
+                hbox(None, self._prompt, None),
+                hbox(None, hint, self.choose, None),
                 None,
                 gap=10,
                 margins=(24, 20, 24, 20),
@@ -232,20 +242,20 @@ class DropZone(QFrame):
         self.setMinimumHeight(150)
 
     def _choose(self) -> None:
-        if self._many:
-            open_files(self, _("Choose files"), _(self._files), self._take)
+        if self._multiple:
+            choose_files(self, _("Choose files"), _(self._name_filter), self._emit_paths)
         else:
-            open_file(self, _("Choose a file"), _(self._files), self.dropped.emit)
+            choose_file(self, _("Choose a file"), _(self._name_filter), self.dropped.emit)
 
-    def _take(self, paths: tuple[Path, ...]) -> None:
+    def _emit_paths(self, paths: tuple[Path, ...]) -> None:
         if len(paths) == 1:
             self.dropped.emit(paths[0])
         elif paths:
-            self.several.emit(paths)
+            self.dropped_many.emit(paths)
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
         urls = event.mimeData().urls()
-        if urls and (self._many or len(urls) == 1) and urls[0].isLocalFile():
+        if urls and (self._multiple or len(urls) == 1) and urls[0].isLocalFile():
             event.acceptProposedAction()
             restyle(self, over=True)
 
@@ -255,4 +265,4 @@ class DropZone(QFrame):
     def dropEvent(self, event: QDropEvent) -> None:
         restyle(self, over=False)
         event.acceptProposedAction()
-        self._take(dropped_paths(event))
+        self._emit_paths(dropped_paths(event))

@@ -1,6 +1,6 @@
-"""Where the keyboard goes: what Tab reaches, and what follows when a widget goes away or is switched off.
+"""Keyboard focus: tab order, and recovery when the focused widget is removed or disabled.
 
-By itself Qt then goes to the window's frame, where the next Enter leaves the screen.
+By default Qt would move the focus to the window's navigation, where the next Enter leaves the page.
 """
 
 from __future__ import annotations
@@ -22,121 +22,134 @@ from PySide6.QtWidgets import (
 )
 from shiboken6 import isValid
 
-HOME = "focus_home"
-"""The property of a part of a window, such as a screen, that keeps the keyboard to itself."""
-_LOST = "lost_focus"
+FOCUS_SCOPE_PROPERTY = "focus_home"
+"""Qt property that marks a container, such as a page, within which lost focus is recovered."""
+_LOST_FOCUS_PROPERTY = "lost_focus"
 
 
 @dataclass(slots=True)
-class _Lost:
-    """What had the focus: its name, and from the inside out each widget that it lay in, with its place there.
-    `here` has the focus instead, until the person takes it elsewhere."""
+class _LostFocus:
+    """Where the focus was before it was lost.
+
+    Attributes:
+        name: The widget's object name.
+        ancestry: (ancestor, child index), innermost first.
+        holder: The widget that has the focus in the meantime.
+    """
 
     name: str
-    trail: tuple[tuple[QWidget, int], ...]
-    here: QWidget
+    ancestry: tuple[tuple[QWidget, int], ...]
+    holder: QWidget
 
 
-def enter_goes_on(main: QAbstractButton, *fields: QLineEdit) -> None:
-    """Let Enter lead from each of a form's fields to the next, and in the last one press the main button."""
+def chain_enter_key(submit_button: QAbstractButton, *fields: QLineEdit) -> None:
+    """Make Enter move from each field to the next, and click the submit button from the last."""
     for field, following in pairwise(fields):
         field.returnPressed.connect(following.setFocus)
-    fields[-1].returnPressed.connect(main.click)
+    fields[-1].returnPressed.connect(submit_button.click)
 
 
-def let_go(focused: QWidget, *, comes_back: bool = False) -> None:
-    """Take the focus of its window from a widget that is about to go, or is switched off. One that
-    `comes_back` soon is waited for: call `go_on` then."""
-    trail, at = [], focused
-    while (parent := at.parentWidget()) is not None and not at.isWindow() and not at.property(HOME):
-        siblings = as_read(parent)
-        trail.append((parent, siblings.index(at) if at in siblings else 0))
-        at = parent
+def release_focus(focused: QWidget, *, is_temporary: bool = False) -> None:
+    """Move the focus off a widget that is about to be removed or disabled, and remember where it was.
+
+    The focus is restored on the next event loop iteration. With `is_temporary`, the caller must call
+    `restore_focus` instead.
+    """
+    ancestry, ancestor = [], focused
+    while (
+        (parent := ancestor.parentWidget()) is not None
+        and not ancestor.isWindow()
+        and not ancestor.property(FOCUS_SCOPE_PROPERTY)
+    ):
+        siblings = children_in_reading_order(parent)
+        ancestry.append((parent, siblings.index(ancestor) if ancestor in siblings else 0))
+        ancestor = parent
     window = focused.window()
-    window.setProperty(_LOST, _Lost(focused.objectName(), tuple(trail), at))
-    at.setFocus(Qt.FocusReason.OtherFocusReason)
-    if not comes_back:
-        QTimer.singleShot(0, at, lambda: go_on(window))  # Qt shows what is new once it is back in its loop
+    window.setProperty(_LOST_FOCUS_PROPERTY, _LostFocus(focused.objectName(), tuple(ancestry), ancestor))
+    ancestor.setFocus(Qt.FocusReason.OtherFocusReason)
+    if not is_temporary:
+        # new widgets are shown by the event loop
+        QTimer.singleShot(0, ancestor, lambda: restore_focus(window))
 
 
-def go_on(window: QWidget) -> None:
-    """Give the focus to what has taken the place of what had it, unless the person has gone elsewhere."""
-    lost = window.property(_LOST) if isValid(window) else None
-    if lost is None or window.focusWidget() is not lost.here:
+def restore_focus(window: QWidget) -> None:
+    """Focus the released widget's replacement or nearest neighbour, unless the user has moved the focus."""
+    lost = window.property(_LOST_FOCUS_PROPERTY) if isValid(window) else None
+    if lost is None or window.focusWidget() is not lost.holder:
         return
-    home = next((at for at, _place in reversed(lost.trail) if isValid(at)), window)
-    same = home.findChild(QWidget, lost.name) if lost.name else None
-    if same is not None and can_have(same):
-        window.setProperty(_LOST, None)
-        same.setFocus(Qt.FocusReason.OtherFocusReason)
+    scope = next((ancestor for ancestor, _index in reversed(lost.ancestry) if isValid(ancestor)), window)
+    replacement = scope.findChild(QWidget, lost.name) if lost.name else None
+    if replacement is not None and can_take_focus(replacement):
+        window.setProperty(_LOST_FOCUS_PROPERTY, None)
+        replacement.setFocus(Qt.FocusReason.OtherFocusReason)
     elif (nearest := _nearest(lost)) is not None:
-        lost.here = nearest
+        lost.holder = nearest
         nearest.setFocus(Qt.FocusReason.OtherFocusReason)
 
 
-def look_after(window: QWidget, home: QWidget) -> bool:
-    """Whether the window's focus was lost, and has been seen to: it stays in `home`, a part of the window, or
-    goes there."""
-    here = window.focusWidget()
-    if here is not None and can_have(here):
+def recover_lost_focus(window: QWidget, scope: QWidget) -> bool:
+    """Move the focus into `scope` if no usable widget has it. Return whether that was necessary."""
+    focused = window.focusWidget()
+    if focused is not None and can_take_focus(focused):
         return False
-    if here is not None and home.isAncestorOf(here):
-        let_go(here)
+    if focused is not None and scope.isAncestorOf(focused):
+        release_focus(focused)
     else:
-        home.setFocus(Qt.FocusReason.OtherFocusReason)
+        scope.setFocus(Qt.FocusReason.OtherFocusReason)
     return True
 
 
-def can_have(widget: QWidget) -> bool:
-    """Whether a widget can have the focus."""
+def can_take_focus(widget: QWidget) -> bool:
+    """Return whether a widget is visible and enabled."""
     return widget.isVisible() and widget.isEnabled()
 
 
-def _nearest(lost: _Lost) -> QWidget | None:
-    """A list beside it: what acts on a row is switched off where none is chosen. Else what comes next, or
-    came before."""
+def _nearest(lost: _LostFocus) -> QWidget | None:
+    """Return a nearby list, or else the next widget, or else the previous one.
+
+    Lists come first because row actions are disabled when nothing is selected.
+    """
     before = None
-    for parent, place in lost.trail:
+    for parent, index in lost.ancestry:
         if isValid(parent) and parent.isVisible():
             order = list(tab_order(parent, None))
-            lists = (one for one in order if isinstance(one, QAbstractItemView))
-            after = (one for one in order if _place_in(parent, one) >= place)
-            found = next(lists, None) or next(after, None)
-            if found is not None:
-                return found
+            lists = (widget for widget in order if isinstance(widget, QAbstractItemView))
+            after = (widget for widget in order if _index_in(parent, widget) >= index)
+            candidate = next(lists, None) or next(after, None)
+            if candidate is not None:
+                return candidate
             before = before or next(reversed(order), None)
     return before
 
 
-def _place_in(parent: QWidget, widget: QWidget) -> int:
+def _index_in(parent: QWidget, widget: QWidget) -> int:
     while widget.parentWidget() is not parent:
         widget = widget.parentWidget()
-    return as_read(parent).index(widget)
+    return children_in_reading_order(parent).index(widget)
 
 
-ONE_STOP = (QAbstractSpinBox, QComboBox)
-"""The field inside hands the focus to what it is a part of."""
+COMPOSITE_WIDGETS = (QAbstractSpinBox, QComboBox)
+"""Widgets that are a single tab stop, because their inner editor forwards the focus to them."""
 
 
-def tab_order(root: QWidget, here: QWidget | None) -> Iterator[QWidget]:
-    """Yield what Tab should reach under `root`, and `here`, in the order of the widget tree.
+def tab_order(root: QWidget, focused: QWidget | None) -> Iterator[QWidget]:
+    """Yield the tab stops under `root`, always including `focused`, in widget tree order.
 
-    Qt's own order is that of creation: what a screen makes while it loads would come after everything else.
-    What hands the focus on is known by its class. It is not asked for its `focusProxy()`, nor for the next in
-    the chain: Shiboken then takes the answer for a parent, and the collector may free a part of the window.
+    Qt uses creation order, which would put widgets created during loading last. Focus proxies are recognised
+    by class. Do not call `focusProxy()` or `nextInFocusChain()`: Shiboken treats the result as a parent, and
+    the garbage collector may then free part of the window.
     """
-    for child in as_read(root):
+    for child in children_in_reading_order(root):
         if child.isVisible() and not child.isWindow():
             reachable = child.focusPolicy() & Qt.FocusPolicy.TabFocus and child.isEnabled()
-            if child is here or (reachable and not isinstance(child, QTabWidget)):
+            if child is focused or (reachable and not isinstance(child, QTabWidget)):
                 yield child
-            if not isinstance(child, ONE_STOP):
-                yield from tab_order(child, here)
+            if not isinstance(child, COMPOSITE_WIDGETS):
+                yield from tab_order(child, focused)
 
 
-def as_read(root: QWidget) -> list[QWidget]:
-    """The children in the order of reading where Qt keeps another one: tabs before what they show, and the
-    parts of a splitter from the left."""
+def children_in_reading_order(root: QWidget) -> list[QWidget]:
+    """Return the child widgets, with a tab bar before its pages and splitter panes from left to right."""
     children = [child for child in root.children() if isinstance(child, QWidget)]
     if isinstance(root, QTabWidget):
         first = [root.tabBar()]

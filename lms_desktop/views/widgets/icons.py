@@ -1,4 +1,4 @@
-"""Icons from `resources/icons`, drawn sharp at any size and tinted by the theme at the moment of painting."""
+"""SVG icons from `resources/icons`, tinted with the current theme when painted."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def _renderer(name: str, colour: str) -> QSvgRenderer:
 
 
 @lru_cache(1_000)
-def _drawn(name: str, colour: str, width: int, height: int) -> QPixmap:
+def _render_pixmap(name: str, colour: str, width: int, height: int) -> QPixmap:
     pixmap = QPixmap(width, height)
     pixmap.fill(Qt.GlobalColor.transparent)
     painter = QPainter(pixmap)
@@ -33,8 +33,8 @@ def _drawn(name: str, colour: str, width: int, height: int) -> QPixmap:
     return pixmap
 
 
-class _Tinted(QIconEngine):
-    """Paints one icon in one role of the palette; disabled in the muted one."""
+class _TintedIconEngine(QIconEngine):
+    """Paints an icon in a palette colour, or in the muted colour when disabled."""
 
     def __init__(self, name: str, role: str) -> None:
         super().__init__()
@@ -45,7 +45,7 @@ class _Tinted(QIconEngine):
         _renderer(self._name, self._colour(mode, state)).render(painter, QRectF(rect))
 
     def pixmap(self, size: QSize, mode: QIcon.Mode, state: QIcon.State) -> QPixmap:
-        return _drawn(self._name, self._colour(mode, state), size.width(), size.height())
+        return _render_pixmap(self._name, self._colour(mode, state), size.width(), size.height())
 
     def _colour(self, mode: QIcon.Mode, state: QIcon.State) -> str:
         role = "muted" if mode == QIcon.Mode.Disabled else self._role
@@ -55,32 +55,33 @@ class _Tinted(QIconEngine):
         return colour
 
     def clone(self) -> QIconEngine:
-        return _Tinted(self._name, self._role)
+        return _TintedIconEngine(self._name, self._role)
 
 
 def icon(name: str, role: str = "text") -> QIcon:
-    """Return the icon `name` in the palette's `role`; it follows the theme.
+    """Return a bundled icon in the `Palette` colour named by `role`. It follows theme changes.
 
-    FileNotFoundError for an unknown name.
+    Raises:
+        FileNotFoundError: There is no icon with this name.
     """
     _source(name)
-    return QIcon(_Tinted(name, role))
+    return QIcon(_TintedIconEngine(name, role))
 
 
 class IconLabel(QLabel):
-    """An icon as a picture beside text. Screen readers skip it: the text says the same."""
+    """A decorative icon, which screen readers skip."""
 
     def __init__(self, name: str, role: str = "muted", size: int = 20, parent: QWidget | None = None) -> None:
         super().__init__(parent)
         self.setFixedSize(size, size)
-        self.show_icon(name, role)
+        self.set_icon(name, role)
 
-    def show_icon(self, name: str, role: str = "muted") -> None:
-        """Show another icon or tone."""
+    def set_icon(self, name: str, role: str = "muted") -> None:
+        """Change the icon and its palette colour."""
         self._name, self._role = name, role
         self.update()
 
     def paintEvent(self, event: QPaintEvent) -> None:
-        painter = QPainter(self)  # each time: its monitor may have another scale by now
+        painter = QPainter(self)  # not cached, because the screen's scale factor may change
         _renderer(self._name, getattr(theme.palette, self._role)).render(painter, QRectF(self.rect()))
         painter.end()

@@ -1,4 +1,4 @@
-"""Lists on a page that scrolls: their beginning is there at once, the rest as it is asked for."""
+"""Lists that create their first rows immediately and the rest on "Show more"."""
 
 from __future__ import annotations
 
@@ -9,102 +9,117 @@ from PySide6.QtCore import Qt, QTimer
 from PySide6.QtGui import QColor, QPainter, QPaintEvent
 from PySide6.QtWidgets import QVBoxLayout, QWidget
 
-from lms_desktop.translation import _
-from lms_desktop.views.widgets.flow import Columns
+from lms_desktop.i18n import _
+from lms_desktop.views.widgets.common import (
+    Card,
+    LayoutItem,
+    add_to_layout,
+    button,
+    clear_layout,
+    hbox,
+    label,
+    pill,
+)
+from lms_desktop.views.widgets.layouts import MasonryLayout
 from lms_desktop.views.widgets.theme import theme
-from lms_desktop.views.widgets.widgets import Card, Item, button, clear, fill, label, pill, row
 
-AT_FIRST = 10
-ROW_WIDTH = 560  # at least, in pixels, where rows stand side by side
-ONE_COLUMN = 1 << 20  # wider than any window
-INSET = 12  # of a hairline
+INITIAL_ITEM_COUNT = 10
+MIN_COLUMN_WIDTH = 560  # pixels
+SINGLE_COLUMN_WIDTH = 1 << 20  # wider than any window
+DIVIDER_INSET = 12  # pixels
 
 T = TypeVar("T")
 
 
-class Rows(QWidget):
-    """Rows of a list, divided by hairlines, in `columns` where there is room; `box` is their layout."""
+class DividedRows(QWidget):
+    """Rows separated by dividers, optionally in several columns. Add rows to the layout `box`."""
 
     def __init__(self, *, columns: bool = True) -> None:
         super().__init__()
-        self.box = Columns(least=ROW_WIDTH if columns else ONE_COLUMN, gap=1, between=2 * INSET)
+        self.box = MasonryLayout(
+            min_width=MIN_COLUMN_WIDTH if columns else SINGLE_COLUMN_WIDTH,
+            gap=1,
+            column_gap=2 * DIVIDER_INSET,
+        )
         self.setLayout(self.box)
 
     def paintEvent(self, event: QPaintEvent) -> None:
         painter, colour = QPainter(self), QColor(theme.palette.border)
         for number in range(self.box.count()):
-            place = self.box.itemAt(number).geometry()
-            if place.top() > 0:
-                painter.fillRect(place.left() + INSET, place.top() - 1, place.width() - 2 * INSET, 1, colour)
+            rect = self.box.itemAt(number).geometry()
+            if rect.top() > 0:
+                painter.fillRect(
+                    rect.left() + DIVIDER_INSET, rect.top() - 1, rect.width() - 2 * DIVIDER_INSET, 1, colour
+                )
         painter.end()
 
 
-class LongList(QVBoxLayout):
-    """Items one under the other, each made when it is shown: the first ten, and as many again at each press
-    of the button at their end. How far the person has gone stays when other items are shown.
+class LazyList(QVBoxLayout):
+    """A list that starts with ten rows and doubles them on each "Show more". The count survives a reload.
 
-    Lay it into a widget before anything is shown in it: the button would be a window of its own.
+    Add the layout to a widget before setting items, or its button becomes a top-level window.
     """
 
-    def __init__(self, object_name: str, accessible: str, *, gap: int = 0, lines: bool = False) -> None:
+    def __init__(
+        self, object_name: str, accessible_name: str, *, gap: int = 0, dividers: bool = False
+    ) -> None:
         super().__init__()
         self.setObjectName(object_name)
         self._items: Sequence[Any] = ()
-        self._make: Callable[[Any], QWidget] = QWidget
-        rows = Rows() if lines else None
-        self._box = rows.box if rows is not None else Columns(least=ROW_WIDTH, gap=gap)
+        self._make_row: Callable[[Any], QWidget] = QWidget
+        rows = DividedRows() if dividers else None
+        self._box = rows.box if rows is not None else MasonryLayout(min_width=MIN_COLUMN_WIDTH, gap=gap)
         self._more = button(
             _("Show more"),
             f"{object_name}.more",
             kind="link",
-            accessible=_("Show more: {list}").format(list=accessible),
-            on_click=self._go_on,
+            accessible_name=_("Show more: {list}").format(list=accessible_name),
+            on_click=self._show_more,
         )
-        self.shown = 0
-        """How many of them are."""
+        self.visible_count = 0
         self.setContentsMargins(0, 0, 0, 0)
-        fill(self, (rows or self._box, row(self._more, None, margins=(8, 0, 0, 0))))
+        add_to_layout(self, (rows or self._box, hbox(self._more, None, margins=(8, 0, 0, 0))))
 
-    def show_items(self, items: Sequence[T], make: Callable[[T], QWidget]) -> None:
-        """Show these, each as `make` makes it."""
-        clear(self._box)
-        self._items, self._make = items, make
-        before, self.shown = self.shown, 0
-        self.grow_to(max(before, AT_FIRST))
+    def set_items(self, items: Sequence[T], make_row: Callable[[T], QWidget]) -> None:
+        """Replace the items. `make_row` creates an item's widget when it is first shown."""
+        clear_layout(self._box)
+        self._items, self._make_row = items, make_row
+        before, self.visible_count = self.visible_count, 0
+        self.grow_to(max(before, INITIAL_ITEM_COUNT))
 
     def grow_to(self, count: int) -> None:
-        """Show the first `count`, or all where they are fewer."""
-        for item in self._items[self.shown : count]:
-            self._box.addWidget(self._make(item))
-            self.shown += 1
-        self._more.setVisible(self.shown < len(self._items))
-        self._more.raise_()  # Tab goes through what lies in a widget from the first to the topmost
+        """Show at least the first `count` items."""
+        for item in self._items[self.visible_count : count]:
+            self._box.addWidget(self._make_row(item))
+            self.visible_count += 1
+        self._more.setVisible(self.visible_count < len(self._items))
+        self._more.raise_()  # tab order follows stacking order
 
-    def _go_on(self) -> None:
+    def _show_more(self) -> None:
         end = self._box.count()
-        self.grow_to(self.shown * 2)
+        self.grow_to(self.visible_count * 2)
         first = self._box.itemAt(end).widget()
-        if first.focusPolicy() != Qt.FocusPolicy.NoFocus:  # Qt shows it once it is back in its loop
+        if first.focusPolicy() != Qt.FocusPolicy.NoFocus:  # the row is only shown once the event loop runs
             QTimer.singleShot(0, first, lambda: first.setFocus(Qt.FocusReason.OtherFocusReason))
 
 
 class ListCard(Card):
-    """A card with a heading and rows, divided by hairlines."""
+    """A card with a heading, an optional count and a `LazyList` of rows."""
 
     def __init__(
         self,
         object_name: str,
         heading: str,
         items: Sequence[T],
-        make: Callable[[T], QWidget],
+        make_row: Callable[[T], QWidget],
         *,
         count: int | None = None,
     ) -> None:
         super().__init__(gap=0, padding=6)
-        head: list[Item] = [label(heading, "section")]
+        header: list[LayoutItem] = [label(heading, "section")]
         if count is not None:
-            head.append(pill(str(count)))
-        self.body.addLayout(row(*head, None, margins=(12, 10, 12, 8)))
-        self.rows = LongList(object_name, heading, lines=True)
+            header.append(pill(str(count)))
+        self.body.addLayout(hbox(*header, None, margins=(12, 10, 12, 8)))
+        self.rows = LazyList(object_name, heading, dividers=True)
         self.body.addLayout(self.rows)
-        self.rows.show_items(items, make)
+        self.rows.set_items(items, make_row)

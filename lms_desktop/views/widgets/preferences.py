@@ -1,4 +1,4 @@
-"""What this OS user prefers on this computer: a small INI file beside the app's own data."""
+"""Local preferences of the operating system user, stored in an INI file in the app's data folder."""
 
 from __future__ import annotations
 
@@ -6,15 +6,15 @@ from pathlib import Path
 
 from PySide6.QtCore import QByteArray, QSettings
 
-from lms_desktop.translation import languages
+from lms_desktop.i18n import available_languages
 
 IDLE_MINUTES = (2, 5, 10, 15, 30)
-SIZES = (100, 125, 150, 175, 200)
+SCALE_PERCENTAGES = (100, 125, 150, 175, 200)
 SCHEMES = ("system", "light", "dark")
 
 
 class Preferences:
-    """Reads give a sound value whatever the file holds; writes are stored at once."""
+    """Typed access to preferences. Invalid values fall back to defaults, and writes are saved at once."""
 
     def __init__(self, folder: Path) -> None:
         folder.mkdir(parents=True, exist_ok=True)
@@ -22,7 +22,7 @@ class Preferences:
 
     @property
     def scheme(self) -> str:
-        """system, light or dark."""
+        """The colour scheme: "system", "light" or "dark"."""
         value = str(self._store.value("scheme", "system"))
         return value if value in SCHEMES else "system"
 
@@ -31,21 +31,21 @@ class Preferences:
         self._store.setValue("scheme", value)
 
     @property
-    def size(self) -> int:
-        """How large all is shown, in percent of what the computer would have."""
+    def scale_percent(self) -> int:
+        """The UI scale as a percentage of the system default."""
         text = str(self._store.value("size", 100))
         value = int(text) if text.isdecimal() else 100
-        return value if value in SIZES else 100
+        return value if value in SCALE_PERCENTAGES else 100
 
-    @size.setter
-    def size(self, value: int) -> None:
+    @scale_percent.setter
+    def scale_percent(self, value: int) -> None:
         self._store.setValue("size", value)
 
     @property
     def language(self) -> str:
-        """The tag of a language on offer, or empty: the computer's."""
+        """A supported language tag, or "" for the system language."""
         value = str(self._store.value("language", ""))
-        return value if value in languages() else ""
+        return value if value in available_languages() else ""
 
     @language.setter
     def language(self, value: str) -> None:
@@ -53,7 +53,7 @@ class Preferences:
 
     @property
     def idle_minutes(self) -> int:
-        """Minutes without a key or the pointer after which the seat locks."""
+        """Minutes of inactivity after which the app locks."""
         text = str(self._store.value("idle_minutes", 10))
         value = int(text) if text.isdecimal() else 10
         return value if value in IDLE_MINUTES else 10
@@ -63,17 +63,17 @@ class Preferences:
         self._store.setValue("idle_minutes", value)
 
     @property
-    def notifies(self) -> bool:
-        """Whether the desktop tells what is new while the window is not in front."""
+    def desktop_notifications(self) -> bool:
+        """Whether to show desktop notifications while the window is in the background."""
         return str(self._store.value("notifies", "yes")) != "no"
 
-    @notifies.setter
-    def notifies(self, value: bool) -> None:
+    @desktop_notifications.setter
+    def desktop_notifications(self, value: bool) -> None:
         self._store.setValue("notifies", "yes" if value else "no")
 
     @property
     def geometry(self) -> QByteArray:
-        """Where the window was; empty the first time."""
+        """The saved window geometry. Empty on first launch."""
         value = self._store.value("geometry", QByteArray())
         return value if isinstance(value, QByteArray) else QByteArray()
 

@@ -1,7 +1,7 @@
-"""Lists: a model over plain rows, and the one kind of table that shows them.
+"""A generic table model and view over immutable row objects.
 
-Rows are frozen dataclasses. A `Column` says how one of them is shown. Sorting happens here, in Python, on
-keys made once per row: Qt's own proxy asks a Python model millions of times for the same answer.
+A `Column` defines how a row is displayed. Rows are sorted in Python with one key per row, because Qt's sort
+proxy would call into a Python model millions of times.
 """
 
 from __future__ import annotations
@@ -30,29 +30,33 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
+from lms_desktop.views.widgets.common import named, plain_tooltip, strong_font
 from lms_desktop.views.widgets.theme import theme
-from lms_desktop.views.widgets.widgets import named, plain_tip, strong
 
 ROW_HEIGHT = 40
-PADDING = 11  # at either side of a cell: Qt's own 3 and the style sheet's 8; the headings have it too
-AROUND = 2 * PADDING + 18  # a text's padding, and the round ends of a pill
-TONE = Qt.ItemDataRole.UserRole + 1
-MOST_WIDER = 0.5  # of its width
-LEAST_WIDTH = 180  # of a column without a width, before others take more than theirs
-LONG_TEXT = 480  # pixels of one: a table asks for no more room
+PADDING = 11  # on each side of cells and headers: 3 from Qt and 8 from the style sheet
+CELL_EXTRA_WIDTH = 2 * PADDING + 18  # padding plus a pill's rounded ends
+TONE_ROLE = Qt.ItemDataRole.UserRole + 1
+MAX_RESIZE_FRACTION = 0.5  # of a column's nominal width
+MIN_STRETCH_WIDTH = 180  # reserved for a stretch column before fixed columns grow
+MAX_PREFERRED_WIDTH = 480  # per column, in pixels
 MEASURED_ROWS = 50
 
 Row = TypeVar("Row")
 Index = QModelIndex | QPersistentModelIndex
-NOWHERE = QModelIndex()
+ROOT_INDEX = QModelIndex()
 
 
 @dataclass(frozen=True, slots=True)
 class Column(Generic[Row]):
-    """One column. `text` is what is shown and spoken; `tone`, where given, makes it a pill in that colour.
+    """The definition of a table column.
 
-    `key` sorts (the text, without case, unless given); `width` is in pixels, more where a text needs it and
-    there is room; 0 takes an equal part of the rest.
+    Attributes:
+        text: Returns a cell's displayed and accessible text.
+        width: Nominal width in pixels, which may grow to fit. 0 takes an equal share of the remaining space.
+        tone: If set, cells are drawn as pills in the returned palette colour.
+        key: The sort key. Defaults to the case-folded text.
+        tip: Returns a cell's tooltip.
     """
 
     title: str
@@ -67,35 +71,35 @@ class Column(Generic[Row]):
 
 
 class RowsModel(QAbstractTableModel, Generic[Row]):
-    """Rows behind columns, sorted by the header that was pressed last."""
+    """A sortable table model over a list of row objects."""
 
     def __init__(self, columns: Sequence[Column[Row]], parent: QWidget | None = None) -> None:
         super().__init__(parent)
         self.columns = tuple(columns)
-        self._given: list[Row] = []
+        self._unsorted: list[Row] = []
         self._rows: list[Row] = []
         self._sorted_by: tuple[int, Qt.SortOrder] | None = None
 
     @property
     def rows(self) -> tuple[Row, ...]:
-        """The rows, as shown."""
+        """The rows in display order."""
         return tuple(self._rows)
 
     def set_rows(self, rows: Sequence[Row]) -> None:
-        """Show other rows, in the order given unless the person chose one."""
+        """Replace the rows. They keep their order unless the user has sorted by a column."""
         self.beginResetModel()
-        self._given = list(rows)
+        self._unsorted = list(rows)
         self._sort()
         self.endResetModel()
 
     def row_at(self, number: int) -> Row:
-        """Return the row shown at `number`; IndexError beyond the last."""
+        """Return the row at a zero-based display position."""
         return self._rows[number]
 
-    def rowCount(self, parent: Index = NOWHERE) -> int:
+    def rowCount(self, parent: Index = ROOT_INDEX) -> int:
         return 0 if parent.isValid() else len(self._rows)
 
-    def columnCount(self, parent: Index = NOWHERE) -> int:
+    def columnCount(self, parent: Index = ROOT_INDEX) -> int:
         return 0 if parent.isValid() else len(self.columns)
 
     def headerData(
@@ -115,16 +119,16 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
         row, column = self._rows[index.row()], self.columns[index.column()]
         if role in (Qt.ItemDataRole.DisplayRole, Qt.ItemDataRole.AccessibleTextRole):
             return column.text(row)
-        if role == TONE and column.tone is not None:
+        if role == TONE_ROLE and column.tone is not None:
             return column.tone(row)
         if role == Qt.ItemDataRole.ToolTipRole:
-            return plain_tip(column.tip(row)) if column.tip else None
+            return plain_tooltip(column.tip(row)) if column.tip else None
         if role == Qt.ItemDataRole.TextAlignmentRole:
             return int(_alignment(column))
         if role == Qt.ItemDataRole.ForegroundRole and column.muted:
             return QColor(theme.palette.muted)
         if role == Qt.ItemDataRole.FontRole and column.strong:
-            return strong(QFont())
+            return strong_font(QFont())
         return None
 
     def sort(self, column: int, order: Qt.SortOrder = Qt.SortOrder.AscendingOrder) -> None:
@@ -132,15 +136,15 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
         before = list(self._rows)
         self._sorted_by = (column, order) if 0 <= column < len(self.columns) else None
         self._sort()
-        places = {id(row): place for place, row in enumerate(self._rows)}
+        positions = {id(row): position for position, row in enumerate(self._rows)}
         old = self.persistentIndexList()
         self.changePersistentIndexList(
-            old, [self.index(places[id(before[index.row()])], index.column()) for index in old]
+            old, [self.index(positions[id(before[index.row()])], index.column()) for index in old]
         )
         self.layoutChanged.emit()
 
     def _sort(self) -> None:
-        self._rows = list(self._given)
+        self._rows = list(self._unsorted)
         if self._sorted_by is None:
             return
         number, order = self._sorted_by
@@ -155,10 +159,10 @@ def _alignment(column: Column[Any]) -> Qt.AlignmentFlag:
 
 
 class PillDelegate(QStyledItemDelegate):
-    """Paints a state word as a pill."""
+    """Paints cells that have a tone as coloured status pills."""
 
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
-        text, tone = index.data(), index.data(TONE)
+        text, tone = index.data(), index.data(TONE_ROLE)
         if tone is None or not text:
             super().paint(painter, option, index)
             return
@@ -167,7 +171,7 @@ class PillDelegate(QStyledItemDelegate):
         style = option.widget.style()
         style.drawControl(QStyle.ControlElement.CE_ItemViewItem, option, painter, option.widget)
         palette = theme.palette
-        ink, ground = (
+        foreground, background = (
             (getattr(palette, tone), getattr(palette, f"{tone}_soft"))
             if tone
             else (
@@ -182,16 +186,16 @@ class PillDelegate(QStyledItemDelegate):
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
         painter.setFont(font)
         metrics = painter.fontMetrics()
-        room = option.rect.width() - 2 * PADDING
-        width = min(metrics.horizontalAdvance(text) + 20, room)
+        available = option.rect.width() - 2 * PADDING
+        width = min(metrics.horizontalAdvance(text) + 20, available)
         left = option.rect.left() + PADDING
         box = QRectF(left, option.rect.center().y() - 10 + 0.5, width, 21)
         painter.setPen(Qt.PenStyle.NoPen)
-        painter.setBrush(QColor(ground))
+        painter.setBrush(QColor(background))
         painter.drawRoundedRect(box, 10, 10)
-        painter.setPen(QColor(ink))
-        shown = metrics.elidedText(text, Qt.TextElideMode.ElideRight, int(width - 18))
-        painter.drawText(box, Qt.AlignmentFlag.AlignCenter, shown)
+        painter.setPen(QColor(foreground))
+        elided = metrics.elidedText(text, Qt.TextElideMode.ElideRight, int(width - 18))
+        painter.drawText(box, Qt.AlignmentFlag.AlignCenter, elided)
         painter.restore()
 
     def sizeHint(self, option: QStyleOptionViewItem, index: Index) -> QSize:
@@ -199,37 +203,37 @@ class PillDelegate(QStyledItemDelegate):
 
 
 class Table(QTableView, Generic[Row]):
-    """A quiet table: whole rows, no grid. Enter or a double click emits `chosen(row)`; `picked` follows the
-    selection.
+    """A read-only table with row selection.
 
-    `identity` names a row across refreshes, so that the selection stays on the person and not on a line.
+    Emits `row_activated(row)` on Enter or double-click, and `row_selected(row or None)` when the selection
+    changes. `identity` returns a row's stable ID, so that the selection survives a reload.
     """
 
-    chosen = Signal(object)
-    picked = Signal(object)
+    row_activated = Signal(object)
+    row_selected = Signal(object)
 
     def __init__(
         self,
         object_name: str,
-        accessible: str,
+        accessible_name: str,
         columns: Sequence[Column[Row]],
         *,
         identity: Callable[[Row], Any],
         sortable: bool = True,
-        many: bool = False,
+        multi_select: bool = False,
     ) -> None:
         super().__init__()
-        named(self, object_name, accessible)
+        named(self, object_name, accessible_name)
         self._identity = identity
         self._widths: dict[int, int] = {}
-        self._wanted = 0  # pixels, for all texts but very long ones to be whole
-        self._most = 0  # rows that it is as tall as; 0: as tall as its place
+        self._preferred_width = 0  # pixels needed to show all but very long texts
+        self._max_rows = 0  # height limit in rows; 0 leaves the height to the layout
         self.rows = RowsModel(columns, self)
         self.setModel(self.rows)
         self.setItemDelegate(PillDelegate(self))
         self.setSelectionBehavior(QAbstractItemView.SelectionBehavior.SelectRows)
         modes = QAbstractItemView.SelectionMode
-        self.setSelectionMode(modes.ExtendedSelection if many else modes.SingleSelection)
+        self.setSelectionMode(modes.ExtendedSelection if multi_select else modes.SingleSelection)
         self.setEditTriggers(QAbstractItemView.EditTrigger.NoEditTriggers)
         self.setShowGrid(False)
         self.setTabKeyNavigation(False)
@@ -251,107 +255,114 @@ class Table(QTableView, Generic[Row]):
                 header.setSectionResizeMode(number, QHeaderView.ResizeMode.Stretch)
         if sortable:
             header.setSortIndicatorClearable(True)
-            header.setSortIndicator(-1, Qt.SortOrder.AscendingOrder)  # as given, until a header is pressed
+            header.setSortIndicator(-1, Qt.SortOrder.AscendingOrder)  # unsorted until a header is clicked
             self.setSortingEnabled(True)
-        self.doubleClicked.connect(lambda index: self.chosen.emit(self.rows.row_at(index.row())))
-        self.selectionModel().selectionChanged.connect(lambda *_: self.picked.emit(self.current()))
+        self.doubleClicked.connect(lambda index: self.row_activated.emit(self.rows.row_at(index.row())))
+        self.selectionModel().selectionChanged.connect(lambda *_: self.row_selected.emit(self.selected_row()))
         theme.changed.connect(self.viewport().update)
-        self.horizontalScrollBar().rangeChanged.connect(lambda *_: self._fit())
+        self.horizontalScrollBar().rangeChanged.connect(lambda *_: self._update_height())
 
-    def show_rows(self, rows: Sequence[Row]) -> None:
-        """Show other rows and keep the selection on those that are still there."""
-        kept = {self._identity(row) for row in self.selection()}
+    def set_rows(self, rows: Sequence[Row]) -> None:
+        """Replace the rows, keeping the selection on those that remain."""
+        selected_ids = {self._identity(row) for row in self.selected_rows()}
         self.rows.set_rows(rows)
         for number, row in enumerate(self.rows.rows):
-            if self._identity(row) in kept:
+            if self._identity(row) in selected_ids:
                 self.selectRow(number)
-        if kept and not self.selection():
-            self.picked.emit(None)
-        self._widen()
+        if selected_ids and not self.selected_rows():
+            self.row_selected.emit(None)
+        self._resize_columns()
         self.updateGeometry()
 
     def showEvent(self, event: QShowEvent) -> None:
-        self._fit()  # its heading has its height only in a window
+        self._update_height()  # the header's height is only known once it is shown
         super().showEvent(event)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        self._widen()
+        self._resize_columns()
         super().resizeEvent(event)
 
     def sizeHint(self) -> QSize:
-        around = self.verticalScrollBar().sizeHint().width() + 2 * self.frameWidth()
-        return QSize(self._wanted + around, super().sizeHint().height())
+        chrome = self.verticalScrollBar().sizeHint().width() + 2 * self.frameWidth()
+        return QSize(self._preferred_width + chrome, super().sizeHint().height())
 
-    def _widen(self) -> None:
-        """Give columns that have a width what their texts need beyond it, of the room that the others leave.
+    def _resize_columns(self) -> None:
+        """Grow fixed-width columns to fit their text, using the spare width.
 
-        Where that is not enough for all texts, none grows by more than half, and muted ones give up to half
-        of theirs to those without a width. One without a heading has what its texts need. A column whose
-        width the person has changed stays as it is.
+        If not everything fits, no column grows by more than half, and muted columns give up to half their
+        width to stretch columns. An untitled column fits its content. Columns that the user has resized are
+        left alone.
         """
         header, columns = self.horizontalHeader(), self.rows.columns
-        room = self.viewport().width()
-        needed = [max(self._measured(one), header.sectionSizeHint(at)) for at, one in enumerate(columns)]
-        wanted = [max(need, column.width) for need, column in zip(needed, columns, strict=True)]
-        self._wanted = sum(min(width, LONG_TEXT) for width in wanted)
-        most_wider = MOST_WIDER if sum(wanted) > room else room
-        first = [
-            one.width if one.title else min(need, round(one.width * (1 + MOST_WIDER)))
-            for one, need in zip(columns, needed, strict=True)
+        available = self.viewport().width()
+        needed = [
+            max(self._content_width(column), header.sectionSizeHint(index))
+            for index, column in enumerate(columns)
         ]
-        spare = room - sum(width or min(need, LEAST_WIDTH) for width, need in zip(first, needed, strict=True))
-        squeezed = spare < 0 < room - sum(first)  # else it is scrolled sideways
+        preferred = [max(need, column.width) for need, column in zip(needed, columns, strict=True)]
+        self._preferred_width = sum(min(width, MAX_PREFERRED_WIDTH) for width in preferred)
+        max_growth = MAX_RESIZE_FRACTION if sum(preferred) > available else available
+        base_widths = [
+            column.width if column.title else min(need, round(column.width * (1 + MAX_RESIZE_FRACTION)))
+            for column, need in zip(columns, needed, strict=True)
+        ]
+        spare = available - sum(
+            width or min(need, MIN_STRETCH_WIDTH) for width, need in zip(base_widths, needed, strict=True)
+        )
+        squeezed = spare < 0 < available - sum(base_widths)  # otherwise it scrolls horizontally
         for number, column in enumerate(columns):
             if column.width and header.sectionSize(number) == self._widths.get(number, column.width):
-                more = 0
+                delta = 0
                 if column.title and spare > 0:
-                    more = max(0, min(needed[number] - column.width, round(column.width * most_wider), spare))
+                    delta = max(
+                        0, min(needed[number] - column.width, round(column.width * max_growth), spare)
+                    )
                 elif column.muted and column.tone is None and squeezed:
-                    least = max(round(column.width * MOST_WIDER), header.sectionSizeHint(number))
-                    more = max(spare, min(least - column.width, 0))
-                spare -= more
-                self._widths[number] = first[number] + more
+                    min_width = max(round(column.width * MAX_RESIZE_FRACTION), header.sectionSizeHint(number))
+                    delta = max(spare, min(min_width - column.width, 0))
+                spare -= delta
+                self._widths[number] = base_widths[number] + delta
                 header.resizeSection(number, self._widths[number])
 
-    def _measured(self, column: Column[Row]) -> int:
-        """The width that the texts of a column need. Qt asks a dozen things of each cell to tell the same."""
-        metrics = QFontMetrics(strong(self.font()) if column.strong else self.font())
+    def _content_width(self, column: Column[Row]) -> int:
+        """Measure a column's text directly. Qt's own measurement queries a dozen roles per cell."""
+        metrics = QFontMetrics(strong_font(self.font()) if column.strong else self.font())
         texts = [column.text(row) for row in self.rows.rows[:MEASURED_ROWS]]
-        return max(map(metrics.horizontalAdvance, texts), default=0) + AROUND
+        return max(map(metrics.horizontalAdvance, texts), default=0) + CELL_EXTRA_WIDTH
 
-    def fit(self, most: int = 12) -> None:
-        """Be as tall as the rows, up to `most` of them, so that the page scrolls and not the table."""
-        self._most = most
-        self._fit()
+    def fit_to_rows(self, max_rows: int = 12) -> None:
+        """Fix the height to fit up to `max_rows` rows, so that the page scrolls instead of the table."""
+        self._max_rows = max_rows
+        self._update_height()
 
-    def _fit(self) -> None:
-        if self._most:
-            lines = min(max(self.rows.rowCount(), 1), self._most)
-            across = self.horizontalScrollBar()
-            bar = across.sizeHint().height() if across.maximum() else 0
-            head = self.horizontalHeader().sizeHint().height()
-            self.setFixedHeight(head + lines * ROW_HEIGHT + bar + 4)
+    def _update_height(self) -> None:
+        if self._max_rows:
+            lines = min(max(self.rows.rowCount(), 1), self._max_rows)
+            scroll_bar = self.horizontalScrollBar()
+            bar = scroll_bar.sizeHint().height() if scroll_bar.maximum() else 0
+            header_height = self.horizontalHeader().sizeHint().height()
+            self.setFixedHeight(header_height + lines * ROW_HEIGHT + bar + 4)
 
-    def selection(self) -> list[Row]:
-        """The selected rows, from the top."""
+    def selected_rows(self) -> list[Row]:
+        """Return the selected rows in display order."""
         numbers = sorted(index.row() for index in self.selectionModel().selectedRows())
         return [self.rows.row_at(number) for number in numbers]
 
-    def current(self) -> Row | None:
-        """The one selected row, or None."""
-        chosen = self.selection()
-        return chosen[0] if chosen else None
+    def selected_row(self) -> Row | None:
+        """Return the first selected row, or None."""
+        selected = self.selected_rows()
+        return selected[0] if selected else None
 
-    def select(self, wanted: Any) -> None:
-        """Select the row of this identity, if it is there."""
+    def select(self, row_id: Any) -> None:
+        """Select and scroll to the row with this identity, if there is one."""
         for number, row in enumerate(self.rows.rows):
-            if self._identity(row) == wanted:
+            if self._identity(row) == row_id:
                 self.selectRow(number)
                 self.scrollTo(self.rows.index(number, 0))
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        row = self.current()
+        row = self.selected_row()
         if row is not None and event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
-            self.chosen.emit(row)
+            self.row_activated.emit(row)
             return
         super().keyPressEvent(event)

@@ -1,4 +1,4 @@
-"""Owned asyncio work of one screen: every task has a parent, an end and a place for its error."""
+"""Asyncio tasks and timers that are tied to a widget's lifetime and report their errors."""
 
 from __future__ import annotations
 
@@ -10,100 +10,109 @@ from PySide6.QtCore import QObject, QTimer
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
-from lms_desktop.client.errors import SignedOut
-from lms_desktop.views.widgets.focus import go_on, let_go
-from lms_desktop.views.widgets.formats import MINUTE_MS, now_ms
-from lms_desktop.views.widgets.messages import Messages
+from lms_desktop.client.errors import SignedOutError
+from lms_desktop.views.widgets.focus import release_focus, restore_focus
+from lms_desktop.views.widgets.formatting import MINUTE_MS, now_ms
+from lms_desktop.views.widgets.notifications import Notifier
 
 
-class Tasks:
-    """Runs what a screen awaits; `cancel` ends it all when the screen goes."""
+class TaskScope:
+    """Owns the background tasks of a page or dialog. Call `cancel` when that closes."""
 
-    def __init__(self, messages: Messages) -> None:
+    def __init__(self, messages: Notifier) -> None:
         self._messages = messages
         self._running: dict[asyncio.Task[Any], str] = {}
-        self._errors: dict[str, str] = {}  # the key of the work, by the source of its error message
+        self._errors: dict[str, str] = {}  # error source -> task key
 
     def start(
         self,
-        work: Coroutine[Any, Any, Any],
+        coroutine: Coroutine[Any, Any, Any],
         *,
         key: str = "",
         busy: QWidget | None = None,
         on_error: Callable[[Exception], bool] | None = None,
     ) -> asyncio.Task[Any]:
-        """Run `work`. A second one of the same `key` replaces the first; `busy` is disabled meanwhile.
+        """Run a coroutine as a task and report its errors.
 
-        An error goes to `on_error`; if that returns False, or there is none, it goes to the messages, until
-        the same work has succeeded. That the seat was locked meanwhile is no error: its screen says so.
+        An unhandled error is shown as a toast until the same task succeeds. `SignedOutError` is ignored,
+        because the lock screen already explains it.
+
+        Args:
+            coroutine: The work to run.
+            key: If set, a running task with the same key is cancelled first.
+            busy: A widget to disable while the task runs.
+            on_error: Gets the exception first, and returns True if it handled it.
+
+        Returns:
+            The task. Its result is None if the coroutine failed.
         """
         if key:
             for task in [task for task, other in self._running.items() if other == key]:
                 task.cancel()
-        task = asyncio.get_event_loop().create_task(self._guard(work, key, busy, on_error))
+        task = asyncio.get_event_loop().create_task(self._guard(coroutine, key, busy, on_error))
         self._running[task] = key
-        task.add_done_callback(lambda done: self._end(done, work))
+        task.add_done_callback(lambda done: self._on_done(done, coroutine))
         return task
 
-    def _end(self, task: asyncio.Task[Any], work: Coroutine[Any, Any, Any]) -> None:
+    def _on_done(self, task: asyncio.Task[Any], coroutine: Coroutine[Any, Any, Any]) -> None:
         self._running.pop(task, None)
-        work.close()  # one that was cancelled before it began would be warned about as never awaited
+        coroutine.close()  # avoids a "never awaited" warning if it was cancelled before it started
 
     async def _guard(
         self,
-        work: Coroutine[Any, Any, Any],
+        coroutine: Coroutine[Any, Any, Any],
         key: str,
         busy: QWidget | None,
         on_error: Callable[[Exception], bool] | None,
     ) -> Any:
-        source = getattr(work, "__qualname__", repr(work))
-        if busy is not None and not isValid(busy):  # its screen has gone already
+        source = getattr(coroutine, "__qualname__", repr(coroutine))
+        if busy is not None and not isValid(busy):  # its page has already closed
             busy = None
         if busy is not None:
-            self._messages.worked.emit(source)  # a person tries again: what it said the last time is past
+            self._messages.resolved.emit(source)  # the user is retrying, so dismiss the old error
             if busy.hasFocus():
-                let_go(busy, comes_back=True)
+                release_focus(busy, is_temporary=True)
             busy.setEnabled(False)
         try:
-            result = await work
-            self._messages.worked.emit(source)
+            result = await coroutine
+            self._messages.resolved.emit(source)
             if key:
                 self._dismiss_errors(key)
             return result
         except Exception as error:
             handled = on_error is not None and on_error(error)
-            if not handled and not isinstance(error, SignedOut):
+            if not handled and not isinstance(error, SignedOutError):
                 self._errors[source] = key
                 self._messages.error(error, source)
             return None
         finally:
             if busy is not None and isValid(busy):
                 busy.setEnabled(True)
-                go_on(busy.window())
+                restore_focus(busy.window())
 
     def _dismiss_errors(self, key: str | None = None) -> None:
         for source in [source for source, failed in self._errors.items() if key in (None, failed)]:
             del self._errors[source]
-            self._messages.worked.emit(source)
+            self._messages.resolved.emit(source)
 
     @property
     def running(self) -> tuple[asyncio.Task[Any], ...]:
-        """What has not ended yet."""
+        """The unfinished tasks."""
         return tuple(self._running)
 
-    def runs(self, key: str) -> bool:
-        """Whether work of this `key` is under way."""
+    def is_running(self, key: str) -> bool:
+        """Return whether a task with this key is unfinished."""
         return key in self._running.values()
 
     def cancel(self) -> None:
-        """End everything that still runs, and dismiss the errors of what has failed."""
+        """Cancel all tasks and dismiss their error toasts."""
         self._dismiss_errors()
         for task in list(self._running):
             task.cancel()
 
 
-class Latest(QObject):
-    """Runs work of which only the latest counts: it replaces what still runs, and ends with its owner."""
+class LatestTask(QObject):
+    """Runs one task at a time. Starting another, or destroying the owner, cancels it."""
 
     def __init__(self, owner: QWidget) -> None:
         super().__init__(owner)
@@ -111,61 +120,63 @@ class Latest(QObject):
         owner.destroyed.connect(lambda: self.stop())
 
     @property
-    def running(self) -> bool:
-        """Whether it has not ended yet."""
+    def is_running(self) -> bool:
+        """Whether the task is unfinished."""
         return self._task is not None and not self._task.done()
 
-    def start(self, work: Coroutine[Any, Any, None]) -> None:
-        """Run `work` now."""
+    def start(self, coroutine: Coroutine[Any, Any, None]) -> None:
+        """Cancel the current task and run `coroutine` instead."""
         self.stop()
-        self._task = asyncio.get_event_loop().create_task(work)
-        self._task.add_done_callback(lambda _done: work.close())  # one that never began, as in Tasks
+        self._task = asyncio.get_event_loop().create_task(coroutine)
+        self._task.add_done_callback(lambda _done: coroutine.close())  # see `TaskScope._on_done`
 
     def stop(self) -> None:
-        """End what still runs."""
+        """Cancel the current task, if any."""
         if self._task is not None:
             self._task.cancel()
             self._task = None
 
 
-class Afresh(QTimer):
-    """Loads again soon after something changed: once for many changes, and never before what is loading has
-    come. A busy school changes faster than a long list loads: begun anew each time, it would never be shown.
+class ReloadTimer(QTimer):
+    """Coalesces change events into one delayed reload, which waits for any load in progress.
+
+    A busy school changes faster than a long list loads, so restarting the load on every change would starve
+    it.
     """
 
     def __init__(
-        self, parent: QWidget, tasks: Tasks, key: str, load: Callable[[], None], wait_ms: int
+        self, parent: QWidget, tasks: TaskScope, key: str, load: Callable[[], None], delay_ms: int
     ) -> None:
-        """`load` starts the work of that `key` among the `tasks`."""
-        super().__init__(parent, singleShot=True, interval=wait_ms)
-        self.timeout.connect(lambda: self.start() if tasks.runs(key) else load())
+        """Create the timer. `load` must start a task with `key` in `tasks`."""
+        super().__init__(parent, singleShot=True, interval=delay_ms)
+        self.timeout.connect(lambda: self.start() if tasks.is_running(key) else load())
 
-    def soon(self) -> None:
-        """Something changed."""
+    def schedule(self) -> None:
+        """Schedule a reload unless one is already scheduled."""
         if not self.isActive():
             self.start()
 
 
-class Until(QTimer):
-    """Waits for a date of the school's clock, however far, and then calls `then`: the app's one way to do so.
+class DeadlineTimer(QTimer):
+    """Calls `on_reached` at a given cluster time, however distant. Use it for every wall-clock wait.
 
-    It reads the clock every `poll_ms`, because a computer sleeps, and its clock is set, while a timer runs.
+    It checks the clock every `poll_ms`, because the computer may sleep or have its clock changed.
     """
 
-    def __init__(self, parent: QWidget, then: Callable[[], None], *, poll_ms: int = MINUTE_MS) -> None:
+    def __init__(self, parent: QWidget, on_reached: Callable[[], None], *, poll_ms: int = MINUTE_MS) -> None:
         super().__init__(parent, singleShot=True)
         self._poll_ms = poll_ms
-        self._date = 0
-        self._then = then
-        self.timeout.connect(self._look)
+        self._deadline_ms = 0
+        self._on_reached = on_reached
+        self.timeout.connect(self._poll)
 
-    def wait(self, date: int) -> None:
-        """Wait for this time (ms UTC), and for no other any more."""
-        self._date = date
-        self.start(max(0, min(date - now_ms(), self._poll_ms)))
+    def set_deadline(self, deadline_ms: int) -> None:
+        """Fire at this Unix time in ms, replacing any previous deadline."""
+        self._deadline_ms = deadline_ms
+        self.start(max(0, min(deadline_ms - now_ms(), self._poll_ms)))
 
-    def _look(self) -> None:
-        if now_ms() < self._date:
-            self.wait(self._date)
+    def _poll(self) -> None:
+        if now_ms() < self._deadline_ms:
+            self.set_deadline(self._deadline_ms)
         else:
-            self._then()
+            self._on_reached()

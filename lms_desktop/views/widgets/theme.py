@@ -1,11 +1,10 @@
-"""The look of the whole app: two palettes, one style sheet, one font.
+"""The app's colour palettes, style sheet and font.
 
-A `Palette` names colours by what they are for, never by what they look like. `apply` gives them to Qt twice:
-as a QPalette for what Fusion draws itself and as `resources/theme.qss`, a template over the same names, for
-the rest.
+A `Palette` names colours by purpose. `Theme.apply` passes them to Qt both as a QPalette, for what Fusion
+draws, and through the template `resources/theme.qss`.
 
-The style sheet is each window's own (`dress`). Under one of the application, Qt styles a widget anew each
-time that it, or anything around it, is put into another; so it does once, when the widget joins its window.
+The style sheet is set per window (`Theme.apply_to`). With an application-wide sheet, Qt restyles a widget
+whenever it or an ancestor is reparented, instead of once when it joins its window.
 """
 
 from __future__ import annotations
@@ -22,21 +21,21 @@ from lms_desktop.resources import resource
 
 POINT_SIZE = 10.5
 FONTS = ("Segoe UI Variable Text", "Segoe UI", ".AppleSystemUIFont", "Inter")
-"""Each system's own interface font first: only Linux, where none can be relied on, gets ours."""
+"""System UI fonts come first. The bundled Inter is for Linux, which has no dependable default."""
 CODE_FONTS = ("Cascadia Mono", "Consolas", "SF Mono", "DejaVu Sans Mono", "monospace")
 
 
 @dataclass(frozen=True, slots=True)
 class Palette:
-    """One scheme; every value is `#rrggbb`."""
+    """A colour scheme. Every colour is `#rrggbb`."""
 
     name: str
-    window: str  # behind everything
+    window: str  # window background
     surface: str  # cards, tables, fields
     sidebar: str
     hover: str  # a row or quiet button under the pointer
-    border: str  # hairlines that only decorate
-    field: str  # outlines that say "here you can type"; 3:1 against surface
+    border: str  # decorative dividers
+    field: str  # input outlines; 3:1 contrast against surface
     text: str
     muted: str
     accent: str
@@ -101,7 +100,7 @@ PALETTES = {palette.name: palette for palette in (LIGHT, DARK)}
 
 
 class Theme(QObject):
-    """The scheme in use. `changed` is emitted after the whole app has taken on the new one."""
+    """The active colour scheme. Emits `changed` after a new one has been applied to the whole app."""
 
     changed = Signal()
 
@@ -111,7 +110,7 @@ class Theme(QObject):
         self.choice = "system"
 
     def apply(self, choice: str = "system") -> None:
-        """Dress the running QApplication in `choice`: "light", "dark" or "system" (as the desktop asks)."""
+        """Apply the "light", "dark" or "system" scheme to the running QApplication."""
         app = QApplication.instance()
         if not isinstance(app, QApplication):
             raise RuntimeError("a theme needs a running QApplication")
@@ -124,16 +123,15 @@ class Theme(QObject):
         app.setPalette(_qt_palette(self.palette))
         for window in app.topLevelWidgets():
             if window.styleSheet() == before:
-                self.dress(window)
+                self.apply_to(window)
         self.changed.emit()
 
-    def dress(self, window: QWidget) -> None:
-        """Give a window without a parent the style sheet, of this scheme and of later ones. What lies in it
-        or opens over it has that too."""
+    def apply_to(self, window: QWidget) -> None:
+        """Style a top-level window, including its children and dialogs, with this and all later schemes."""
         window.setStyleSheet(style_sheet(self.palette))
 
     def follow_system(self) -> None:
-        """Change with the desktop for as long as the choice is "system"."""
+        """Track the desktop's colour scheme and contrast settings while the choice is "system"."""
         app = QApplication.instance()
         if isinstance(app, QApplication):
             hints = app.styleHints()
@@ -149,9 +147,9 @@ theme = Theme()
 
 
 def make_application() -> QApplication:
-    """Make the application with what does not change with the scheme: Fusion, the font, its end. Only once.
+    """Create the QApplication with the Fusion style and the UI font. Call it only once.
 
-    The style is asked for in Qt's words: `setStyle` gives it back, which takes PySide another 7 ms.
+    The style is passed as an argument because wrapping the result of `setStyle` costs PySide 7 ms.
     """
     app = QApplication(["lms-desktop", "-style", "Fusion"])
     app.setQuitOnLastWindowClosed(False)
@@ -166,7 +164,7 @@ def make_application() -> QApplication:
 
 @lru_cache(1)
 def style_sheet(palette: Palette) -> str:
-    """Return `resources/theme.qss` filled in with the palette's colours and its own small pictures."""
+    """Render `resources/theme.qss` with a palette's colours, the font and the icon path."""
     names = {
         "icons": resource("icons").as_posix(),
         "font": f"{POINT_SIZE}pt " + ", ".join(f'"{name}"' for name in FONTS),
@@ -175,27 +173,39 @@ def style_sheet(palette: Palette) -> str:
 
 
 def _system_palette(app: QApplication) -> Palette:
-    """The palette that the desktop asks for."""
+    """Return the palette that matches the desktop's settings."""
     hints = app.styleHints()
     if hints.accessibility().contrastPreference() == Qt.ContrastPreference.HighContrast:
-        app.setPalette(QPalette())  # ours hides the system's
-        return high_contrast(app.palette().color(QPalette.ColorRole.Text), app.palette().base().color())
+        app.setPalette(QPalette())  # reset, to read the system colours
+        return high_contrast_palette(
+            app.palette().color(QPalette.ColorRole.Text), app.palette().base().color()
+        )
     return DARK if hints.colorScheme() == Qt.ColorScheme.Dark else LIGHT
 
 
-def high_contrast(ink: QColor, ground: QColor) -> Palette:
-    """A scheme of the two colours that a person has chosen to read best, and of shades between them."""
+def high_contrast_palette(foreground: QColor, background: QColor) -> Palette:
+    """Build a palette from the user's two high-contrast colours and blends of them."""
 
-    def shade(part: float) -> str:
+    def shade(fraction: float) -> str:
         channels = (QColor.red, QColor.green, QColor.blue)
-        return "#" + "".join(f"{round(of(ground) * (1 - part) + of(ink) * part):02x}" for of in channels)
+        return "#" + "".join(
+            f"{round(channel(background) * (1 - fraction) + channel(foreground) * fraction):02x}"
+            for channel in channels
+        )
 
-    pictures = LIGHT if ground.lightness() > ink.lightness() else DARK
-    inks = dict.fromkeys(asdict(pictures), shade(1))
-    grounds = dict.fromkeys(("window", "surface", "sidebar", "on_accent", "on_danger"), shade(0))
-    softs = dict.fromkeys(("hover", *(name for name in inks if name.endswith("_soft"))), shade(0.12))
+    base = LIGHT if background.lightness() > foreground.lightness() else DARK
+    foregrounds = dict.fromkeys(asdict(base), shade(1))
+    backgrounds = dict.fromkeys(("window", "surface", "sidebar", "on_accent", "on_danger"), shade(0))
+    tints = dict.fromkeys(("hover", *(name for name in foregrounds if name.endswith("_soft"))), shade(0.12))
     return Palette(
-        **{**inks, **grounds, **softs, "name": pictures.name, "border": shade(0.4), "muted": shade(0.85)}
+        **{
+            **foregrounds,
+            **backgrounds,
+            **tints,
+            "name": base.name,
+            "border": shade(0.4),
+            "muted": shade(0.85),
+        }
     )
 
 

@@ -1,4 +1,4 @@
-"""What a machine reads of itself for a backup."""
+"""Reading a machine's ledger as the source of a backup."""
 
 import json
 from pathlib import Path
@@ -10,27 +10,29 @@ from lms_desktop.backup.format import BackedUpEntry, decode_entries
 from lms_desktop.node.backup.source import LedgerSource
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine import identity
-from lms_desktop.node.storage import storage
-from lms_desktop.node.storage.compaction import compact, due
-from lms_desktop.node.storage.segment_files import FolderFiles
-from lms_desktop.node.storage.storage import Storage
+from lms_desktop.node.storage import log_storage
+from lms_desktop.node.storage.compaction import compact, is_compaction_due
+from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.node.storage.segment_files import SegmentDirectory
 from lms_desktop.protocol.consensus import HardState
-from lms_desktop.school.machines import MachineSet
+from lms_desktop.school.machines import MachineUpdate
 from lms_desktop.trust.primitives import SigningKey
-from tests.node.ledger_kit import Replica, School
-from tests.node.storage.kit import run
+from tests.node.log_builder import LedgerReplica, LogBuilder
+from tests.node.storage.helpers import run_steps
 
 
-def test_only_keepers_and_the_machine_itself_vouch_for_parts_that_are_there(tmp_path: Path) -> None:
-    school = School()
-    seats = [school.add_machine(name, number) for number, name in ((4, "B"), (6, "C"), (8, "D"), (10, "E"))]
-    second, third, fourth, retired = seats
-    school.do(school.admin, MachineSet(retired.number, None, True, None, False))
-    school.do(school.admin, MachineSet(retired.number, None, None, None, True))
-    replica = Replica(str(tmp_path / storage.FILE))
+def test_only_storage_nodes_and_self_are_trusted_signers(tmp_path: Path) -> None:
+    school = LogBuilder()
+    machines = [
+        school.add_machine(name, number) for number, name in ((4, "B"), (6, "C"), (8, "D"), (10, "E"))
+    ]
+    second, third, fourth, retired = machines
+    school.execute(school.admin, MachineUpdate(retired.number, None, True, None, False))
+    school.execute(school.admin, MachineUpdate(retired.number, None, None, None, True))
+    replica = LedgerReplica(str(tmp_path / log_storage.LEDGER_FILE))
     replica.apply(school.entries)
-    Replica.close_all()
-    (tmp_path / identity.FILE).write_text(json.dumps({"ed25519": fourth.key.seed.hex()}))
+    LedgerReplica.close_all()
+    (tmp_path / identity.KEY_FILE).write_text(json.dumps({"ed25519": fourth.key.seed.hex()}))
     source = LedgerSource(tmp_path, 0)
     try:
         assert source.header.machine == fourth.number
@@ -40,41 +42,41 @@ def test_only_keepers_and_the_machine_itself_vouch_for_parts_that_are_there(tmp_
         assert not source.trusts(SigningKey.generate().public)
     finally:
         source.close()
-    (tmp_path / identity.FILE).write_text(json.dumps({"ed25519": school.machine_keys.seed.hex()}))
+    (tmp_path / identity.KEY_FILE).write_text(json.dumps({"ed25519": school.machine_keys.seed.hex()}))
     source = LedgerSource(tmp_path, 0)
     try:
-        assert not source.trusts(fourth.key.public), "a seat that is no keeper"
+        assert not source.trusts(fourth.key.public), "not a storage node"
     finally:
         source.close()
 
 
-def test_a_log_in_two_tiers_is_backed_up_whole(tmp_path: Path) -> None:
-    school = School()
+def test_backup_includes_segments_and_database_entries(tmp_path: Path) -> None:
+    school = LogBuilder()
     for number in range(20):
         school.add_machine(f"M{number}", 4 + 2 * number)
-    log = Storage.open(tmp_path, 8)
+    log = LogStorage.open(tmp_path, 8)
     ledger = Ledger(log.db, log)
     log.write(HardState(term=1, commit=len(school.entries)), None, school.entries)
     ledger.apply(school.entries)
     ledger.close()
-    while due(log, len(school.entries)):
-        run(compact(log, ledger.configuration_of))
+    while is_compaction_due(log, len(school.entries)):
+        run_steps(compact(log, ledger.configuration_of))
     assert log.base.index > 8
     log.close()
-    (tmp_path / identity.FILE).write_text(json.dumps({"ed25519": school.machine_keys.seed.hex()}))
+    (tmp_path / identity.KEY_FILE).write_text(json.dumps({"ed25519": school.machine_keys.seed.hex()}))
     source = LedgerSource(tmp_path, 0, segment_size=8)
     try:
-        found = [entry for content in source.entries() for entry in decode_entries(content).entries]
-        assert found == [
-            BackedUpEntry(each.term, each.type, each.stamp, each.payload) for each in school.entries
+        entries = [entry for content in source.entries() for entry in decode_entries(content).entries]
+        assert entries == [
+            BackedUpEntry(entry.term, entry.type, entry.timestamp, entry.payload) for entry in school.entries
         ]
         size = source.entries_bytes()
-        assert size > sum(len(each.payload) for each in school.entries)
-        folder = FolderFiles(tmp_path / "segments")
-        folder.write(folder.draft("000009.bodies"), 0, bytes(100))
-        assert source.entries_bytes() == size, "a draft is not looked at: the node may rename it meanwhile"
-        (tmp_path / "segments" / "000001.bodies").unlink()
-        with pytest.raises(BackupError, match="Segment 1"):
+        assert size > sum(len(entry.payload) for entry in school.entries)
+        folder = SegmentDirectory(tmp_path / "segments")
+        folder.write(folder.create_temp("000009.data"), 0, bytes(100))
+        assert source.entries_bytes() == size, "temporary files are skipped: the node may rename them"
+        (tmp_path / "segments" / "000001.data").unlink()
+        with pytest.raises(BackupError, match="segment 1"):
             list(source.entries())
     finally:
         source.close()

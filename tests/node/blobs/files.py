@@ -1,17 +1,17 @@
-"""Files for the tests: bytes cut into chunks, stored whole."""
+"""Helpers that build and store test blobs."""
 
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.trust.manifest import Manifest, chunk_hash
 
 
 def manifest_of(data: bytes, chunk_size: int) -> Manifest:
-    """The manifest of `data` in chunks of `chunk_size` bytes."""
+    """Return the manifest of `data` in chunks of `chunk_size` bytes."""
     chunks = [data[start : start + chunk_size] for start in range(0, len(data), chunk_size)]
     return Manifest(len(data), chunk_size, tuple(map(chunk_hash, chunks)))
 
 
-def store_whole(store: BlobStore, data: bytes, chunk_size: int) -> tuple[bytes, Manifest]:
-    """Put all of `data` into `store`; gives the manifest and its hash."""
+def store_blob(store: BlobStore, data: bytes, chunk_size: int) -> tuple[bytes, Manifest]:
+    """Store `data` completely and return (manifest hash, manifest)."""
     manifest = manifest_of(data, chunk_size)
     for position, name in enumerate(manifest.hashes):
         store.put_chunk(name, data[position * chunk_size :][:chunk_size])

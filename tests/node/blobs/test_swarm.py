@@ -1,4 +1,4 @@
-"""Files between machines, over real links: random chunks from random holders, whatever the holders do."""
+"""Peer-to-peer blob transfer over real connections, with faulty and malicious peers."""
 
 import asyncio
 import random
@@ -9,224 +9,231 @@ from typing import Any
 import pytest
 
 from lms_desktop.node.blobs.store import BlobStore
-from lms_desktop.node.blobs.swarm import Swarm, Unavailable
-from lms_desktop.node.errors import DiskFull
-from lms_desktop.node.links.transport import Sender
+from lms_desktop.node.blobs.swarm import BlobUnavailableError, Swarm
+from lms_desktop.node.errors import DiskFullError
 from lms_desktop.node.machine.timeouts import Timeouts
-from lms_desktop.protocol.calls import A, Request
-from lms_desktop.protocol.peers import GetChunk, GetHeld
+from lms_desktop.node.transport.peer_transport import Sender
+from lms_desktop.protocol.peers import GetChunk, GetChunkBitmap
+from lms_desktop.protocol.rpc import Request, ResponseT
 from lms_desktop.trust.manifest import Manifest
-from tests.node.blobs.files import store_whole
-from tests.node.lab import Machine, lab
-from tests.node.stations import until
+from tests.node.blob_peers import BlobPeer, connected_blob_peers
+from tests.node.blobs.files import store_blob
+from tests.node.endpoints import until
 
 DATA = random.Random(7).randbytes(300_000)
 CHUNK = 10_000
 
 
-def run(story: Coroutine[Any, Any, None]) -> None:
-    async def bounded() -> None:
+def run(scenario: Coroutine[Any, Any, None]) -> None:
+    async def with_timeout() -> None:
         async with asyncio.timeout(120):
-            await story
+            await scenario
 
-    asyncio.run(bounded())
+    asyncio.run(with_timeout())
 
 
-def whole(store: BlobStore, manifest: Manifest) -> bytes:
+def read_blob(store: BlobStore, manifest: Manifest) -> bytes:
     return b"".join(store.chunk(name) or b"" for name in manifest.hashes)
 
 
-def ask_once_all_have_told(machine: Machine, holders: int) -> None:
-    """`machine` asks for chunks once it knows what each holder has, however late one of them answers."""
-    request, told = machine.links.request, set[int]()
+def wait_for_all_bitmaps(machine: BlobPeer, holders: int) -> None:
+    """Delay the machine's chunk requests until every holder has sent its bitmap."""
+    request, responded = machine.transport.request, set[int]()
 
-    async def asked(holder: int, question: Request[A], timeout_s: float) -> A:
-        if isinstance(question, GetChunk):
-            await until(lambda: len(told) == holders)
-        answer = await request(holder, question, timeout_s)
-        if isinstance(question, GetHeld):
-            told.add(holder)
-        return answer
+    async def delayed_request(holder: int, rpc: Request[ResponseT], timeout_s: float) -> ResponseT:
+        if isinstance(rpc, GetChunk):
+            await until(lambda: len(responded) == holders)
+        response = await request(holder, rpc, timeout_s)
+        if isinstance(rpc, GetChunkBitmap):
+            responded.add(holder)
+        return response
 
-    machine.links.request = asked  # type: ignore[method-assign, assignment]
+    machine.transport.request = delayed_request  # type: ignore[method-assign, assignment]
 
 
-def count_served(machine: Machine) -> list[bytes]:
-    """The names of the chunks that `machine` gives from now on."""
+def count_served(machine: BlobPeer) -> list[bytes]:
+    """Return a list that records the hash of each chunk that the machine serves."""
     served: list[bytes] = []
-    give = machine.store.chunk
+    read_chunk = machine.store.chunk
 
-    def counted(name: bytes) -> bytes | None:
-        served.append(name)
-        return give(name)
+    def counted(digest: bytes) -> bytes | None:
+        served.append(digest)
+        return read_chunk(digest)
 
     machine.store.chunk = counted  # type: ignore[method-assign]
     return served
 
 
-def test_a_file_comes_from_several_holders_and_is_the_same(tmp_path: Path) -> None:
-    timeouts = Timeouts(transfer_request_timeout_s=60.0)  # who is late is not given up
+def test_blob_is_downloaded_from_all_holders(tmp_path: Path) -> None:
+    timeouts = Timeouts(transfer_request_timeout_s=60.0)  # never give up on a slow peer
 
-    async def story() -> None:
-        async with lab(tmp_path, 4, timeouts=timeouts) as machines:
-            ask_once_all_have_told(machines[3], 3)
-            swarms = [Swarm(machine.store, machine.links) for machine in machines]
+    async def scenario() -> None:
+        async with connected_blob_peers(tmp_path, 4, timeouts=timeouts) as machines:
+            wait_for_all_bitmaps(machines[3], 3)
+            swarms = [Swarm(machine.store, machine.transport) for machine in machines]
             for machine in machines[:3]:
-                name, _ = store_whole(machine.store, DATA, CHUNK)
+                name, _ = store_blob(machine.store, DATA, CHUNK)
             served = [count_served(machine) for machine in machines[:3]]
             manifest = await swarms[3].fetch(name, lambda: [1, 2, 3])
-            assert whole(machines[3].store, manifest) == DATA
+            assert read_blob(machines[3].store, manifest) == DATA
             assert sum(map(len, served)) == len(manifest.hashes), "no chunk was fetched twice"
-            assert all(served), "every holder gave some"
+            assert all(served), "every holder served a chunk"
             for swarm in swarms:
                 await swarm.close()
 
-    run(story())
+    run(scenario())
 
 
-def test_a_holder_of_a_part_gives_that_part(tmp_path: Path) -> None:
-    async def story() -> None:
-        async with lab(tmp_path, 3) as machines:
-            swarms = [Swarm(machine.store, machine.links) for machine in machines]
-            _, manifest = store_whole(BlobStore(tmp_path / "source", reserve_bytes=0), DATA, CHUNK)
+def test_blob_is_assembled_from_partial_holders(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with connected_blob_peers(tmp_path, 3) as machines:
+            swarms = [Swarm(machine.store, machine.transport) for machine in machines]
+            _, manifest = store_blob(BlobStore(tmp_path / "source", reserve_bytes=0), DATA, CHUNK)
             for position, chunk in enumerate(manifest.hashes):
                 machines[position % 2].store.put_chunk(chunk, DATA[position * CHUNK :][:CHUNK])
             for machine in machines[:2]:
                 name = machine.store.put_manifest(manifest.encode())
             await swarms[2].fetch(name, lambda: [1, 2])
-            assert whole(machines[2].store, manifest) == DATA
+            assert read_blob(machines[2].store, manifest) == DATA
             for swarm in swarms:
                 await swarm.close()
 
-    run(story())
+    run(scenario())
 
 
-def test_a_corrupt_chunk_is_discarded_fetched_elsewhere_and_its_sender_avoided(tmp_path: Path) -> None:
-    async def story() -> None:
-        async with lab(tmp_path, 3) as machines:
-            swarms = [Swarm(machine.store, machine.links) for machine in machines]
+def test_peer_that_sends_corrupt_chunks_is_avoided(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with connected_blob_peers(tmp_path, 3) as machines:
+            swarms = [Swarm(machine.store, machine.transport) for machine in machines]
             for machine in machines[:2]:
-                name, manifest = store_whole(machine.store, DATA, CHUNK)
+                name, manifest = store_blob(machine.store, DATA, CHUNK)
             lies = 0
 
-            def lie(_: Sender, asked: GetChunk) -> bytes:
+            def lie(_: Sender, request: GetChunk) -> bytes:
                 nonlocal lies
                 lies += 1
-                data = machines[0].store.chunk(asked.name)
+                data = machines[0].store.chunk(request.digest)
                 assert data is not None
                 return bytes([data[0] ^ 1]) + data[1:]
 
-            machines[0].links.serve(GetChunk, lie)
-            ask_once_all_have_told(machines[2], 2)
+            machines[0].transport.on_request(GetChunk, lie)
+            wait_for_all_bitmaps(machines[2], 2)
             await swarms[2].fetch(name, lambda: [1, 2])
-            assert whole(machines[2].store, manifest) == DATA
-            assert 1 <= lies <= 4, "asked again after it lied"
-            assert machines[2].store.used_bytes == len(DATA) + len(manifest.encode()), "nothing false is kept"
+            assert read_blob(machines[2].store, manifest) == DATA
+            assert 1 <= lies <= 4, "the corrupt peer was asked again"
+            assert machines[2].store.used_bytes == len(DATA) + len(manifest.encode()), (
+                "corrupt data was stored"
+            )
             for swarm in swarms:
                 await swarm.close()
 
-    run(story())
+    run(scenario())
 
 
 def test_a_stalled_holder_is_dropped(tmp_path: Path) -> None:
-    async def story() -> None:
-        async with lab(tmp_path, 3) as machines:
-            swarms = [Swarm(machine.store, machine.links) for machine in machines]
+    async def scenario() -> None:
+        async with connected_blob_peers(tmp_path, 3) as machines:
+            swarms = [Swarm(machine.store, machine.transport) for machine in machines]
             for machine in machines[:2]:
-                name, manifest = store_whole(machine.store, DATA, CHUNK)
-            asked = 0
+                name, manifest = store_blob(machine.store, DATA, CHUNK)
+            request_count = 0
 
             async def stall(*_: object) -> None:
-                nonlocal asked
-                asked += 1
+                nonlocal request_count
+                request_count += 1
                 await asyncio.sleep(3600)
 
-            machines[0].links.serve(GetChunk, stall)
+            machines[0].transport.on_request(GetChunk, stall)
             await swarms[2].fetch(name, lambda: [1, 2])
-            assert whole(machines[2].store, manifest) == DATA
-            assert asked <= 8
+            assert read_blob(machines[2].store, manifest) == DATA
+            assert request_count <= 8
             for swarm in swarms:
                 await swarm.close()
 
-    run(story())
+    run(scenario())
 
 
-def test_a_cut_in_mid_transfer_is_survived_and_what_had_come_is_not_fetched_again(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_interrupted_download_resumes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     timeouts = Timeouts(blob_stall_timeout_s=1.0, blob_peer_backoff_s=0.2)
 
-    async def story() -> None:
-        async with lab(tmp_path, 2, timeouts=timeouts) as machines:
-            swarms = [Swarm(machine.store, machine.links) for machine in machines]
-            name, manifest = store_whole(machines[0].store, DATA, CHUNK)
+    async def scenario() -> None:
+        async with connected_blob_peers(tmp_path, 2, timeouts=timeouts) as machines:
+            swarms = [Swarm(machine.store, machine.transport) for machine in machines]
+            name, manifest = store_blob(machines[0].store, DATA, CHUNK)
             served = count_served(machines[0])
-            give, peers, loop = machines[0].store.chunk, machines[1].links.peers, asyncio.get_running_loop()
+            read_chunk, peers, loop = (
+                machines[0].store.chunk,
+                machines[1].transport.peers,
+                asyncio.get_running_loop(),
+            )
 
-            def give_until_the_cable_is_out(chunk: bytes) -> bytes | None:
+            def serve_then_disconnect(chunk: bytes) -> bytes | None:
                 if len(served) > 5:
-                    loop.call_soon_threadsafe(machines[1].links.set_peers, {})
-                return give(chunk)
+                    loop.call_soon_threadsafe(machines[1].transport.set_peers, {})
+                return read_chunk(chunk)
 
             with monkeypatch.context() as cut:
-                cut.setattr(machines[0].store, "chunk", give_until_the_cable_is_out)
-                with pytest.raises(Unavailable):
+                cut.setattr(machines[0].store, "chunk", serve_then_disconnect)
+                with pytest.raises(BlobUnavailableError):
                     await swarms[1].fetch(name, lambda: [1])
             missing = [chunk for chunk in manifest.hashes if machines[1].store.chunk(chunk) is None]
             assert 0 < len(missing) < len(manifest.hashes)
             served.clear()
-            machines[1].links.set_peers(peers)
+            machines[1].transport.set_peers(peers)
             swarms[1].timeouts = Timeouts(blob_stall_timeout_s=90.0)
             await swarms[1].fetch(name, lambda: [1])
-            assert whole(machines[1].store, manifest) == DATA
-            assert set(served) == set(missing)  # one that is slow to come may be asked for again
+            assert read_blob(machines[1].store, manifest) == DATA
+            assert set(served) == set(missing)  # a slow chunk may be requested twice
             for swarm in swarms:
                 await swarm.close()
 
-    run(story())
+    run(scenario())
 
 
-def test_what_nobody_has_is_said_to_be_unavailable(tmp_path: Path) -> None:
-    async def story() -> None:
-        async with lab(tmp_path, 2) as machines:
-            swarms = [Swarm(machine.store, machine.links) for machine in machines]
-            with pytest.raises(Unavailable, match="Switch on"):
+def test_missing_blob_raises_unavailable(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with connected_blob_peers(tmp_path, 2) as machines:
+            swarms = [Swarm(machine.store, machine.transport) for machine in machines]
+            with pytest.raises(BlobUnavailableError, match="Turn on"):
                 await swarms[0].fetch(bytes(32), lambda: [2])
             for swarm in swarms:
                 await swarm.close()
 
-    run(story())
+    run(scenario())
 
 
-def test_a_full_disk_ends_the_transfer_with_its_reason_and_it_goes_on_later(tmp_path: Path) -> None:
-    async def story() -> None:
-        async with lab(tmp_path, 2) as machines:
+def test_download_fails_on_full_disk_and_resumes_later(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with connected_blob_peers(tmp_path, 2) as machines:
             small = BlobStore(tmp_path / "small", reserve_bytes=0, quota_bytes=100_000)
-            giving, taking = Swarm(machines[0].store, machines[0].links), Swarm(small, machines[1].links)
-            name, manifest = store_whole(machines[0].store, DATA, CHUNK)
-            with pytest.raises(DiskFull):
-                await taking.fetch(name, lambda: [1])
+            seeder, downloader = (
+                Swarm(machines[0].store, machines[0].transport),
+                Swarm(small, machines[1].transport),
+            )
+            name, manifest = store_blob(machines[0].store, DATA, CHUNK)
+            with pytest.raises(DiskFullError):
+                await downloader.fetch(name, lambda: [1])
             assert 0 < small.used_bytes <= 100_000
-            await taking.close()
+            await downloader.close()
             larger = BlobStore(tmp_path / "small", reserve_bytes=0)
-            again = Swarm(larger, machines[1].links)
-            await again.fetch(name, lambda: [1])
-            assert whole(larger, manifest) == DATA
-            for swarm in (giving, again):
+            resumed = Swarm(larger, machines[1].transport)
+            await resumed.fetch(name, lambda: [1])
+            assert read_blob(larger, manifest) == DATA
+            for swarm in (seeder, resumed):
                 await swarm.close()
 
-    run(story())
+    run(scenario())
 
 
-def test_a_liar_about_what_it_has_stops_nobody(tmp_path: Path) -> None:
-    async def story() -> None:
-        async with lab(tmp_path, 3) as machines:
-            swarms = [Swarm(machine.store, machine.links) for machine in machines]
-            name, manifest = store_whole(machines[1].store, DATA, CHUNK)
-            machines[0].links.serve(GetHeld, lambda *_: b"\xff" * 5)
+def test_false_bitmap_does_not_block_the_download(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with connected_blob_peers(tmp_path, 3) as machines:
+            swarms = [Swarm(machine.store, machine.transport) for machine in machines]
+            name, manifest = store_blob(machines[1].store, DATA, CHUNK)
+            machines[0].transport.on_request(GetChunkBitmap, lambda *_: b"\xff" * 5)
             await swarms[2].fetch(name, lambda: [1, 2])
-            assert whole(machines[2].store, manifest) == DATA
+            assert read_blob(machines[2].store, manifest) == DATA
             for swarm in swarms:
                 await swarm.close()
 
-    run(story())
+    run(scenario())

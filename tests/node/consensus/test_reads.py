@@ -1,4 +1,4 @@
-"""What was accepted is answered by a majority or not at all: real hosts and links."""
+"""Linearizable reads with real hosts and transports."""
 
 import asyncio
 from pathlib import Path
@@ -7,54 +7,63 @@ import pytest
 
 from lms_desktop.node.consensus.reads import LinearizableReads
 from lms_desktop.node.errors import PeerError
-from lms_desktop.node.links.local import LocalServer
+from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.protocol.local import CatchUp
 from lms_desktop.trust.primitives import CurveKeys
-from tests.node.feed.test_upkeep import Seat, fill, leading, school
-from tests.node.links.test_local import App
-from tests.node.stations import WAIT_S, until
+from tests.node.endpoints import WAIT_S, until
+from tests.node.replication.test_maintenance import (
+    MaintainedNode,
+    commit_many,
+    maintained_cluster,
+    wait_for_leader,
+)
+from tests.node.transport.test_local_server import RawClient
 
 
-def confirming(seat: Seat, folder: Path) -> tuple[LinearizableReads, LocalServer]:
+def make_reader(node: MaintainedNode, folder: Path) -> tuple[LinearizableReads, LocalServer]:
     folder.mkdir()
     loop = asyncio.get_running_loop()
-    server = LocalServer(seat.station.context, loop, CurveKeys.generate(), folder)
-    return LinearizableReads(seat.host, server), server
+    server = LocalServer(node.endpoint.context, loop, CurveKeys.generate(), folder)
+    return LinearizableReads(node.host, server), server
 
 
-def test_every_machine_confirms_what_was_accepted_and_nobody_without_a_majority(
+def test_read_barrier_works_on_every_node_and_requires_quorum(
     tmp_path: Path,
 ) -> None:
     async def main() -> None:
-        async with school(tmp_path, 3) as made:
-            asked = [confirming(seat, tmp_path / f"app {seat.station.number}") for seat in made]
-            leader = await leading(made)
+        async with maintained_cluster(tmp_path, 3) as nodes:
+            readers = [make_reader(node, tmp_path / f"app {node.endpoint.number}") for node in nodes]
+            leader = await wait_for_leader(nodes)
             for number in range(3):
-                await fill(made, 1)
-                accepted = leader.host.applied
-                for seat, (each, _) in zip(made, asked, strict=True):
-                    assert await each.confirm(WAIT_S) >= accepted, number
-                    assert seat.host.applied >= accepted
-                    assert seat.rows() == leader.rows()
-            server = asked[made.index(leader)][1]
-            server.announce()
-            app = App(tmp_path / f"app {leader.station.number}")
-            assert await app.ask(CatchUp()) == leader.host.applied
+                await commit_many(nodes, 1)
+                committed = leader.host.applied
+                for node, (item, _) in zip(nodes, readers, strict=True):
+                    assert await item.read_barrier(WAIT_S) >= committed, number
+                    assert node.host.applied >= committed
+                    assert node.rows() == leader.rows()
+            server = readers[nodes.index(leader)][1]
+            server.write_link_file()
+            app = RawClient(tmp_path / f"app {leader.endpoint.number}")
+            assert await app.request(CatchUp()) == leader.host.applied
             app.close()
-            others = [seat for seat in made if seat is not leader]
+            others = [node for node in nodes if node is not leader]
             waiting = asyncio.gather(
-                *(each.confirm(1.5) for seat, (each, _) in zip(made, asked, strict=True) if seat is leader),
+                *(
+                    item.read_barrier(1.5)
+                    for node, (item, _) in zip(nodes, readers, strict=True)
+                    if node is leader
+                ),
                 return_exceptions=True,
             )
-            for seat in others:
-                seat.host.close()
+            for node in others:
+                node.host.close()
             first = await waiting
-            assert all(isinstance(each, int | PeerError) for each in first)
+            assert all(isinstance(item, int | PeerError) for item in first)
             await until(lambda: not leader.host.is_leader)
             with pytest.raises(PeerError) as error:
-                await asked[made.index(leader)][0].confirm(0.3)
+                await readers[nodes.index(leader)][0].read_barrier(0.3)
             assert error.value.code == "timeout"
-            for _, server in asked:
+            for _, server in readers:
                 await server.close()
 
     asyncio.run(main())

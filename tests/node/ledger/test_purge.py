@@ -1,4 +1,4 @@
-"""A purge in the ledger: the bytes leave the log, and what is left gives the same tables and digests."""
+"""Purges remove content from the log, and replaying it still gives the same tables and digests."""
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -9,157 +9,176 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from lms_desktop.node.feed.gossip import News
-from lms_desktop.node.feed.missing_content import PATIENCE, MissingContent
 from lms_desktop.node.ledger.ledger import Ledger
-from lms_desktop.node.machine.alarms import Alarms
-from lms_desktop.node.storage.compaction import compact, drop, due, purge
-from lms_desktop.node.storage.storage import Storage
+from lms_desktop.node.machine.alarms import AlarmRegistry
+from lms_desktop.node.replication.gossip import PeerReport
+from lms_desktop.node.replication.missing_content import GRACE_TICKS, ContentFetcher
+from lms_desktop.node.storage.compaction import compact, delete_compacted_rows, is_compaction_due, purge
+from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.consensus import Entry, EntryType, HardState
 from lms_desktop.protocol.peers import MachineStatus
-from lms_desktop.school import rulebook
-from lms_desktop.school.grades import CommentKeep
-from lms_desktop.school.ledger import Purge
+from lms_desktop.school import rules
+from lms_desktop.school.audit import Purge
+from lms_desktop.school.grades import CommentSave
+from lms_desktop.school.lifecycle import Void
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.rulebook import KINDS, is_erasable
+from lms_desktop.school.rules import COMMAND_SPECS, is_erasable
 from lms_desktop.school.schema import Command
-from lms_desktop.school.school import Void
-from lms_desktop.trust.envelope import Envelope, Erased, Residue, entry_head, make_payload, split_payload
+from lms_desktop.trust.envelope import (
+    Envelope,
+    ErasedPayload,
+    Tombstone,
+    decode_payload,
+    encode_payload,
+    entry_head,
+)
 from lms_desktop.trust.primitives import SigningKey
 from lms_desktop.trust.wire import encode
-from tests.node.ledger_kit import Replica, rows_of
-from tests.node.storage.kit import SIZE, killed, run
+from tests.node.log_builder import LedgerReplica, dump_tables
+from tests.node.storage.helpers import SIZE, crash_and_reopen, run_steps
 from tests.school.first_week import FirstWeek
-from tests.school.test_authority import ALLOWED, Cast, cast
-from tests.school.world import ADMIN, KEYS, World, sealed, seed, signing
+from tests.school.test_authorisation import ALLOWED, Scenario, scenario
+from tests.school.world import ADMIN, KEYS, World, fake_encrypted_item, seed, signing_key_for
 
-__all__ = ["cast"]
+__all__ = ["scenario"]
 
 
-class Written:
-    """What was said in a world, as the signed entries of a real ledger, applied by one replica."""
+class SignedLog:
+    """Turns a simulated school's commands into a real signed log, applied by one replica."""
 
     def __init__(self, world: World) -> None:
-        self.school = world.genesis.cluster_id
-        self.begun = dict(world.db.execute("SELECT position, stamp FROM school_epochs WHERE epoch > 1"))
-        self.replica = Replica()
-        self.stamp = world.now - 60_000 * world.index
+        self.cluster_id = world.genesis.cluster_id
+        self.epoch_starts = dict(
+            world.db.execute("SELECT position, timestamp FROM school_epochs WHERE epoch > 1")
+        )
+        self.replica = LedgerReplica()
+        self.timestamp = world.now - 60_000 * world.index
         self.add(EntryType.GENESIS, world.genesis.raw)
-        for said in world.said:
-            author, lane = said.context.author, said.context.lane
-            self.stamp = said.context.stamp - 1
-            self.say(author, said.command, lane=lane)
+        for recorded in world.log:
+            author, client_session = recorded.context.author, recorded.context.client_session
+            self.timestamp = recorded.context.timestamp - 1
+            self.submit(author, recorded.command, client_session=client_session)
 
     def add(self, kind: EntryType, payload: bytes) -> Entry:
-        index, self.stamp = self.replica.ledger.applied + 1, self.stamp + 1
-        head = entry_head(self.replica.ledger.head, index, 1, kind, self.stamp, payload)
-        entry = Entry(index, 1, int(kind), self.stamp, payload, head)
-        _begin_epoch(self.replica, self.begun, index)
+        index, self.timestamp = self.replica.ledger.applied + 1, self.timestamp + 1
+        head = entry_head(self.replica.ledger.head, index, 1, kind, self.timestamp, payload)
+        entry = Entry(index, 1, int(kind), self.timestamp, payload, head)
+        _insert_epoch(self.replica, self.epoch_starts, index)
         self.replica.apply([entry])
         assert self.replica.ledger.applied == index
         return entry
 
-    def say(self, author: int, command: Command, *, lane: bytes | None = None) -> tuple[Envelope, int]:
-        """Sign a command in a lane of its own; gives it with its outcome."""
-        principal = rulebook.principal(self.replica.db, author)
+    def submit(
+        self, author: int, command: Command, *, client_session: bytes | None = None
+    ) -> tuple[Envelope, int]:
+        """Sign and apply a command in a new client session. Return (envelope, outcome code)."""
+        principal = rules.get_principal(self.replica.db, author)
         key = (
-            KEYS.get(principal.public, signing("nobody")) if principal and principal.public else signing("no")
+            KEYS.get(principal.public, signing_key_for("nobody"))
+            if principal and principal.public
+            else signing_key_for("no")
         )
-        where = lane or seed(f"lane {self.replica.ledger.applied}")[:16]
-        envelope = _sign(self.school, key, author, where, command)
-        return envelope, self.put(make_payload(envelope.raw))
+        session_id = client_session or seed(f"session {self.replica.ledger.applied}")[:16]
+        envelope = _sign(self.cluster_id, key, author, session_id, command)
+        return envelope, self.put(encode_payload(envelope.raw))
 
     def put(self, payload: bytes) -> int:
-        """Add a command's payload; gives its outcome."""
-        verdict = self.replica.ledger.verdict_at(self.add(EntryType.COMMAND, payload).index)
-        assert verdict is not None
-        return verdict[0]
+        """Apply a command payload and return its outcome code."""
+        outcome = self.replica.ledger.outcome_at(self.add(EntryType.COMMAND, payload).index)
+        assert outcome is not None
+        return outcome[0]
 
-    def again(self, entries: list[Entry] | None = None) -> Replica:
-        """Another replica of the same log, as it is now."""
-        other = Replica()
+    def replay(self, entries: list[Entry] | None = None) -> LedgerReplica:
+        """Apply the current log, or `entries`, to a new replica."""
+        other = LedgerReplica()
         other.log = {entry.index: entry for entry in entries or self.replica.log.values()}
         for entry in list(other.log.values()):
-            _begin_epoch(other, self.begun, entry.index)
+            _insert_epoch(other, self.epoch_starts, entry.index)
             other.apply([entry])
         return other
 
 
-def _begin_epoch(replica: Replica | Storage, begun: dict[int, int], index: int) -> None:
-    if index in begun:
-        replica.db.execute("INSERT INTO school_epochs VALUES (2, ?, ?, 1, 2)", (index, begun[index]))
+def _insert_epoch(replica: LedgerReplica | LogStorage, epoch_starts: dict[int, int], index: int) -> None:
+    if index in epoch_starts:
+        replica.db.execute("INSERT INTO school_epochs VALUES (2, ?, ?, 1, 2)", (index, epoch_starts[index]))
 
 
-def _sign(school: bytes, key: SigningKey, author: int, lane: bytes, command: Command) -> Envelope:
-    return Envelope(author, lane, 0, command.KIND, command.body()).sign(school, key)
+def _sign(school: bytes, key: SigningKey, author: int, client_session: bytes, command: Command) -> Envelope:
+    return Envelope(author, client_session, 0, command.KIND, command.body()).sign(school, key)
 
 
-def _same(one: Replica, other: Replica) -> bool:
-    """The same tables, digests and heads."""
-    heads = (one.ledger.applied, one.ledger.head, one.ledger.digest)
+def _are_identical(replica: LedgerReplica, other: LedgerReplica) -> bool:
+    heads = (replica.ledger.applied, replica.ledger.head, replica.ledger.digest)
     return (
-        heads == (other.ledger.applied, other.ledger.head, other.ledger.digest) and one.dump() == other.dump()
+        heads == (other.ledger.applied, other.ledger.head, other.ledger.digest)
+        and replica.dump() == other.dump()
     )
 
 
 @pytest.mark.parametrize(
-    "kind", [kind.command for kind in KINDS.values() if kind.erase], ids=lambda kind: kind.__name__
+    "kind", [kind.command for kind in COMMAND_SPECS.values() if kind.erase], ids=lambda kind: kind.__name__
 )
-def test_apply_then_purge_is_the_replay_of_the_purged(cast: Cast, kind: type[Command]) -> None:
-    written = Written(cast.class_.world)
-    author = cast.authors[ALLOWED[kind][0]]
-    envelope, code = written.say(author, cast.commands[kind])
+def test_replay_after_purge_matches_the_original(scenario: Scenario, kind: type[Command]) -> None:
+    builder = SignedLog(scenario.classroom.world)
+    author = scenario.authors[ALLOWED[kind][0]]
+    envelope, code = builder.submit(author, scenario.commands[kind])
     assert code == Outcome.ACCEPTED
-    at = written.replica.ledger.applied
-    written.say(ADMIN, Void())
-    _, code = written.say(ADMIN, Purge((at,), "It was asked for"))
+    target = builder.replica.ledger.applied
+    builder.submit(ADMIN, Void())
+    _, code = builder.submit(ADMIN, Purge((target,), "It was asked for"))
     assert code == Outcome.ACCEPTED
-    left = written.replica.log[at].payload
-    assert envelope.body not in left
-    assert envelope.signature not in left
-    assert Erased.parse(left) is not None
-    replayed = written.again()
-    assert replayed.ledger.unproven() is None
-    assert _same(written.replica, replayed)
+    erased = builder.replica.log[target].payload
+    assert envelope.body not in erased
+    assert envelope.signature not in erased
+    assert ErasedPayload.parse(erased) is not None
+    replayed = builder.replay()
+    assert replayed.ledger.first_unverified_erasure() is None
+    assert _are_identical(builder.replica, replayed)
 
 
-def test_a_whole_week_purged_of_everything_replays_the_same() -> None:
+def test_replay_matches_after_purging_a_whole_week() -> None:
     world = FirstWeek().world
-    written = Written(world)
-    entries = [said.context.index for said in world.said if is_erasable(said.command.KIND)]
-    bodies = [_body(written.replica, entry) for entry in entries]
+    builder = SignedLog(world)
+    entries = [recorded.context.index for recorded in world.log if is_erasable(recorded.command.KIND)]
+    bodies = [_body(builder.replica, entry) for entry in entries]
     for start in range(0, len(entries), 16):
-        written.say(ADMIN, Purge(tuple(entries[start : start + 16]), "The year is over"))
-    log = b"".join(entry.payload for entry in written.replica.log.values())
+        builder.submit(ADMIN, Purge(tuple(entries[start : start + 16]), "The year is over"))
+    log = b"".join(entry.payload for entry in builder.replica.log.values())
     assert not any(body in log for body in bodies)
-    assert _same(written.replica, written.again())
+    assert _are_identical(builder.replica, builder.replay())
 
 
-def _body(replica: Replica, index: int) -> bytes:
+def _body(replica: LedgerReplica, index: int) -> bytes:
     return _envelope(replica, index).body
 
 
-def _envelope(replica: Replica, index: int) -> Envelope:
-    raw, _ = split_payload(replica.log[index].payload)
+def _envelope(replica: LedgerReplica, index: int) -> Envelope:
+    raw, _ = decode_payload(replica.log[index].payload)
     return Envelope.parse(raw)
 
 
-def test_what_took_no_place_or_was_refused_or_came_twice_goes_too(cast: Cast) -> None:
-    """A submission refused for its author, one with a wrong signature, a gap, a taken place, and repeats."""
-    written = Written(cast.class_.world)
-    class_, school = cast.class_, written.school
-    ann, zoe, lane = signing("ann"), signing("zoe"), seed("lane")[:16]
-    work = cast.class_.world.submission(class_.assignment)
+def test_rejected_and_duplicate_commands_are_erased(scenario: Scenario) -> None:
+    """Covers a wrong author, a bad signature, a gap, a used sequence number and a duplicate."""
+    builder = SignedLog(scenario.classroom.world)
+    class_, school = scenario.classroom, builder.cluster_id
+    ann, zoe, client_session = signing_key_for("ann"), signing_key_for("zoe"), seed("client_session")[:16]
+    work = scenario.classroom.world.make_submission(class_.assignment)
     wrong = [
-        _sign(school, zoe, class_.outsider, lane, work),
-        _sign(school, zoe, class_.ann, lane, work),
-        Envelope(class_.ann, lane, 3, 100, work.body()).sign(school, ann),
+        _sign(school, zoe, class_.outsider, client_session, work),
+        _sign(school, zoe, class_.ann, client_session, work),
+        Envelope(class_.ann, client_session, 3, 100, work.body()).sign(school, ann),
     ]
-    kept = CommentKeep(class_.course, None, sealed())
-    right = _sign(school, signing("tess"), class_.teacher, lane, kept)
-    other = _sign(school, signing("tess"), class_.teacher, lane, CommentKeep(class_.course, 5, sealed()))
-    codes = [written.put(make_payload(each.raw)) for each in (*wrong, right, other)]
+    comment = CommentSave(class_.course, None, fake_encrypted_item())
+    right = _sign(school, signing_key_for("tess"), class_.instructor, client_session, comment)
+    other = _sign(
+        school,
+        signing_key_for("tess"),
+        class_.instructor,
+        client_session,
+        CommentSave(class_.course, 5, fake_encrypted_item()),
+    )
+    codes = [builder.put(encode_payload(envelope.raw)) for envelope in (*wrong, right, other)]
     assert codes == [
         Outcome.NOT_ENROLLED,
         Outcome.BAD_SIGNATURE,
@@ -167,209 +186,217 @@ def test_what_took_no_place_or_was_refused_or_came_twice_goes_too(cast: Cast) ->
         Outcome.ACCEPTED,
         Outcome.SEQ_USED,
     ]
-    first = written.replica.ledger.applied - 4
-    assert written.put(make_payload(right.raw)) == Outcome.ACCEPTED
-    last = written.replica.ledger.applied
+    first = builder.replica.ledger.applied - 4
+    assert builder.put(encode_payload(right.raw)) == Outcome.ACCEPTED
+    last = builder.replica.ledger.applied
     for entries in ((*range(first, first + 3), last), (first + 4,)):
-        assert written.say(ADMIN, Purge(entries, "By mistake"))[1] == Outcome.ACCEPTED
+        assert builder.submit(ADMIN, Purge(entries, "By mistake"))[1] == Outcome.ACCEPTED
     for index in range(first, last + 1):
-        assert Erased.parse(written.replica.log[index].payload), "the first of a repeat goes with it"
-    assert _same(written.replica, written.again())
+        assert ErasedPayload.parse(builder.replica.log[index].payload), (
+            "erasing a duplicate erases the original"
+        )
+    assert _are_identical(builder.replica, builder.replay())
 
 
-def test_an_erased_entry_waits_for_the_purge_that_names_it(cast: Cast) -> None:
-    written = Written(cast.class_.world)
-    _, code = written.say(cast.class_.teacher, cast.commands[CommentKeep])
+def test_erased_entry_blocks_until_its_purge_arrives(scenario: Scenario) -> None:
+    builder = SignedLog(scenario.classroom.world)
+    _, code = builder.submit(scenario.classroom.instructor, scenario.commands[CommentSave])
     assert code == 0
-    at = written.replica.ledger.applied
-    log = list(written.replica.log.values())
-    written.say(ADMIN, Purge((at,), "It was asked for"))
-    forged = [*log[:-1], written.replica.log[at]]
-    replica = written.again(forged)
-    assert (replica.ledger.applied, replica.ledger.waits_for) == (at - 1, at)
-    replica.log[at + 1] = written.replica.log[at + 1]
-    replica.apply([replica.log[at], replica.log[at + 1]])
-    assert (replica.ledger.applied, replica.ledger.waits_for) == (at + 1, None)
-    assert replica.ledger.unproven() is None
+    target = builder.replica.ledger.applied
+    log = list(builder.replica.log.values())
+    builder.submit(ADMIN, Purge((target,), "It was asked for"))
+    forged = [*log[:-1], builder.replica.log[target]]
+    replica = builder.replay(forged)
+    assert (replica.ledger.applied, replica.ledger.blocked_index) == (target - 1, target)
+    replica.log[target + 1] = builder.replica.log[target + 1]
+    replica.apply([replica.log[target], replica.log[target + 1]])
+    assert (replica.ledger.applied, replica.ledger.blocked_index) == (target + 1, None)
+    assert replica.ledger.first_unverified_erasure() is None
 
 
-def test_an_altered_residue_shows_in_the_digest(cast: Cast) -> None:
-    """A source that serves another residue: the purge's own effects differ, and with them the digest."""
-    written = Written(cast.class_.world)
-    other = CommentKeep(cast.class_.course, None, sealed(generation=1))
-    _, code = written.say(cast.class_.teacher, other)
+def test_altered_tombstone_changes_the_digest(scenario: Scenario) -> None:
+    """The purge's effects cover the tombstones, so a forged one makes the replica diverge."""
+    builder = SignedLog(scenario.classroom.world)
+    other = CommentSave(scenario.classroom.course, None, fake_encrypted_item(generation=1))
+    _, code = builder.submit(scenario.classroom.instructor, other)
     assert code == 0
-    at = written.replica.ledger.applied
-    written.say(ADMIN, Purge((at,), "It was asked for"))
-    left = Erased.parse(written.replica.log[at].payload)
-    assert left is not None
-    assert left.residue is not None
-    body = (cast.class_.course, 77, msgspec.msgpack.decode(left.residue.body)[2])
-    forged = replace(left, residue=Residue(encode(body), ()))
-    log = dict(written.replica.log)
-    log[at] = replace(log[at], payload=encode(forged))
-    replica = written.again(list(log.values()))
-    assert replica.ledger.applied == written.replica.ledger.applied
-    assert replica.ledger.head == written.replica.ledger.head
-    assert replica.ledger.digest != written.replica.ledger.digest
+    target = builder.replica.ledger.applied
+    builder.submit(ADMIN, Purge((target,), "It was asked for"))
+    erased = ErasedPayload.parse(builder.replica.log[target].payload)
+    assert erased is not None
+    assert erased.tombstone is not None
+    body = (scenario.classroom.course, 77, msgspec.msgpack.decode(erased.tombstone.body)[2])
+    forged = replace(erased, tombstone=Tombstone(encode(body), ()))
+    log = dict(builder.replica.log)
+    log[target] = replace(log[target], payload=encode(forged))
+    replica = builder.replay(list(log.values()))
+    assert replica.ledger.applied == builder.replica.ledger.applied
+    assert replica.ledger.head == builder.replica.ledger.head
+    assert replica.ledger.digest != builder.replica.ledger.digest
 
 
 @pytest.mark.parametrize(
-    "residue",
-    [None, Residue(b"", ()), Residue(b"noise", ()), Residue(encode((1, 2)), ()), Residue(b"", ((0, 0),))],
+    "tombstone",
+    [
+        None,
+        Tombstone(b"", ()),
+        Tombstone(b"noise", ()),
+        Tombstone(encode((1, 2)), ()),
+        Tombstone(b"", ((0, 0),)),
+    ],
 )
-def test_a_residue_that_breaks_the_rules_stops_the_node_before_it(
-    cast: Cast, residue: Residue | None
-) -> None:
-    written = Written(cast.class_.world)
-    written.say(cast.class_.teacher, cast.commands[CommentKeep])
-    at = written.replica.ledger.applied
-    written.say(ADMIN, Purge((at,), "It was asked for"))
-    left = Erased.parse(written.replica.log[at].payload)
-    assert left is not None
-    log = dict(written.replica.log)
-    log[at] = replace(log[at], payload=encode(replace(left, residue=residue)))
-    replica = Replica()
+def test_invalid_tombstone_halts_the_ledger(scenario: Scenario, tombstone: Tombstone | None) -> None:
+    builder = SignedLog(scenario.classroom.world)
+    builder.submit(scenario.classroom.instructor, scenario.commands[CommentSave])
+    target = builder.replica.ledger.applied
+    builder.submit(ADMIN, Purge((target,), "It was asked for"))
+    erased = ErasedPayload.parse(builder.replica.log[target].payload)
+    assert erased is not None
+    log = dict(builder.replica.log)
+    log[target] = replace(log[target], payload=encode(replace(erased, tombstone=tombstone)))
+    replica = LedgerReplica()
     replica.log = dict(log)
     for entry in log.values():
-        _begin_epoch(replica, written.begun, entry.index)
+        _insert_epoch(replica, builder.epoch_starts, entry.index)
         replica.apply([entry])
-        if replica.ledger.halted:
+        if replica.ledger.halt_reason:
             break
-    assert replica.ledger.applied == at - 1
-    assert "altered" in (replica.ledger.halted or "")
-    assert replica.ledger.unproven() is None
+    assert replica.ledger.applied == target - 1
+    assert "altered" in str(replica.ledger.halt_reason)
+    assert replica.ledger.first_unverified_erasure() is None
 
 
-def test_the_administrators_order_binds_and_a_students_does_not(cast: Cast) -> None:
-    written = Written(cast.class_.world)
-    written.say(cast.class_.teacher, cast.commands[CommentKeep])
-    at = written.replica.ledger.applied
-    before = written.replica.log[at]
-    assert written.say(cast.class_.ann, Purge((at,), "Mine"))[1] == Outcome.NOT_ADMINISTRATOR
-    assert written.replica.log[at] == before
+def test_student_cannot_purge(scenario: Scenario) -> None:
+    builder = SignedLog(scenario.classroom.world)
+    builder.submit(scenario.classroom.instructor, scenario.commands[CommentSave])
+    target = builder.replica.ledger.applied
+    before = builder.replica.log[target]
+    assert builder.submit(scenario.classroom.ann, Purge((target,), "Mine"))[1] == Outcome.NOT_ADMINISTRATOR
+    assert builder.replica.log[target] == before
 
 
-def test_a_purge_rolled_back_with_its_batch_is_done_again(cast: Cast, tmp_path: Path) -> None:
-    """The log and the tables change in one transaction: after a crash before its end both are as before."""
-    written = Written(cast.class_.world)
-    envelope, _ = written.say(cast.class_.teacher, cast.commands[CommentKeep])
-    at = written.replica.ledger.applied
-    log = list(written.replica.log.values())
+def test_rolled_back_purge_is_applied_again(scenario: Scenario, tmp_path: Path) -> None:
+    """The log and the tables change in one transaction, so a rollback restores both."""
+    builder = SignedLog(scenario.classroom.world)
+    envelope, _ = builder.submit(scenario.classroom.instructor, scenario.commands[CommentSave])
+    target = builder.replica.ledger.applied
+    log = list(builder.replica.log.values())
     purge_at = log[-1].index + 1
-    purge = written.say(ADMIN, Purge((at,), "It was asked for"))[0]
-    storage = Storage.open(tmp_path)
-    storage.write(None, None, [*log, written.replica.log[purge_at]])
+    purge = builder.submit(ADMIN, Purge((target,), "It was asked for"))[0]
+    storage = LogStorage.open(tmp_path)
+    storage.write(None, None, [*log, builder.replica.log[purge_at]])
     storage.commit()
     ledger = Ledger(storage.db, storage)
     for entry in log:
-        _begin_epoch(storage, written.begun, entry.index)
+        _insert_epoch(storage, builder.epoch_starts, entry.index)
         ledger.apply([entry])
     storage.commit()
     for end in (storage.rollback, storage.commit):
-        assert ledger.apply([written.replica.log[purge_at]])[0].code == Outcome.ACCEPTED
+        assert ledger.apply([builder.replica.log[purge_at]])[0].code == Outcome.ACCEPTED
         end()
-        kept = storage.entry(at)
-        assert kept is not None
-        assert (envelope.body in kept.payload) == (end == storage.rollback)
+        stored = storage.entry(target)
+        assert stored is not None
+        assert (envelope.body in stored.payload) == (end == storage.rollback)
     assert purge.kind == Purge.KIND
-    assert (ledger.applied, ledger.digest) == (purge_at, written.replica.ledger.digest)
+    assert (ledger.applied, ledger.digest) == (purge_at, builder.replica.ledger.digest)
     ledger.close()
     storage.close()
     raw = b"".join(path.read_bytes() for path in tmp_path.iterdir() if path.is_file())
     assert envelope.signature not in raw
 
 
-class _Host:
-    """What is asked of a host, and what it is told."""
+class FakeHost:
+    """The part of the consensus host that `ContentFetcher` uses."""
 
-    raft = SimpleNamespace(commit=0)
+    raft = SimpleNamespace(commit_index=0)
     leader = None
     voters = (1, 3, 4, 5)
 
-    def __init__(self, replica: Replica, links: object, machine: int = 1) -> None:
+    def __init__(self, replica: LedgerReplica, transport: object, machine: int = 1) -> None:
         self.ledger, self.storage = replica.ledger, replica
-        self.links = links
+        self.transport = transport
         self.machine = machine
-        self.alarms = Alarms()
+        self.alarms = AlarmRegistry()
 
-    def guarded(self, work: Callable[[], object]) -> None:
+    def run_guarded(self, work: Callable[[], object]) -> None:
         work()
 
 
-def test_a_machine_stops_once_it_has_all_that_others_have_and_no_purge_names_the_entry(cast: Cast) -> None:
-    written = Written(cast.class_.world)
-    written.say(cast.class_.teacher, cast.commands[CommentKeep])
-    at = written.replica.ledger.applied
-    written.say(ADMIN, Purge((at,), "It was asked for"))
-    replica = written.again()
-    replica.db.execute("INSERT INTO ledger_unproven VALUES (?)", (at,))
-    at = replica.ledger.applied
-    news = {3: _news(3, at + 1), 4: _news(4, at + 2), 5: _news(5, at + 900)}
-    links = SimpleNamespace(serve=lambda verb, handler: None, is_online=lambda machine: machine != 4)
-    host = _Host(replica, links)
-    watch = watching(host, news)
-    for _ in range(PATIENCE + 1):
-        watch.tick()
-    assert not host.alarms, "two voters have more"
-    news[3] = _news(3, at)  # what one alone claims does not keep it quiet
-    for _ in range(PATIENCE):
+def test_unverified_erasure_raises_alarm_once_caught_up(scenario: Scenario) -> None:
+    builder = SignedLog(scenario.classroom.world)
+    builder.submit(scenario.classroom.instructor, scenario.commands[CommentSave])
+    target = builder.replica.ledger.applied
+    builder.submit(ADMIN, Purge((target,), "It was asked for"))
+    replica = builder.replay()
+    replica.db.execute("INSERT INTO ledger_unverified_erasures VALUES (?)", (target,))
+    target = replica.ledger.applied
+    reports = {3: _report(3, target + 1), 4: _report(4, target + 2), 5: _report(5, target + 900)}
+    transport = SimpleNamespace(
+        on_request=lambda request_type, handler: None, is_online=lambda machine: machine != 4
+    )
+    host = FakeHost(replica, transport)
+    monitor = make_monitor(host, reports)
+    for _ in range(GRACE_TICKS + 1):
+        monitor.tick()
+    assert not host.alarms, "two voters are still ahead"
+    reports[3] = _report(3, target)  # one voter's claim is not enough to suppress the alarm
+    for _ in range(GRACE_TICKS):
         assert not host.alarms
-        watch.tick()
-    assert Alarm.UNPROVEN in host.alarms
-    host.alarms.clear(Alarm.UNPROVEN)
-    replica.db.execute("DELETE FROM ledger_unproven")
-    for _ in range(2 * PATIENCE):
-        watch.tick()
+        monitor.tick()
+    assert Alarm.UNAUTHORISED_ERASURE in host.alarms
+    host.alarms.clear(Alarm.UNAUTHORISED_ERASURE)
+    replica.db.execute("DELETE FROM ledger_unverified_erasures")
+    for _ in range(2 * GRACE_TICKS):
+        monitor.tick()
     assert not host.alarms
 
 
-def watching(host: _Host, news: Mapping[int, News]) -> MissingContent:
-    """What a node does about entries without their content, where the others told this."""
-    there: Any = host
-    gossip: Any = SimpleNamespace(news=news)
-    return MissingContent(there, gossip)
+def make_monitor(host: FakeHost, reports: Mapping[int, PeerReport]) -> ContentFetcher:
+    """Create a `ContentFetcher` that sees these peer reports."""
+    fake_host: Any = host
+    gossip: Any = SimpleNamespace(reports=reports)
+    return ContentFetcher(fake_host, gossip)
 
 
-def _news(machine: int, applied: int) -> News:
-    return News(machine, 0, b"", MachineStatus(applied, b"", b"", "voter", 0, 0, "", 0, "", 0, 0, ()))
+def _report(machine: int, applied: int) -> PeerReport:
+    return PeerReport(machine, 0, b"", MachineStatus(applied, b"", b"", "voter", 0, 0, "", 0, "", 0, 0, ()))
 
 
 @pytest.mark.parametrize("crash", [False, True], ids=["at once", "after a crash"])
-def test_what_lies_in_segments_is_rewritten_without_the_content(tmp_path: Path, crash: bool) -> None:
+def test_segments_are_rewritten_without_purged_content(tmp_path: Path, crash: bool) -> None:
     world = FirstWeek().world
-    written = Written(world)
-    whole = list(written.replica.log.values())
-    entries = [said.context.index for said in world.said if is_erasable(said.command.KIND)][:40]
-    signatures = [_envelope(written.replica, entry).signature for entry in entries]
-    written.say(ADMIN, Purge(tuple(entries), "The year is over"))
-    last = written.replica.log[len(whole) + 1]
-    storage = Storage.open(tmp_path, SIZE)
-    storage.write(HardState(term=1, commit=last.index), None, [*whole, last])
+    builder = SignedLog(world)
+    original = list(builder.replica.log.values())
+    entries = [recorded.context.index for recorded in world.log if is_erasable(recorded.command.KIND)][:40]
+    signatures = [_envelope(builder.replica, entry).signature for entry in entries]
+    builder.submit(ADMIN, Purge(tuple(entries), "The year is over"))
+    last = builder.replica.log[len(original) + 1]
+    storage = LogStorage.open(tmp_path, SIZE)
+    storage.write(HardState(term=1, commit=last.index), None, [*original, last])
     storage.commit()
     ledger = Ledger(storage.db, storage)
-    ledger.apply(whole)
+    ledger.apply(original)
     storage.commit()
-    while due(storage, ledger.applied):
-        run(compact(storage, ledger.configuration_of))
+    while is_compaction_due(storage, ledger.applied):
+        run_steps(compact(storage, ledger.configuration_of))
         storage.commit()
-    run(drop(storage))
+    run_steps(delete_compacted_rows(storage))
     assert storage.base.index > entries[5]
     ledger.apply([last])
     storage.commit()
     ledger.close()
     if crash:
-        storage = killed(storage, SIZE)
-    while storage.segments.to_rewrite() is not None:
-        run(purge(storage))
-    assert storage.forget_erased() or crash
+        storage = crash_and_reopen(storage, SIZE)
+    while storage.segments.next_to_rewrite() is not None:
+        run_steps(purge(storage))
+    assert storage.purge_wal() or crash
     ledger = Ledger(storage.db, storage)
-    before = rows_of(storage.db)
+    before = dump_tables(storage.db)
     ledger.rebuild()
     while ledger.applied < last.index:
         ledger.apply(storage.entries(ledger.applied + 1, last.index + 1, 1 << 20))
-    assert rows_of(storage.db) == before
-    assert ledger.digest == written.replica.ledger.digest
+    assert dump_tables(storage.db) == before
+    assert ledger.digest == builder.replica.ledger.digest
     storage.commit()
     ledger.close()
     storage.close()

@@ -1,43 +1,43 @@
-"""What a machine may become from what it is, and nothing else."""
+"""Only the listed lifecycle transitions are allowed."""
 
 import asyncio
 
 import pytest
 
-from lms_desktop.node.machine.lifecycle import Lifecycle, State, WrongState
+from lms_desktop.node.machine.lifecycle import InvalidMachineStateError, Lifecycle, MachineState
 
-MAY_BECOME = {
-    State.FRESH: "joining, restoring, member, guest, left behind",
-    State.JOINING: "member, guest",
-    State.RESTORING: "fresh, member",
-    State.MEMBER: "left behind, removed, rebuilding",
-    State.GUEST: "left behind, rebuilding",
-    State.LEFT_BEHIND: "removed, rebuilding",
-    State.REMOVED: "rebuilding",
-    State.REBUILDING: "",
+TRANSITIONS = {
+    MachineState.FRESH: "joining, restoring, member, guest, left behind",
+    MachineState.JOINING: "member, guest",
+    MachineState.RESTORING: "fresh, member",
+    MachineState.MEMBER: "left behind, removed, rebuilding",
+    MachineState.GUEST: "left behind, rebuilding",
+    MachineState.LEFT_BEHIND: "removed, rebuilding",
+    MachineState.REMOVED: "rebuilding",
+    MachineState.REBUILDING: "",
 }
 
 
-@pytest.mark.parametrize("before", State, ids=lambda state: state.value)
-def test_a_machine_becomes_what_the_table_says_and_nothing_else(before: State) -> None:
-    for after in State:
-        life = Lifecycle(before)
-        if after is before or after.value in MAY_BECOME[before].split(", "):
-            life.become(after)
-            assert life.state is after
+@pytest.mark.parametrize("before", MachineState, ids=lambda state: state.value)
+def test_only_listed_transitions_are_allowed(before: MachineState) -> None:
+    for after in MachineState:
+        lifecycle = Lifecycle(before)
+        if after is before or after.value in TRANSITIONS[before].split(", "):
+            lifecycle.transition_to(after)
+            assert lifecycle.state is after
         else:
-            with pytest.raises(WrongState) as refused:
-                life.become(after)
-            assert refused.value.what == before.words, "it says what the machine is"
-            assert life.state is before
+            with pytest.raises(InvalidMachineStateError) as caught:
+                lifecycle.transition_to(after)
+            assert caught.value.message == before.message, "the error must describe the current state"
+            assert lifecycle.state is before
 
 
-def test_a_node_that_begins_again_ends_its_run_first() -> None:
+def test_requesting_a_restart_ends_the_lifecycle() -> None:
     async def run() -> None:
-        life = Lifecycle(State.MEMBER)
-        life.begin_again()
-        assert life.state is State.REBUILDING
+        lifecycle = Lifecycle(MachineState.MEMBER)
+        lifecycle.restart()
+        assert lifecycle.state is MachineState.REBUILDING
         async with asyncio.timeout(60):
-            await life.over()
+            await lifecycle.wait_for_stop()
 
     asyncio.run(run())

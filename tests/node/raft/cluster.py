@@ -1,4 +1,4 @@
-"""Cores side by side, moved by hand: each message and each fsync happens when the test says so."""
+"""A deterministic cluster of Raft cores in which the test controls every message and fsync."""
 
 from __future__ import annotations
 
@@ -7,16 +7,16 @@ from typing import TypeVar
 
 from lms_desktop.node.raft.core import Raft
 from lms_desktop.node.raft.types import (
-    Boot,
+    BootId,
+    CommittedEntries,
     Compacted,
     Event,
-    Fed,
-    Fetched,
     Persisted,
     Propose,
     RaftRole,
+    RaftSettings,
     Receive,
-    Settings,
+    SegmentsFetched,
     Update,
 )
 from lms_desktop.protocol.consensus import (
@@ -34,7 +34,7 @@ from lms_desktop.protocol.consensus import (
 )
 from tests.node.raft.disk import Disk, chain, configuration_of
 
-Sent = tuple[int, int, Message]
+SentMessage = tuple[int, int, Message]
 M = TypeVar("M", RequestVote, VoteReply, AppendEntries, AppendReply, InstallSegments, TimeoutNow)
 
 
@@ -46,211 +46,216 @@ def configuration(voters: Iterable[int], learners: Iterable[int] = ()) -> Config
     return Configuration.of([server(m) for m in voters], [server(m) for m in learners])
 
 
-class Patience:
-    """Election timeouts are the shortest or the longest, as the test wants."""
+class FixedTimeouts:
+    """A random source that always yields either the shortest or the longest election timeout."""
 
     def __init__(self) -> None:
-        self.eager = False
+        self.is_shortest = False
 
     def randrange(self, stop: int, /) -> int:
-        return 0 if self.eager else stop - 1
+        return 0 if self.is_shortest else stop - 1
 
 
 class Cluster:
-    """`wire` holds what was sent and not delivered; `slow` names machines whose writes wait for `fsync`.
+    """Raft cores connected by a simulated network.
 
-    The test says who campaigns first (`favour`), unless it asks for the `turns` that followers really take.
+    `in_flight` has the undelivered messages. Machines in `slow_disks` persist only when `fsync` is called.
+    The test picks the first candidate with `favour`, unless `staggered` enables the real campaign order.
     """
 
     def __init__(
         self,
         voters: Iterable[int] = (1, 2, 3),
         learners: Iterable[int] = (),
-        settings: Settings | None = None,
+        settings: RaftSettings | None = None,
         *,
-        turns: bool = False,
+        staggered: bool = False,
     ) -> None:
         self.now = 0
-        self.wire: list[Sent] = []
-        self.slow: set[int] = set()
-        self.cut: Callable[[int, int], bool] = lambda source, target: False
+        self.in_flight: list[SentMessage] = []
+        self.slow_disks: set[int] = set()
+        self.is_partitioned: Callable[[int, int], bool] = lambda source, target: False
         self.nodes: dict[int, Raft] = {}
         self.updates: dict[int, list[Update]] = {}
         self.disks: dict[int, Disk] = {}
-        self._settings = settings or Settings()
-        self._turns = turns
-        self._patience: dict[int, Patience] = {}
+        self._settings = settings or RaftSettings()
+        self._staggered = staggered
+        self._timeouts: dict[int, FixedTimeouts] = {}
         self._boots: dict[int, int] = {}
-        founding = configuration(voters, learners)
-        for member in founding.voters + founding.learners:
+        initial = configuration(voters, learners)
+        for member in initial.voters + initial.learners:
             self.add(member.machine)
-            if member in founding.voters:
-                self.disks[member.machine].found(encode_configuration(founding, 0))
+            if member in initial.voters:
+                self.disks[member.machine].bootstrap(encode_configuration(initial, 0))
                 self.start(member.machine)
 
-    # --- machines --------------------------------------------------------------------------------------
+    # --- Machines ---
 
     def add(self, machine: int) -> None:
-        """A machine with an empty disk starts."""
+        """Start a machine with an empty disk."""
         self.disks[machine] = Disk()
-        self._patience[machine] = Patience()
+        self._timeouts[machine] = FixedTimeouts()
         self.start(machine)
 
     def start(self, machine: int) -> None:
-        """(Re)start a machine with what is durable on its disk; what it still had to write is lost."""
+        """Start or restart a machine from its durable state, discarding pending writes."""
         disk = self.disks[machine]
-        disk.pending.clear()  # a power cut loses them
+        disk.pending.clear()
         self._boots[machine] = self._boots.get(machine, 0) + 1
         self.updates[machine] = []
         self.nodes[machine] = Raft(
             server(machine),
-            disk.stored(),
+            disk.load_raft_state(),
             chain,
             configuration_of,
-            self._patience[machine],
+            self._timeouts[machine],
             self.now,
             self._settings,
         )
-        if not self._turns:
-            self.nodes[machine]._election._turn = self._patience[machine].randrange  # type: ignore[method-assign,assignment]
+        if not self._staggered:
+            self.nodes[machine]._election._campaign_delay = self._timeouts[machine].randrange  # type: ignore[method-assign,assignment]
 
-    def session(self, machine: int) -> Boot:
-        return Boot(self._boots[machine], b"")
+    def boot_id(self, machine: int) -> BootId:
+        return BootId(self._boots[machine], b"")
 
-    # --- steps -----------------------------------------------------------------------------------------
+    # --- Stepping ---
 
     def step(self, machine: int, *events: Event) -> Update:
-        """One step, and its write too unless the disk is slow."""
+        """Step a core, and complete its write unless its disk is slow."""
         update = self.nodes[machine].step(events, self.now)
         self.updates[machine].append(update)
-        self.saw(machine, update)
-        self.wire += [(machine, target, message) for target, message in update.send]
+        self.on_update(machine, update)
+        self.in_flight += [(machine, target, message) for target, message in update.messages]
         self.disks[machine].accept(update)
-        if machine not in self.slow:
+        if machine not in self.slow_disks:
             self.fsync(machine)
         return update
 
-    def saw(self, machine: int, update: Update) -> None:
-        """For those who look on: this machine's step asked for that."""
+    def on_update(self, machine: int, update: Update) -> None:
+        """Observe an update. Subclasses override this."""
 
-    def fsync(self, machine: int, most: int = 1000) -> None:
-        """What the machine is writing becomes durable, or the oldest writes of it."""
+    def fsync(self, machine: int, limit: int = 1000) -> None:
+        """Complete up to `limit` of the machine's pending writes, oldest first."""
         disk = self.disks[machine]
-        while disk.pending and most:
-            most -= 1
+        while disk.pending and limit:
+            limit -= 1
             self.step(machine, Persisted(disk.complete()))
 
     def compact(self, machine: int, index: int) -> None:
-        """What the machine holds up to `index` lies in segments only, from now on."""
+        """Compact the machine's log up to `index`."""
         self.step(machine, Compacted(self.disks[machine].compact(index)))
 
     def fetch(self, machine: int, source: int, index: int) -> Update:
-        """The machine fetched the segments up to `index`, as `source` has them, and tells its core."""
-        theirs, ours = self.disks[source], self.disks[machine]
-        ours.fetched = tuple(theirs.log[:index])
-        segments = ours.fetched
-        fetched = Fetched(segments[-1].position, theirs.history(index), lambda at: segments[at - 1].head)
+        """Deliver `source`'s log up to `index` to the machine as downloaded segments."""
+        source_disk, disk = self.disks[source], self.disks[machine]
+        disk.fetched = tuple(source_disk.log[:index])
+        segments = disk.fetched
+        fetched = SegmentsFetched(
+            segments[-1].position, source_disk.history(index), lambda at: segments[at - 1].head
+        )
         return self.step(machine, fetched)
 
-    def feed(self, machine: int, source: int, first: int, announced: int) -> Update:
-        """The machine is fed what `source` has decided from `first` on; a voter announced `announced`."""
-        log, commit = self.disks[source].log, self.nodes[source].commit
-        return self.step(machine, Fed(log[first - 1 : commit], announced, log[announced - 1].head))
+    def deliver_committed(self, machine: int, source: int, first: int, announced: int) -> Update:
+        """Deliver `source`'s committed entries from `first` on, with an announcement of index `announced`."""
+        log, commit = self.disks[source].log, self.nodes[source].commit_index
+        return self.step(
+            machine, CommittedEntries(log[first - 1 : commit], announced, log[announced - 1].head)
+        )
 
-    def receive(self, source: int, target: int, message: Message, session: Boot | None = None) -> Update:
-        return self.step(target, Receive(server(source), session or self.session(source), message))
+    def receive(self, source: int, target: int, message: Message, boot: BootId | None = None) -> Update:
+        return self.step(target, Receive(server(source), boot or self.boot_id(source), message))
 
     def take(self, kind: type[M], source: int = 0, target: int = 0) -> list[tuple[int, int, M]]:
-        """Take the messages of this kind (of these machines) off the wire."""
+        """Remove and return the in-flight messages of a type. A `source` or `target` of 0 matches any."""
         taken: list[tuple[int, int, M]] = []
-        left: list[Sent] = []
-        for sent in self.wire:
+        remaining: list[SentMessage] = []
+        for sent in self.in_flight:
             message = sent[2]
             if isinstance(message, kind) and source in (0, sent[0]) and target in (0, sent[1]):
                 taken.append((sent[0], sent[1], message))
             else:
-                left.append(sent)
-        self.wire = left
+                remaining.append(sent)
+        self.in_flight = remaining
         return taken
 
-    def settle(self) -> None:
-        """Deliver until nothing is on the wire."""
-        while self.wire:
-            source, target, message = self.wire.pop(0)
-            if target in self.nodes and source in self.nodes and not self.cut(source, target):
+    def deliver_all(self) -> None:
+        """Deliver messages until none are in flight."""
+        while self.in_flight:
+            source, target, message = self.in_flight.pop(0)
+            if target in self.nodes and source in self.nodes and not self.is_partitioned(source, target):
                 self.receive(source, target, message)
 
     def run(self, ms: int) -> None:
-        """Let time pass in steps of 10 ms, delivering everything."""
+        """Advance time in steps of 10 ms, delivering all messages."""
         end = self.now + ms
         while self.now < end:
             self.now += 10
             for machine in list(self.nodes):
                 self.step(machine)
-            self.settle()
+            self.deliver_all()
 
-    # --- what tests want -------------------------------------------------------------------------------
+    # --- Scenario helpers ---
 
     def favour(self, machine: int) -> None:
-        """From the next timeout drawn on, this machine has the shortest and all others the longest."""
-        for other, patience in self._patience.items():
-            patience.eager = other == machine
+        """Give this machine the shortest election timeout from now on, and all others the longest."""
+        for other, timeouts in self._timeouts.items():
+            timeouts.is_shortest = other == machine
 
     def idle(self, ms: int) -> None:
-        """Time passes in steps of 100 ms, and nothing is delivered."""
+        """Advance time in steps of 100 ms, dropping all messages."""
         for _ in range(ms // 100):
             self.now += 100
             for machine in list(self.nodes):
                 self.step(machine)
-        self.wire.clear()
+        self.in_flight.clear()
 
     def elect(self, machine: int) -> Raft:
-        """Let time pass until this machine leads."""
+        """Advance time until this machine is the leader."""
         self.favour(machine)
         for _ in range(400):
             if self.nodes[machine].role is RaftRole.LEADER:
-                self.settle()
+                self.deliver_all()
                 return self.nodes[machine]
             self.run(10)
         raise AssertionError(f"machine {machine} is not elected")
 
     def campaign(self, machine: int) -> None:
-        """This machine's election timeout comes before any other's. What is sent meanwhile is lost."""
+        """Expire this machine's election timeout first, dropping other messages sent meanwhile."""
         self.favour(machine)
-        wire, self.wire = self.wire, []
-        for ms in (501, 300, 201):  # after the first, which is a stall, all of them draw anew
-            self.wire.clear()
+        in_flight, self.in_flight = self.in_flight, []
+        for ms in (501, 300, 201):  # The first jump counts as a stall, which resets every timer.
+            self.in_flight.clear()
             self.now += ms
             for other in sorted(self.nodes):
                 self.step(other)
-        self.wire = wire + [sent for sent in self.wire if sent[0] == machine]
+        self.in_flight = in_flight + [sent for sent in self.in_flight if sent[0] == machine]
 
-    def lead(self, machine: int) -> Raft:
-        """Like `elect`, but all that the new leader sends stays on the wire."""
+    def elect_without_replicating(self, machine: int) -> Raft:
+        """Like `elect`, but leave the new leader's messages in flight."""
         self.favour(machine)
         for _ in range(400):
             self.now += 10
             for other in list(self.nodes):
                 self.step(other)
-            self._votes()
+            self._deliver_votes()
             raft = self.nodes[machine]
             if raft.role is RaftRole.LEADER:
-                self.wire = [sent for sent in self.wire if sent[0] == machine]
+                self.in_flight = [sent for sent in self.in_flight if sent[0] == machine]
                 return raft
-            self.wire = []
+            self.in_flight = []
         raise AssertionError(f"machine {machine} is not elected")
 
-    def _votes(self) -> None:
+    def _deliver_votes(self) -> None:
         while True:
-            ballots: list[Sent] = [*self.take(RequestVote), *self.take(VoteReply)]
-            if not ballots:
+            votes: list[SentMessage] = [*self.take(RequestVote), *self.take(VoteReply)]
+            if not votes:
                 return
-            for source, target, message in ballots:
-                if target in self.nodes and not self.cut(source, target):
+            for source, target, message in votes:
+                if target in self.nodes and not self.is_partitioned(source, target):
                     self.receive(source, target, message)
 
     def stop(self, machine: int) -> None:
-        """The power of this machine fails."""
+        """Crash a machine."""
         del self.nodes[machine]
 
     def propose(self, machine: int, *payloads: bytes) -> Update:
@@ -260,20 +265,20 @@ class Cluster:
         return [machine for machine, raft in self.nodes.items() if raft.role is RaftRole.LEADER]
 
     def commands(self, machine: int) -> list[bytes]:
-        """The committed commands of a machine, in order."""
+        """Return a machine's committed command payloads, in order."""
         raft = self.nodes[machine]
-        found: list[bytes] = []
+        payloads: list[bytes] = []
         index = 1
-        while index <= raft.commit:
-            for entry in raft.entries(index, raft.commit + 1, 1 << 20):
+        while index <= raft.commit_index:
+            for entry in raft.entries(index, raft.commit_index + 1, 1 << 20):
                 if entry.type == EntryType.COMMAND:
-                    found.append(entry.payload)
+                    payloads.append(entry.payload)
                 index += 1
-        return found
+        return payloads
 
-    def only(self, *machines: int) -> None:
-        """Only these machines reach each other."""
-        self.cut = lambda source, target: not (source in machines and target in machines)
+    def partition(self, *machines: int) -> None:
+        """Drop all messages except those between the given machines."""
+        self.is_partitioned = lambda source, target: not (source in machines and target in machines)
 
     def heal(self) -> None:
-        self.cut = lambda source, target: False
+        self.is_partitioned = lambda source, target: False

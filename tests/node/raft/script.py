@@ -1,32 +1,34 @@
-"""A cluster moved by the lines of a text file, and what it did in words: for flows that people reason about.
+"""The interpreter for the data-driven Raft tests in `cases/`, modelled on etcd's interaction tests.
 
-A case is a list of blocks: commands, one a line; `----`; what they print. `#` begins a comment.
+A case is a sequence of blocks: one command per line, `----`, then the expected output. `#` starts a comment.
 
-    cluster 1 2 3 [learners 4 ..] [name=value ..]   machines that found a school; settings
-    join 4                      a machine with an empty disk, in no configuration
-    campaign 1                  1 has heard no leader for an election timeout; the others' come later
-    elect 1                     the same, and what follows until all know it; prints nothing
-    favour 1                    from the next time drawn on 1 waits the least, all others the longest
-    propose 1 a b               commands for the leader 1
-    change 1 1 2 learners 3     a configuration of the voters 1 and 2
-    transfer 1 2, read 1 7      hand over to 2; a linearizable read, number 7
-    deliver [1 [2]]             all that is on the wire (from 1, to 2) arrives, and what follows from it
-    lose [1 [2]]                the same is lost
-    wait 100                    time passes, nothing arrives
-    run 300                     time passes, everything arrives; what became of it, without the messages
-    reach 1 2                   from now on only these machines reach each other; without names all do
-    unreachable 2 1             2's transport lost 1
-    slow 2, fast 2              whether 2's writes wait for `fsync`
-    fsync 2 [1]                 what 2 is writing, or its oldest write, is durable
-    stop 1, start 1             the power fails, with all that is not durable; 1 is back
-    start 1 9000                it is back, and a lie had driven it to term 9000
-    wipe 3, image 3, restore 3  its disk is emptied; copied; set back to that copy
-    compact 1 10                what 1 holds up to entry 10 lies in segments only
-    fetch 3 2 10                3 fetched the segments up to entry 10 from 2
-    feed 4 2 1 6                2 gives 4 what it has decided from entry 1 on; a voter announced entry 6
-    status, log 1               every machine; the durable entries of one
+    cluster 1 2 3 [learners 4 ..] [name=value ..]   bootstrap a cluster, optionally overriding settings
+    join 4                      start an empty node that is in no configuration
+    campaign 1                  expire node 1's election timeout first
+    elect 1                     campaign and run until node 1 leads, without output
+    favour 1                    give node 1 the shortest election timeout from now on
+    propose 1 a b               propose commands on node 1
+    change 1 1 2 learners 3     propose a configuration on node 1, with voters 1 and 2 and learner 3
+    transfer 1 2                transfer leadership from node 1 to node 2
+    read 1 7                    start a ReadIndex request with context 7
+    deliver [1 [2]]             deliver messages (from 1, to 2) until none are in flight
+    drop [1 [2]]                drop those messages instead
+    wait 100                    advance time without delivering messages
+    run 300                     advance time and deliver messages without printing them
+    partition 1 2               connect only these nodes
+    heal                        reconnect all nodes
+    unreachable 2 1             report to node 2 that its connection to node 1 was lost
+    slow 2, fast 2              set whether node 2's writes wait for `fsync`
+    fsync 2 [1]                 complete node 2's pending writes, or only the oldest
+    stop 1, start 1             crash node 1, losing pending writes; restart it
+    start 1 9000                restart it with its term forced to 9000
+    wipe 3, image 3, restore 3  erase, snapshot or roll back node 3's disk
+    compact 1 10                compact node 1's log up to index 10
+    fetch 3 2 10                node 3 downloads the segments up to index 10 from node 2
+    pull 4 2 1 6                node 4 pulls from node 2, starting at index 1, with index 6 announced
+    status, log 1               print every node's state; print node 1's durable entries
 
-An entry is written index.term and its payload; a configuration {1 2 3 | 4}: voters | learners.
+An entry is printed as `index.term payload`, and a configuration as `{voters | learners}`.
 """
 
 from __future__ import annotations
@@ -37,18 +39,18 @@ from typing import NamedTuple
 
 from lms_desktop.node.raft.core import Raft
 from lms_desktop.node.raft.types import (
-    Answer,
     Appended,
     ProposeConfiguration,
     RaftRole,
+    RaftSettings,
     ReadIndex,
-    Settings,
+    RequestResult,
     TransferLeadership,
     Unreachable,
     Update,
 )
 from lms_desktop.protocol.consensus import (
-    CONFIGURING,
+    CONFIG_ENTRY_TYPES,
     AppendEntries,
     AppendReply,
     Configuration,
@@ -60,18 +62,18 @@ from lms_desktop.protocol.consensus import (
     TimeoutNow,
     VoteReply,
 )
-from tests.node.raft.cluster import Cluster, Sent, configuration
+from tests.node.raft.cluster import Cluster, SentMessage, configuration
 from tests.node.raft.disk import Disk, configuration_of
 
 ROLES = {
-    RaftRole.PRECANDIDATE: "asks whether it would be elected",
-    RaftRole.CANDIDATE: "campaigns",
-    RaftRole.LEADER: "leads",
+    RaftRole.PRECANDIDATE: "becomes pre-candidate",
+    RaftRole.CANDIDATE: "becomes candidate",
+    RaftRole.LEADER: "becomes leader",
 }
 
 
-class Known(NamedTuple):
-    """What a machine was, after its last step."""
+class NodeSnapshot(NamedTuple):
+    """A core's observable state after its last step."""
 
     role: RaftRole
     term: int
@@ -81,56 +83,58 @@ class Known(NamedTuple):
     members: Configuration
 
     @classmethod
-    def of(cls, raft: Raft) -> Known:
-        return cls(raft.role, raft.term, raft.leader, raft._election.vote, raft.commit, raft.configuration)
+    def of(cls, raft: Raft) -> NodeSnapshot:
+        return cls(
+            raft.role, raft.term, raft.leader, raft._election.voted_for, raft.commit_index, raft.configuration
+        )
 
 
 class TracedCluster(Cluster):
-    """A cluster that says what each step did."""
+    """A cluster that appends a description of every step to `lines`."""
 
     def __init__(
-        self, voters: Iterable[int], learners: Iterable[int], settings: Settings, lines: list[str]
+        self, voters: Iterable[int], learners: Iterable[int], settings: RaftSettings, lines: list[str]
     ) -> None:
         self.lines = lines
-        self._known: dict[int, Known] = {}
+        self._snapshots: dict[int, NodeSnapshot] = {}
         super().__init__(voters, learners, settings)
 
-    def saw(self, machine: int, update: Update) -> None:
-        now = Known.of(self.nodes[machine])
-        before = self._known.get(machine)
-        self._known[machine] = now
+    def on_update(self, machine: int, update: Update) -> None:
+        now = NodeSnapshot.of(self.nodes[machine])
+        before = self._snapshots.get(machine)
+        self._snapshots[machine] = now
         if before is None:
             before = now
         self.lines += [
-            f"{machine} {line}" for line in (*_became(machine, before, now), *_did(update, before))
+            f"{machine} {line}"
+            for line in (*_describe_transition(machine, before, now), *_describe_update(update, before))
         ]
 
     def start(self, machine: int) -> None:
         super().start(machine)
-        self._known[machine] = Known.of(self.nodes[machine])
+        self._snapshots[machine] = NodeSnapshot.of(self.nodes[machine])
 
 
 class Script:
-    """Carries out commands, and collects what they print."""
+    """Executes commands and collects their output."""
 
     def __init__(self) -> None:
         self.lines: list[str] = []
-        self._cluster = TracedCluster((), (), Settings(), self.lines)
+        self._cluster = TracedCluster((), (), RaftSettings(), self.lines)
         self._images: dict[int, Disk] = {}
 
-    def do(self, line: str) -> None:
-        """One command."""
-        name, *words = line.split()
-        getattr(self, f"do_{name}")(*words)
+    def execute(self, line: str) -> None:
+        name, *args = line.split()
+        getattr(self, f"do_{name}")(*args)
 
-    # --- machines --------------------------------------------------------------------------------------
+    # --- Machines ---
 
-    def do_cluster(self, *words: str) -> None:
-        settings = dict(word.split("=") for word in words if "=" in word)
-        members = _members([word for word in words if "=" not in word])
-        chosen = Settings(**{name: int(value) for name, value in settings.items()})
+    def do_cluster(self, *args: str) -> None:
+        settings = dict(arg.split("=") for arg in args if "=" in arg)
+        members = _parse_configuration([arg for arg in args if "=" not in arg])
+        raft_settings = RaftSettings(**{name: int(value) for name, value in settings.items()})
         voters, learners = ([s.machine for s in part] for part in (members.voters, members.learners))
-        self._cluster = TracedCluster(voters, learners, chosen, self.lines)
+        self._cluster = TracedCluster(voters, learners, raft_settings, self.lines)
 
     def do_join(self, machine: str) -> None:
         self._cluster.add(int(machine))
@@ -140,7 +144,7 @@ class Script:
 
     def do_start(self, machine: str, term: str = "") -> None:
         if term:
-            self._cluster.disks[int(machine)].drive_to(int(term))
+            self._cluster.disks[int(machine)].force_term(int(term))
         self._cluster.start(int(machine))
 
     def do_wipe(self, machine: str) -> None:
@@ -153,15 +157,15 @@ class Script:
         self._cluster.disks[int(machine)] = self._images[int(machine)].copy()
 
     def do_slow(self, machine: str) -> None:
-        self._cluster.slow.add(int(machine))
+        self._cluster.slow_disks.add(int(machine))
 
     def do_fast(self, machine: str) -> None:
-        self._cluster.slow.remove(int(machine))
+        self._cluster.slow_disks.remove(int(machine))
 
     def do_fsync(self, machine: str, count: str = "1000") -> None:
         self._cluster.fsync(int(machine), int(count))
 
-    # --- what they are asked ---------------------------------------------------------------------------
+    # --- Requests ---
 
     def do_campaign(self, machine: str) -> None:
         self._cluster.campaign(int(machine))
@@ -178,8 +182,8 @@ class Script:
     def do_propose(self, machine: str, *payloads: str) -> None:
         self._cluster.propose(int(machine), *(payload.encode() for payload in payloads))
 
-    def do_change(self, machine: str, *words: str) -> None:
-        self._cluster.step(int(machine), ProposeConfiguration(_members(words), 1, 0))
+    def do_change(self, machine: str, *args: str) -> None:
+        self._cluster.step(int(machine), ProposeConfiguration(_parse_configuration(args), 1, 0))
 
     def do_transfer(self, machine: str, target: str) -> None:
         self._cluster.step(int(machine), TransferLeadership(int(target)))
@@ -196,28 +200,28 @@ class Script:
     def do_fetch(self, machine: str, source: str, index: str) -> None:
         self._cluster.fetch(int(machine), int(source), int(index))
 
-    def do_feed(self, machine: str, source: str, first: str, announced: str) -> None:
-        self._cluster.feed(int(machine), int(source), int(first), int(announced))
+    def do_pull(self, machine: str, source: str, first: str, announced: str) -> None:
+        self._cluster.deliver_committed(int(machine), int(source), int(first), int(announced))
 
-    # --- the wire --------------------------------------------------------------------------------------
+    # --- Network ---
 
     def do_deliver(self, *link: str) -> None:
-        while taken := self._taken(link):
+        while taken := self._take_messages(link):
             for source, target, message in taken:
-                lost = target not in self._cluster.nodes or self._cluster.cut(source, target)
-                self.lines.append(f"{source} -> {target}{' lost:' * lost} {told(message)}")
+                lost = target not in self._cluster.nodes or self._cluster.is_partitioned(source, target)
+                self.lines.append(f"{source} -> {target}{' dropped:' * lost} {format_message(message)}")
                 if not lost:
                     self._cluster.receive(source, target, message)
 
-    def do_lose(self, *link: str) -> None:
-        for source, target, message in self._taken(link):
-            self.lines.append(f"{source} -> {target} lost: {told(message)}")
+    def do_drop(self, *link: str) -> None:
+        for source, target, message in self._take_messages(link):
+            self.lines.append(f"{source} -> {target} dropped: {format_message(message)}")
 
-    def do_reach(self, *machines: str) -> None:
-        if machines:
-            self._cluster.only(*map(int, machines))
-        else:
-            self._cluster.heal()
+    def do_partition(self, *machines: str) -> None:
+        self._cluster.partition(*map(int, machines))
+
+    def do_heal(self) -> None:
+        self._cluster.heal()
 
     def do_run(self, ms: str) -> None:
         self._cluster.run(int(ms))
@@ -227,133 +231,135 @@ class Script:
         for machine in sorted(self._cluster.nodes):
             self._cluster.step(machine)
 
-    def _taken(self, link: tuple[str, ...]) -> list[Sent]:
-        """The messages on this link, off the wire."""
+    def _take_messages(self, link: tuple[str, ...]) -> list[SentMessage]:
+        """Remove and return the in-flight messages that match (source, target)."""
         source, target = (*map(int, link), 0, 0)[:2]
-        wire, self._cluster.wire = self._cluster.wire, []
-        taken = [sent for sent in wire if source in (0, sent[0]) and target in (0, sent[1])]
-        self._cluster.wire = [sent for sent in wire if sent not in taken]
+        in_flight, self._cluster.in_flight = self._cluster.in_flight, []
+        taken = [sent for sent in in_flight if source in (0, sent[0]) and target in (0, sent[1])]
+        self._cluster.in_flight = [sent for sent in in_flight if sent not in taken]
         return taken
 
-    # --- looking ---------------------------------------------------------------------------------------
+    # --- Inspection ---
 
     def do_status(self) -> None:
         for machine, raft in sorted(self._cluster.nodes.items()):
             last = raft.log.last
             self.lines.append(
-                f"{machine} {raft.role.value} term {raft.term} commit {raft.commit} "
-                f"last {last.index}.{last.term} {_named(raft.configuration)}"
+                f"{machine} {raft.role.value} term {raft.term} commit {raft.commit_index} "
+                f"last {last.index}.{last.term} {_format_configuration(raft.configuration)}"
             )
-            leadership = raft._leadership
-            for peer, progress in sorted(leadership.peers.items()) if leadership is not None else ():
-                forgot = "" if progress.whole else " forgot"
-                flow = progress.flow.name.lower()
-                self.lines.append(f"  {peer} {flow} match {progress.match} next {progress.next}{forgot}")
+            leader_state = raft._leader_state
+            for peer, progress in sorted(leader_state.peers.items()) if leader_state is not None else ():
+                regressed = "" if progress.is_intact else " regressed"
+                state = progress.state.name.lower()
+                self.lines.append(
+                    f"  {peer} {state} match {progress.match_index} next {progress.next_index}{regressed}"
+                )
 
     def do_log(self, machine: str) -> None:
         disk = self._cluster.disks[int(machine)]
         if disk.base.index:
             self.lines.append(f"segments up to {disk.base.index}.{disk.base.term}")
-        self.lines += [_entry(entry) for entry in disk.log[disk.base.index :]]
+        self.lines += [_format_entry(entry) for entry in disk.log[disk.base.index :]]
 
 
 def run_case(text: str) -> str:
-    """The case with what its commands print now."""
+    """Run a test case and return its text with the actual output in place of the expected."""
     script = Script()
     blocks = []
     for block in text.strip().split("\n\n"):
-        asked = list(takewhile(lambda line: line != "----", block.splitlines()))
-        for line in asked:
+        lines = list(takewhile(lambda line: line != "----", block.splitlines()))
+        for line in lines:
             if not line.startswith("#"):
-                script.do(line)
+                script.execute(line)
         printed = script.lines or ["ok"]
-        if any(not line.startswith("#") for line in asked):
-            asked += ["----", *printed]
-        blocks.append("\n".join(asked))
+        if any(not line.startswith("#") for line in lines):
+            lines += ["----", *printed]
+        blocks.append("\n".join(lines))
         script.lines.clear()
     return "\n\n".join(blocks) + "\n"
 
 
-# --- in words --------------------------------------------------------------------------------------------
+# --- Parsing and formatting ---
 
 
-def _members(words: Iterable[str]) -> Configuration:
-    words = list(words)
-    voters = list(takewhile(lambda word: word != "learners", words))
-    return configuration(map(int, voters), map(int, words[len(voters) + 1 :]))
+def _parse_configuration(args: Iterable[str]) -> Configuration:
+    args = list(args)
+    voters = list(takewhile(lambda arg: arg != "learners", args))
+    return configuration(map(int, voters), map(int, args[len(voters) + 1 :]))
 
 
-def _named(members: Configuration) -> str:
+def _format_configuration(members: Configuration) -> str:
     voters, learners = (" ".join(str(s.machine) for s in part) for part in (members.voters, members.learners))
     return "{" + voters + (f" | {learners}" if learners else "") + "}"
 
 
-def _entry(entry: Entry) -> str:
-    if entry.type in CONFIGURING:
-        payload = _named(configuration_of(entry))
+def _format_entry(entry: Entry) -> str:
+    if entry.type in CONFIG_ENTRY_TYPES:
+        payload = _format_configuration(configuration_of(entry))
     else:
         payload = "noop" if entry.type == EntryType.NOOP else entry.payload.decode()
     return f"{entry.index}.{entry.term} {payload}"
 
 
-def _entries(entries: Iterable[Entry]) -> str:
-    return ", ".join(map(_entry, entries))
+def _format_entries(entries: Iterable[Entry]) -> str:
+    return ", ".join(map(_format_entry, entries))
 
 
-def told(message: Message) -> str:
-    """A message in words; what is ordinary is left out."""
+def format_message(message: Message) -> str:
+    """Describe a message, omitting fields that have their usual values."""
     match message:
         case RequestVote(term, pre, transfer, last_index, last_term, _):
-            kind = "asks for a vote" + " if it were to campaign" * pre + " at the leader's wish" * transfer
+            kind = ("requests pre-vote" if pre else "requests vote") + " (transfer)" * transfer
             return f"{kind} in term {term}, last {last_index}.{last_term}"
         case VoteReply(term, pre, granted, match):
-            kind = ("would vote" if pre else "votes") if granted else "refuses"
-            return f"{kind} in term {term}, acknowledged {match.index}.{match.term}"
+            kind = ("grants pre-vote" if pre else "grants vote") if granted else "rejects vote"
+            return f"{kind} in term {term}, match {match.index}.{match.term}"
         case AppendEntries(term, round_, prev_index, prev_term, _, commit, _, entries):
-            what = f"appends {_entries(entries)}" if entries else "heartbeat"
+            summary = f"appends {_format_entries(entries)}" if entries else "heartbeat"
             rounds = f" round {round_}" if round_ else ""
-            return f"term {term} after {prev_index}.{prev_term} commit {commit}{rounds} {what}"
+            return f"term {term} prev {prev_index}.{prev_term} commit {commit}{rounds} {summary}"
         case AppendReply(term, round_, ok, prev_index, index, match):
-            what = f"holds {index}" if ok else f"lacks {prev_index}, try after {index}"
+            summary = f"acks {index}" if ok else f"rejects {prev_index}, hint {index}"
             rounds = f" round {round_}" if round_ else ""
-            return f"term {term}{rounds} {what}, acknowledged {match.index}.{match.term}"
+            return f"term {term}{rounds} {summary}, match {match.index}.{match.term}"
         case InstallSegments(term, _, position, _):
             return f"term {term} fetch segments up to {position.index}.{position.term}"
         case TimeoutNow(term):
-            return f"term {term} campaign now"
+            return f"term {term} timeout now"
 
 
-def _answer(answer: Answer) -> str:
-    if isinstance(answer, Appended):
-        return f"accepts {answer.count} from {answer.first} on" if answer.count else "accepts"
-    return f"refuses: {answer.reason.value}"
+def _format_result(result: RequestResult) -> str:
+    if isinstance(result, Appended):
+        return f"accepts {result.count} from {result.first_index}" if result.count else "accepts"
+    return f"rejects: {result.reason.value}"
 
 
-def _became(machine: int, before: Known, now: Known) -> Iterable[str]:
+def _describe_transition(machine: int, before: NodeSnapshot, now: NodeSnapshot) -> Iterable[str]:
     if (now.role, now.term, now.leader) != (before.role, before.term, before.leader):
-        follows = "knows no leader" if now.leader is None else f"follows {now.leader}"
+        follows = "has no leader" if now.leader is None else f"follows {now.leader}"
         yield f"{ROLES.get(now.role, follows)} in term {now.term}"
     if now.vote not in (0, machine) and (now.term, now.vote) != (before.term, before.vote):
         yield f"votes for {now.vote} in term {now.term}"
 
 
-def _did(update: Update, before: Known) -> Iterable[str]:
-    yield from map(_answer, update.answers)
+def _describe_update(update: Update, before: NodeSnapshot) -> Iterable[str]:
+    yield from map(_format_result, update.results)
     if update.install is not None:
         yield f"installs segments up to {update.install.index}.{update.install.term}"
     if update.truncate_from is not None:
-        yield f"cuts its log from {update.truncate_from} on"
+        yield f"truncates from {update.truncate_from}"
     if update.entries:
-        yield f"writes {_entries(update.entries)}"
+        yield f"writes {_format_entries(update.entries)}"
     if update.configuration not in (None, before.members):
-        yield f"is governed by {_named(update.configuration or before.members)}"
-    if update.commit != before.commit:
-        yield f"commits {update.commit}"
+        yield f"switches to configuration {_format_configuration(update.configuration or before.members)}"
+    if update.commit_index != before.commit:
+        yield f"commits {update.commit_index}"
     if update.fetch is not None:
-        yield f"is to fetch segments up to {update.fetch.index}.{update.fetch.term}"
-    for number, index in update.reads:
-        yield f"may answer read {number} at {index}"
+        yield f"must fetch segments up to {update.fetch.index}.{update.fetch.term}"
+    for number, index in update.read_states:
+        yield f"confirms read {number} at {index}"
     for other in update.regressed:
-        yield f"finds that {other} forgot what it acknowledged"
+        yield f"detects that {other} regressed"
     if update.divergence is not None:
-        yield f"finds that entry {update.divergence.index} differs from that of {update.divergence.leader}"
+        yield f"detects divergence from {update.divergence.leader} at {update.divergence.index}"

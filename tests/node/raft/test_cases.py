@@ -1,6 +1,6 @@
-"""The scripted cases print what they printed when somebody reasoned about them.
+"""Data-driven Raft tests: each file in `cases/` must produce its recorded output.
 
-`pytest tests/node/raft/test_cases.py --rewrite` writes down what they print now: read the difference.
+Run `pytest tests/node/raft/test_cases.py --rewrite` to update the files, then review the diff.
 """
 
 from pathlib import Path
@@ -14,13 +14,13 @@ CASES = sorted((Path(__file__).parent / "cases").glob("*.txt"))
 
 @pytest.mark.parametrize("path", CASES, ids=lambda path: path.stem)
 def test_case(path: Path, request: pytest.FixtureRequest) -> None:
-    before = path.read_text(encoding="utf-8")
-    now = run_case(before)
+    expected = path.read_text(encoding="utf-8")
+    actual = run_case(expected)
     if request.config.getoption("--rewrite"):
-        path.write_text(now, encoding="utf-8", newline="\n")
+        path.write_text(actual, encoding="utf-8", newline="\n")
     else:
-        assert now == before
+        assert actual == expected
 
 
-def test_the_cases_are_there() -> None:
+def test_case_files_exist() -> None:
     assert len(CASES) >= 14

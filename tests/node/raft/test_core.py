@@ -1,4 +1,4 @@
-"""What the core does when all is well, and at its bounds."""
+"""Normal operation and limits of the Raft core."""
 
 from collections.abc import Sequence
 
@@ -7,20 +7,20 @@ import pytest
 from lms_desktop.node.raft.core import Raft
 from lms_desktop.node.raft.types import (
     Appended,
-    Boot,
-    Eligible,
-    Mute,
+    BootId,
+    IgnoreLeader,
     Persisted,
+    PersistedState,
     Propose,
     ProposeConfiguration,
     RaftError,
     RaftRole,
+    RaftSettings,
     Receive,
     Rejected,
     RejectReason,
     SetClock,
-    Settings,
-    Stored,
+    SetEligible,
     TransferLeadership,
     Unreachable,
 )
@@ -36,41 +36,41 @@ from lms_desktop.protocol.consensus import (
     TimeoutNow,
 )
 from lms_desktop.trust.wire import decode, encode
-from tests.node.raft.cluster import Cluster, Patience, configuration, server
+from tests.node.raft.cluster import Cluster, FixedTimeouts, configuration, server
 from tests.node.raft.disk import Disk, chain, configuration_of
 
 
-def reasons(answers: Sequence[object]) -> list[RejectReason | None]:
-    return [answer.reason if isinstance(answer, Rejected) else None for answer in answers]
+def reasons(results: Sequence[object]) -> list[RejectReason | None]:
+    return [result.reason if isinstance(result, Rejected) else None for result in results]
 
 
-def test_a_sole_voter_leads_at_once_and_commits_at_its_own_fsync() -> None:
+def test_sole_voter_leads_immediately_and_commits_on_fsync() -> None:
     cluster = Cluster((1,))
     cluster.step(1)
     raft = cluster.nodes[1]
     assert raft.role is RaftRole.LEADER
-    cluster.slow = {1}
+    cluster.slow_disks = {1}
     cluster.propose(1, b"x")
     assert cluster.commands(1) == []
     cluster.fsync(1)
     assert cluster.commands(1) == [b"x"]
 
 
-def test_a_sole_voter_leads_only_when_its_vote_for_itself_is_durable() -> None:
+def test_sole_voter_leads_only_once_its_vote_is_durable() -> None:
     cluster = Cluster((1,), (2,))
-    cluster.slow = {1}
+    cluster.slow_disks = {1}
     for _ in range(5):
         cluster.step(1)
     assert cluster.leaders() == []
     assert cluster.nodes[1].term == 2
-    assert not cluster.wire
+    assert not cluster.in_flight
     cluster.fsync(1)
     assert cluster.leaders() == [1]
 
 
-def test_a_vote_for_itself_in_an_earlier_campaign_counts_for_nothing() -> None:
+def test_own_vote_from_earlier_campaign_is_not_counted() -> None:
     cluster = Cluster((1,))
-    cluster.slow = {1}
+    cluster.slow_disks = {1}
     cluster.step(1)
     cluster.idle(1200)
     disk = cluster.disks[1]
@@ -81,37 +81,37 @@ def test_a_vote_for_itself_in_an_earlier_campaign_counts_for_nothing() -> None:
     assert cluster.leaders() == [1]
 
 
-def test_appends_leave_before_the_leaders_fsync_which_counts_only_when_done() -> None:
+def test_leader_replicates_before_fsync_but_counts_itself_after() -> None:
     cluster = Cluster()
     leader = cluster.elect(1)
-    cluster.slow = {1}
-    before = leader.commit
+    cluster.slow_disks = {1}
+    before = leader.commit_index
     update = cluster.propose(1, b"x")
-    assert [target for target, _ in update.send] == [2, 3]
-    assert update.send[0][1] is update.send[1][1], "one message, encoded once"
-    cluster.only(1, 2)
-    cluster.settle()
-    assert leader.commit == before, "the leader's own copy is not durable: one of three holds it"
+    assert [target for target, _ in update.messages] == [2, 3]
+    assert update.messages[0][1] is update.messages[1][1], "one message, encoded once"
+    cluster.partition(1, 2)
+    cluster.deliver_all()
+    assert leader.commit_index == before, "only one of three has the entry on disk"
     cluster.fsync(1)
-    assert leader.commit == before + 1
+    assert leader.commit_index == before + 1
 
 
-def test_two_followers_commit_while_the_leaders_disk_hangs() -> None:
+def test_two_followers_commit_while_leader_disk_hangs() -> None:
     cluster = Cluster()
     leader = cluster.elect(1)
-    cluster.slow = {1}
+    cluster.slow_disks = {1}
     cluster.propose(1, b"x")
-    cluster.settle()
+    cluster.deliver_all()
     assert cluster.commands(1) == [b"x"]
-    assert leader.log.stable < leader.commit
+    assert leader.log.stable_index < leader.commit_index
 
 
-def test_a_follower_acknowledges_after_its_fsync() -> None:
+def test_follower_acknowledges_after_fsync() -> None:
     cluster = Cluster()
     cluster.elect(1)
-    cluster.slow = {2}
+    cluster.slow_disks = {2}
     cluster.propose(1, b"x")
-    cluster.settle()
+    cluster.deliver_all()
     update = cluster.updates[2][-1]
     assert update.seq
     assert update.hard_state is not None
@@ -121,61 +121,61 @@ def test_a_follower_acknowledges_after_its_fsync() -> None:
     assert [m.ok for _, _, m in cluster.take(AppendReply)] == [True]
 
 
-def test_a_promise_to_an_earlier_leader_is_void_once_a_later_one_is_followed() -> None:
+def test_deferred_acknowledgement_is_dropped_on_new_term() -> None:
     cluster = Cluster((1, 2, 3, 4, 5))
     cluster.elect(1)
-    cluster.slow = {5}
-    cluster.only(1, 5)
+    cluster.slow_disks = {5}
+    cluster.partition(1, 5)
     cluster.propose(1, b"x")
-    cluster.settle()
-    cluster.only(2, 3, 4)
+    cluster.deliver_all()
+    cluster.partition(2, 3, 4)
     cluster.elect(2)
-    cluster.only(2, 3, 4, 5)
+    cluster.partition(2, 3, 4, 5)
     cluster.run(200)
     old = cluster.nodes[1].term
-    cluster.wire.clear()
+    cluster.in_flight.clear()
     cluster.fsync(5)
     replies = [m for _, _, m in cluster.take(AppendReply)]
     assert replies
     assert all(m.term > old for m in replies)
 
 
-def test_many_proposals_in_one_step_are_one_batch_and_one_write() -> None:
+def test_proposals_in_one_step_share_one_batch_and_write() -> None:
     cluster = Cluster()
     cluster.elect(1)
     proposals = [Propose([(EntryType.COMMAND, 0, b"%d" % n)]) for n in range(64)]
     update = cluster.step(1, *proposals)
-    assert len(update.answers) == 64
+    assert len(update.results) == 64
     assert len(update.entries) == 64
-    assert [type(m) for _, m in update.send] == [AppendEntries, AppendEntries]
-    first = [a.first for a in update.answers if isinstance(a, Appended)]
+    assert [type(m) for _, m in update.messages] == [AppendEntries, AppendEntries]
+    first = [a.first_index for a in update.results if isinstance(a, Appended)]
     assert first == list(range(first[0], first[0] + 64))
 
 
-def test_batches_and_what_is_in_flight_are_bounded_and_flow_on_with_the_answers() -> None:
+def test_batches_and_in_flight_window_are_bounded() -> None:
     cluster = Cluster((1, 2))
     cluster.elect(1)
     update = cluster.propose(1, *[b"x"] * 3000)
-    sent = [m for _, m in update.send if isinstance(m, AppendEntries)]
+    sent = [m for _, m in update.messages if isinstance(m, AppendEntries)]
     assert [len(m.entries) for m in sent] == [256] * 8
-    cluster.settle()
+    cluster.deliver_all()
     cluster.run(100)
     assert len(cluster.commands(2)) == 3000
     big = cluster.propose(1, *[bytes(100_000)] * 5)
-    sizes = [sum(len(e.payload) for e in m.entries) for _, m in big.send if isinstance(m, AppendEntries)]
+    sizes = [sum(len(e.payload) for e in m.entries) for _, m in big.messages if isinstance(m, AppendEntries)]
     assert sizes == [200_000, 200_000, 100_000]
 
 
-def test_only_the_leader_takes_requests_and_says_who_leads() -> None:
+def test_follower_rejects_requests_with_leader_hint() -> None:
     cluster = Cluster()
     cluster.elect(1)
-    answers = cluster.step(
+    results = cluster.step(
         2,
         Propose([(EntryType.COMMAND, 0, b"x")]),
         ProposeConfiguration(configuration([1, 2]), 1, 0),
         TransferLeadership(),
-    ).answers
-    assert [(a.reason, a.leader) for a in answers if isinstance(a, Rejected)] == [
+    ).results
+    assert [(a.reason, a.leader) for a in results if isinstance(a, Rejected)] == [
         (RejectReason.NOT_LEADER, 1)
     ] * 3
 
@@ -187,54 +187,54 @@ def test_only_commands_are_proposed() -> None:
         cluster.step(1, Propose([(EntryType.CONFIG, 0, b"")]))
 
 
-def test_stamps_fall_where_the_clock_is_set_right_alone() -> None:
+def test_timestamps_decrease_only_at_clock_entries() -> None:
     cluster = Cluster((1,))
     cluster.step(1)
-    for stamp in (50, 40, 60):
-        cluster.step(1, Propose([(EntryType.COMMAND, stamp, b"x")]))
+    for timestamp in (50, 40, 60):
+        cluster.step(1, Propose([(EntryType.COMMAND, timestamp, b"x")]))
     raft = cluster.nodes[1]
-    assert [e.stamp for e in raft.entries(3, 6, 1 << 20)] == [50, 50, 60]
+    assert [e.timestamp for e in raft.entries(3, 6, 1 << 20)] == [50, 50, 60]
     cluster.step(1, SetClock(30, b""), Propose([(EntryType.COMMAND, 20, b"x")]))
-    assert [e.stamp for e in raft.entries(6, 8, 1 << 20)] == [30, 30]
+    assert [e.timestamp for e in raft.entries(6, 8, 1 << 20)] == [30, 30]
 
 
-def test_followers_take_the_time_that_was_set_right() -> None:
+def test_clock_entry_is_replicated_to_followers() -> None:
     cluster = Cluster()
     cluster.elect(1)
     cluster.step(1, Propose([(EntryType.COMMAND, 50, b"x")]))
     cluster.step(1, SetClock(30, b""))
     cluster.step(2, SetClock(10, b"a follower's"))
-    cluster.settle()
+    cluster.deliver_all()
     assert {node.log.last for node in cluster.nodes.values()} == {cluster.nodes[1].log.last}
-    assert cluster.nodes[2].log.last.stamp == 30
+    assert cluster.nodes[2].log.last.timestamp == 30
 
 
-def test_an_idle_follower_learns_of_a_commit_within_the_notice() -> None:
+def test_idle_follower_learns_commit_within_notice_delay() -> None:
     cluster = Cluster()
     cluster.elect(1)
     cluster.run(300)
     cluster.propose(1, b"x")
-    cluster.settle()
-    cluster.run(Settings().notice_ms + 10)
+    cluster.deliver_all()
+    cluster.run(RaftSettings().commit_notice_ms + 10)
     assert cluster.commands(2) == cluster.commands(3) == [b"x"]
 
 
-def test_a_follower_whose_first_answer_comes_late_learns_of_a_commit_within_the_notice() -> None:
+def test_follower_with_late_first_reply_learns_commit_promptly() -> None:
     cluster = Cluster()
-    cluster.lead(1)
+    cluster.elect_without_replicating(1)
     for source, target, append in cluster.take(AppendEntries):
         cluster.receive(source, target, append)
     [(_, _, late)] = cluster.take(AppendReply, source=3)
-    cluster.settle()  # 2's answer decides the entry
-    cluster.now += Settings().notice_ms
-    cluster.step(1)  # 3 is told, but only of what it was known to hold
+    cluster.deliver_all()  # Node 2's reply commits the entry.
+    cluster.now += RaftSettings().commit_notice_ms
+    cluster.step(1)  # Node 3's heartbeat does not cover the entry yet.
     cluster.receive(3, 1, late)
-    cluster.settle()
-    cluster.run(Settings().notice_ms)
-    assert cluster.nodes[3].commit == cluster.nodes[1].commit == 2
+    cluster.deliver_all()
+    cluster.run(RaftSettings().commit_notice_ms)
+    assert cluster.nodes[3].commit_index == cluster.nodes[1].commit_index == 2
 
 
-def test_a_learner_follows_and_neither_votes_nor_campaigns() -> None:
+def test_learner_replicates_but_never_votes_or_campaigns() -> None:
     cluster = Cluster((1, 2), (3,))
     cluster.elect(1)
     cluster.propose(1, b"x")
@@ -246,8 +246,8 @@ def test_a_learner_follows_and_neither_votes_nor_campaigns() -> None:
     assert cluster.nodes[3].role is RaftRole.FOLLOWER
 
 
-def test_a_machine_that_joins_late_is_sent_the_log_from_the_disk_and_memory_stays_bounded() -> None:
-    settings = Settings(window_entries=50, window_bytes=2000, batch_entries=16)
+def test_late_joiner_is_served_from_disk_with_bounded_memory() -> None:
+    settings = RaftSettings(window_entries=50, window_bytes=2000, max_batch_entries=16)
     cluster = Cluster((1,), settings=settings)
     cluster.step(1)
     for n in range(500):
@@ -261,38 +261,38 @@ def test_a_machine_that_joins_late_is_sent_the_log_from_the_disk_and_memory_stay
     assert cluster.nodes[2].log.last == cluster.nodes[1].log.last
 
 
-def test_leadership_is_handed_over_without_an_election_timeout() -> None:
+def test_leadership_transfer_needs_no_election_timeout() -> None:
     cluster = Cluster()
     cluster.elect(1)
     cluster.propose(1, b"x")
-    answers = cluster.step(1, TransferLeadership(3)).answers
-    assert isinstance(answers[0], Appended)
-    assert reasons(cluster.propose(1, b"y").answers) == [RejectReason.TRANSFERRING]
+    results = cluster.step(1, TransferLeadership(3)).results
+    assert isinstance(results[0], Appended)
+    assert reasons(cluster.propose(1, b"y").results) == [RejectReason.TRANSFERRING]
     started = cluster.now
-    cluster.settle()
+    cluster.deliver_all()
     assert cluster.leaders() == [3]
     assert cluster.now == started
     assert cluster.commands(3) == [b"x"]
 
 
-def test_a_hand_over_that_fails_ends_and_proposals_go_on() -> None:
+def test_failed_transfer_times_out_and_proposals_resume() -> None:
     cluster = Cluster()
     leader = cluster.elect(1)
-    cluster.cut = lambda source, target: target == 3
+    cluster.is_partitioned = lambda source, target: target == 3
     cluster.step(1, TransferLeadership(3))
     cluster.run(600)
     assert leader.role is RaftRole.LEADER
-    assert reasons(cluster.propose(1, b"y").answers) == [None]
+    assert reasons(cluster.propose(1, b"y").results) == [None]
 
 
 @pytest.mark.parametrize("target", [1, 4, 9, None])
-def test_there_must_be_a_voter_to_hand_over_to(target: int | None) -> None:
+def test_transfer_requires_another_voter(target: int | None) -> None:
     cluster = Cluster((1,), (4,))
     cluster.step(1)
-    assert reasons(cluster.step(1, TransferLeadership(target)).answers) == [RejectReason.NO_TARGET]
+    assert reasons(cluster.step(1, TransferLeadership(target)).results) == [RejectReason.NO_TARGET]
 
 
-def test_only_the_present_leader_can_ask_for_a_campaign() -> None:
+def test_timeout_now_is_accepted_only_from_current_leader() -> None:
     cluster = Cluster()
     term = cluster.elect(1).term
     cluster.receive(3, 2, TimeoutNow(term))
@@ -302,9 +302,9 @@ def test_only_the_present_leader_can_ask_for_a_campaign() -> None:
 
 @pytest.mark.parametrize("voters", [(1, 2, 3), (1, 2, 3, 4, 5)])
 @pytest.mark.parametrize("link_breaks", [False, True])
-def test_followers_take_turns_and_do_not_split_the_vote(voters: tuple[int, ...], link_breaks: bool) -> None:
-    """Although all of them have drawn the same."""
-    cluster = Cluster(voters, turns=True)
+def test_staggered_campaigns_avoid_split_vote(voters: tuple[int, ...], link_breaks: bool) -> None:
+    """This holds even when all followers draw the same random delay."""
+    cluster = Cluster(voters, staggered=True)
     term = cluster.elect(2).term
     cluster.run(300)
     cluster.stop(2)
@@ -315,8 +315,8 @@ def test_followers_take_turns_and_do_not_split_the_vote(voters: tuple[int, ...],
     assert {raft.term for raft in cluster.nodes.values()} == {term + 1}
 
 
-def test_the_next_in_turn_campaigns_where_the_first_is_gone_too() -> None:
-    cluster = Cluster((1, 2, 3, 4, 5), turns=True)
+def test_second_follower_campaigns_if_first_is_down() -> None:
+    cluster = Cluster((1, 2, 3, 4, 5), staggered=True)
     cluster.elect(2)
     cluster.run(300)
     cluster.stop(1)
@@ -325,13 +325,13 @@ def test_the_next_in_turn_campaigns_where_the_first_is_gone_too() -> None:
     assert cluster.leaders() == [3]
 
 
-def test_who_has_more_than_the_first_in_turn_does_not_wait_for_its_own() -> None:
-    cluster = Cluster(turns=True)
+def test_follower_with_longer_log_campaigns_without_waiting() -> None:
+    cluster = Cluster(staggered=True)
     cluster.elect(2)
     cluster.run(300)
     cluster.propose(2, b"a")
     cluster.take(AppendEntries, target=1)
-    cluster.settle()
+    cluster.deliver_all()
     cluster.stop(2)
     cluster.run(600)
     assert cluster.leaders() == [3]
@@ -341,16 +341,16 @@ def test_who_has_more_than_the_first_in_turn_does_not_wait_for_its_own() -> None
 def test_a_leader_without_a_quorum_steps_down() -> None:
     cluster = Cluster()
     leader = cluster.elect(1)
-    cluster.only(2, 3)
+    cluster.partition(2, 3)
     cluster.run(700)
     assert leader.role is RaftRole.FOLLOWER
     assert leader.leader is None
 
 
-def test_a_machine_with_a_wrong_clock_hands_over_and_does_not_campaign() -> None:
+def test_ineligible_leader_transfers_and_does_not_campaign() -> None:
     cluster = Cluster()
     leader = cluster.elect(1)
-    cluster.step(1, Eligible(False))
+    cluster.step(1, SetEligible(False))
     cluster.run(100)
     assert len(cluster.leaders()) == 1
     assert cluster.leaders() != [1]
@@ -360,84 +360,84 @@ def test_a_machine_with_a_wrong_clock_hands_over_and_does_not_campaign() -> None
     assert leader.role is not RaftRole.LEADER
 
 
-def test_who_refuses_an_entry_hears_no_more_of_that_leader_in_that_term() -> None:
+def test_ignored_leader_is_ignored_for_rest_of_term() -> None:
     cluster = Cluster()
     leader = cluster.elect(1)
-    cluster.step(2, Mute(1, leader.term))
+    cluster.step(2, IgnoreLeader(1, leader.term))
     cluster.propose(1, b"x")
-    cluster.settle()
+    cluster.deliver_all()
     cluster.run(2000)
-    assert cluster.leaders() == [1], "a lone refuser is as if switched off"
+    assert cluster.leaders() == [1], "one objector must not depose the leader"
     assert cluster.commands(3) == [b"x"]
     assert cluster.commands(2) == []
 
 
-def test_a_majority_that_refuses_elects_another() -> None:
+def test_majority_ignoring_leader_elects_another() -> None:
     cluster = Cluster()
     leader = cluster.elect(1)
     for machine in (2, 3):
-        cluster.step(machine, Mute(1, leader.term))
+        cluster.step(machine, IgnoreLeader(1, leader.term))
     cluster.favour(2)
     cluster.run(3000)
     assert cluster.leaders() == [2]
 
 
-def test_lost_appends_are_found_out_by_the_next_heartbeat() -> None:
+def test_lost_appends_are_detected_by_next_heartbeat() -> None:
     cluster = Cluster()
     cluster.elect(1)
     for payload in (b"a", b"b", b"c"):
         cluster.propose(1, payload)
         if payload == b"b":
-            cluster.wire.clear()
-    cluster.settle()
+            cluster.in_flight.clear()
+    cluster.deliver_all()
     cluster.run(300)
     assert cluster.commands(2) == cluster.commands(3) == [b"a", b"b", b"c"]
 
 
-def test_a_sender_in_another_life_than_the_configuration_names_is_not_heard() -> None:
+def test_sender_with_unexpected_incarnation_is_ignored() -> None:
     cluster = Cluster()
     leader = cluster.elect(1)
-    stranger = Server(1, bytes(16))
+    other_incarnation = Server(1, bytes(16))
     message = AppendEntries(leader.term + 1, 0, 0, 0, bytes(32), 0, (), ())
-    cluster.step(2, Receive(stranger, Boot(1, b""), message))
+    cluster.step(2, Receive(other_incarnation, BootId(1, b""), message))
     assert cluster.nodes[2].term == leader.term
 
 
-def test_a_disk_that_lost_committed_entries_is_refused_at_the_start() -> None:
-    stored = Stored(Disk(), HardState(term=3, commit=9), Position(4, 3, bytes(32), 0), ())
-    with pytest.raises(RaftError, match="entries 5 to 9 were committed and are gone"):
-        Raft(server(1), stored, chain, configuration_of, Patience(), 0)
+def test_missing_committed_entries_fail_at_startup() -> None:
+    stored = PersistedState(Disk(), HardState(term=3, commit=9), Position(4, 3, bytes(32), 0), ())
+    with pytest.raises(RaftError, match="committed entries 5 to 9 are missing"):
+        Raft(server(1), stored, chain, configuration_of, FixedTimeouts(), 0)
 
 
-def test_what_was_known_of_voters_that_left_is_forgotten() -> None:
-    """In a school's life more machines vote than a message has room for: a wiped one gets a new number."""
+def test_matches_of_removed_voters_are_dropped() -> None:
+    """Over time there can be more voters than fit in a message, since a wiped machine gets a new ID."""
     cluster = Cluster()
     leader = cluster.elect(1)
-    for newcomer in range(4, 4 + MAX_VOTERS):
-        cluster.add(newcomer)
+    for new_voter in range(4, 4 + MAX_VOTERS):
+        cluster.add(new_voter)
         oldest = leader.configuration.voters[1].machine
         staying = [machine for machine in leader.voters if machine != oldest]
-        for voters in ([*staying, oldest, newcomer], [*staying, newcomer]):
-            answer = cluster.step(1, ProposeConfiguration(configuration(voters), 1, 0)).answers[0]
-            assert isinstance(answer, Appended)
+        for voters in ([*staying, oldest, new_voter], [*staying, new_voter]):
+            result = cluster.step(1, ProposeConfiguration(configuration(voters), 1, 0)).results[0]
+            assert isinstance(result, Appended)
             cluster.run(250)
         cluster.stop(oldest)
     voting = list(leader.voters)
     cluster.propose(1, b"x")
     cluster.run(300)
     for machine in voting:
-        assert [each.machine for each in cluster.disks[machine].hard_state.matches] == voting
-    for _, message in cluster.updates[1][-1].send:
+        assert [record.machine for record in cluster.disks[machine].hard_state.matches] == voting
+    for _, message in cluster.updates[1][-1].messages:
         assert decode(Message, encode(message), limit=1 << 20) == message
     assert cluster.commands(voting[-1]) == [b"x"]
 
 
-def test_what_only_informs_needs_no_write_of_its_own() -> None:
+def test_commit_index_change_needs_no_fsync() -> None:
     cluster = Cluster()
     cluster.elect(1)
     cluster.propose(1, b"x")
-    cluster.settle()
+    cluster.deliver_all()
     cluster.run(300)
-    informed = [u for u in cluster.updates[2] if u.hard_state is not None and not u.seq]
-    assert [u.hard_state.commit for u in informed if u.hard_state][-1] == cluster.nodes[2].commit
-    assert all(not u.entries for u in informed)
+    advisory = [u for u in cluster.updates[2] if u.hard_state is not None and not u.seq]
+    assert [u.hard_state.commit for u in advisory if u.hard_state][-1] == cluster.nodes[2].commit_index
+    assert all(not u.entries for u in advisory)

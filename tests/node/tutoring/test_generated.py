@@ -1,5 +1,4 @@
-"""Generated answers on a GPU host: streamed, withdrawn half-way, begun again after a crash; by a GPT-2 that
-knows the course by heart."""
+"""Streaming, cancelling and restarting generated answers, with a GPT-2 that has memorised the course."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -8,131 +7,145 @@ from pathlib import Path
 import psutil
 import pytest
 
-from lms_desktop.protocol.tutor import Failed, Quoted, Restarted, Token, Update
-from lms_desktop.tutor import models
-from tests.node.stations import until
-from tests.node.tutoring.school import (
+from lms_desktop.protocol.tutor import (
+    AnswerFailed,
+    AnswerRestarted,
+    AnswerUpdate,
+    SourcesRetrieved,
+    TextDelta,
+)
+from lms_desktop.tutor.llm import model_store
+from tests.node.endpoints import until
+from tests.node.tutoring.cluster import (
     GRAPHS,
     HEAPS,
-    PATIENT,
-    TutoredNode,
-    answer_in,
-    ended,
-    lesson,
-    messages,
+    LONG_TIMEOUTS,
+    TutorNode,
+    final_answer,
     run,
+    tutor_cluster,
+    updates_for,
+    wait_finished,
 )
-from tests.tutor.model_folders import write_reciter
+from tests.tutor.model_folders import write_scripted_gpt2
 
-HOST, SEAT = 4, 6
+HOST, WORKSTATION = 4, 6
 LOAD_S = 270.0  # a new worker imports torch, which can take minutes on a busy machine
 
 
 @pytest.fixture(scope="module")
 def tiny(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return write_reciter(tmp_path_factory.mktemp("models") / "tiny", " ".join([*HEAPS, *GRAPHS]))
+    return write_scripted_gpt2(tmp_path_factory.mktemp("models") / "tiny", " ".join([*HEAPS, *GRAPHS]))
 
 
-def texts(found: Sequence[Update]) -> list[str]:
-    return [each.text for each in found if isinstance(each, Token)]
+def texts(updates: Sequence[AnswerUpdate]) -> list[str]:
+    return [update.text for update in updates if isinstance(update, TextDelta)]
 
 
-async def loaded(host: TutoredNode) -> None:
+async def wait_for_model(host: TutorNode) -> None:
     """Wait until the host's worker has its model."""
     await until(lambda: host.tutoring.state().engine == "generative", LOAD_S)
 
 
 @pytest.mark.llm
-def test_an_answer_streams_is_withdrawn_and_survives_its_worker(tmp_path: Path, tiny: Path) -> None:
-    timeouts = replace(PATIENT, answer_deadline_s=LOAD_S)
+def test_answer_streams_cancels_and_survives_worker_crash(tmp_path: Path, tiny: Path) -> None:
+    timeouts = replace(LONG_TIMEOUTS, answer_deadline_s=LOAD_S)
 
-    async def story() -> None:
-        async with lesson(tmp_path, HOST, SEAT, hosts=[HOST], timeouts=timeouts) as given:
-            seat, host = given.node(SEAT), given.node(HOST)
+    async def scenario() -> None:
+        async with tutor_cluster(tmp_path, HOST, WORKSTATION, hosts=[HOST], timeouts=timeouts) as cluster:
+            workstation, host = cluster.node(WORKSTATION), cluster.node(HOST)
             await until(lambda: host.is_ready)
-            first = host.worker
-            models.add_model(tiny, host.folder / "tutor")
-            await loaded(host)
-            assert host.worker != first, "a new worker has loaded it"
+            first = host.worker_pid
+            model_store.add_model(tiny, host.folder / "tutor")
+            await wait_for_model(host)
+            assert host.worker_pid != first, "a new worker has loaded it"
             assert host.tutoring.state().model == "tiny"
-            await until(lambda: seat.tutoring.answerers(0)[:1] == [HOST])
+            await until(lambda: workstation.tutoring.candidates(0)[:1] == [HOST])
 
-            ask = given.ask()
-            await seat.tutoring.relay.ask(ask.raw)
-            found = await ended(seat, ask.ask_id)
-            answer = answer_in(found)
+            question = cluster.make_question()
+            await workstation.tutoring.relay.submit(question.raw)
+            updates = await wait_finished(workstation, question.question_id)
+            answer = final_answer(updates)
             assert answer.engine == "generative"
-            assert "".join(texts(found)) == answer.text
-            kinds = [type(each) for each in found]
-            assert kinds.index(Quoted) < kinds.index(Token), "the passages come before the text"
+            assert "".join(texts(updates)) == answer.text
+            kinds = [type(update) for update in updates]
+            assert kinds.index(SourcesRetrieved) < kinds.index(TextDelta), "the passages come before the text"
 
-            ask = given.ask()
-            await seat.tutoring.relay.ask(ask.raw)
-            await until(lambda: texts(messages(seat, ask.ask_id)))
-            seat.tutoring.relay.cancel(ask.ask_id)
-            found = await ended(seat, ask.ask_id)
-            assert isinstance(found[-1], Failed)
-            assert found[-1].code == "cancelled"
+            question = cluster.make_question()
+            await workstation.tutoring.relay.submit(question.raw)
+            await until(lambda: texts(updates_for(workstation, question.question_id)))
+            workstation.tutoring.relay.cancel(question.question_id)
+            updates = await wait_finished(workstation, question.question_id)
+            assert isinstance(updates[-1], AnswerFailed)
+            assert updates[-1].code == "cancelled"
             await until(lambda: host.tutoring._supervisor.load.active == 0)
 
-            ask = given.ask()
-            await seat.tutoring.relay.ask(ask.raw)
-            await until(lambda: texts(messages(seat, ask.ask_id)))
-            assert host.worker is not None
-            psutil.Process(host.worker).kill()
-            found = await ended(seat, ask.ask_id, LOAD_S)
-            kinds = [type(each) for each in found]
-            assert kinds.count(Restarted) == 1
-            again = found[kinds.index(Restarted) :]
-            assert "".join(texts(again)) == answer_in(found).text
+            question = cluster.make_question()
+            await workstation.tutoring.relay.submit(question.raw)
+            await until(lambda: texts(updates_for(workstation, question.question_id)))
+            assert host.worker_pid is not None
+            psutil.Process(host.worker_pid).kill()
+            updates = await wait_finished(workstation, question.question_id, LOAD_S)
+            kinds = [type(update) for update in updates]
+            assert kinds.count(AnswerRestarted) == 1
+            after_restart = updates[kinds.index(AnswerRestarted) :]
+            assert "".join(texts(after_restart)) == final_answer(updates).text
 
-    run(story())
+    run(scenario())
 
 
 @pytest.mark.llm
-def test_a_host_without_a_model_gets_that_of_another_host(tmp_path: Path, tiny: Path) -> None:
-    async def story() -> None:
-        async with lesson(tmp_path, HOST, SEAT, hosts=[HOST, SEAT]) as given:
-            models.add_model(tiny, given.node(HOST).folder / "tutor")
-            other = given.node(SEAT)
-            await loaded(other)
+def test_host_downloads_model_from_another_host(tmp_path: Path, tiny: Path) -> None:
+    async def scenario() -> None:
+        async with tutor_cluster(tmp_path, HOST, WORKSTATION, hosts=[HOST, WORKSTATION]) as cluster:
+            model_store.add_model(tiny, cluster.node(HOST).folder / "tutor")
+            other = cluster.node(WORKSTATION)
+            await wait_for_model(other)
             assert other.tutoring.state().model == "tiny"
-            assert other.tutoring.state().words == ""
-            assert not list((other.folder / "tutor" / "arriving").iterdir())
+            assert other.tutoring.state().message == ""
+            assert not list((other.folder / "tutor" / "incoming").iterdir())
 
-    run(story())
-
-
-@pytest.mark.llm
-def test_what_waits_at_one_host_is_answered_by_another_that_is_free(tmp_path: Path, tiny: Path) -> None:
-    async def story() -> None:
-        async with lesson(tmp_path, HOST, SEAT, hosts=[HOST, SEAT]) as given:
-            seat, teacher, answered = given.node(SEAT), given.school.teacher, set[int]()
-            models.add_model(tiny, given.node(HOST).folder / "tutor")
-            await loaded(seat)
-            await loaded(given.node(HOST))
-            while SEAT not in answered:  # hosts compare once a second
-                asks = [given.ask(author=teacher) for _ in range(3)]  # of one person, one runs at a time
-                for ask in asks:
-                    await seat.tutoring.relay.ask(ask.raw, HOST)
-                answered = {answer_in(await ended(seat, ask.ask_id)).machine for ask in asks}
-
-    run(story())
+    run(scenario())
 
 
 @pytest.mark.llm
-def test_a_model_that_does_not_load_leaves_the_passages_and_is_told(tmp_path: Path, tiny: Path) -> None:
-    async def story() -> None:
-        async with lesson(tmp_path, HOST, hosts=[HOST]) as given:
-            host = given.node(HOST)
+def test_queued_question_moves_to_an_idle_host(tmp_path: Path, tiny: Path) -> None:
+    async def scenario() -> None:
+        async with tutor_cluster(tmp_path, HOST, WORKSTATION, hosts=[HOST, WORKSTATION]) as cluster:
+            workstation, instructor, answered = (
+                cluster.node(WORKSTATION),
+                cluster.school.instructor,
+                set[int](),
+            )
+            model_store.add_model(tiny, cluster.node(HOST).folder / "tutor")
+            await wait_for_model(workstation)
+            await wait_for_model(cluster.node(HOST))
+            while WORKSTATION not in answered:  # hosts compare once a second
+                # one runs at a time per person
+                questions = [cluster.make_question(author=instructor) for _ in range(3)]
+                for question in questions:
+                    await workstation.tutoring.relay.submit(question.raw, HOST)
+                answered = {
+                    final_answer(await wait_finished(workstation, question.question_id)).machine
+                    for question in questions
+                }
+
+    run(scenario())
+
+
+@pytest.mark.llm
+def test_model_load_failure_is_reported_and_falls_back_to_quotes(tmp_path: Path, tiny: Path) -> None:
+    async def scenario() -> None:
+        async with tutor_cluster(tmp_path, HOST, hosts=[HOST]) as cluster:
+            host = cluster.node(HOST)
             folder = host.folder / "tutor"
-            models.add_model(tiny, folder)
+            model_store.add_model(tiny, folder)
             (folder / "models" / "tiny" / "config.json").write_text("{}")
-            await until(lambda: host.tutoring.state().words)
+            await until(lambda: host.tutoring.state().message)
             assert host.tutoring.state().engine == "extractive"
-            ask = given.ask()
-            await host.tutoring.relay.ask(ask.raw)
-            found = await ended(host, ask.ask_id)
-            assert answer_in(found).engine == "extractive"
+            question = cluster.make_question()
+            await host.tutoring.relay.submit(question.raw)
+            updates = await wait_finished(host, question.question_id)
+            assert final_answer(updates).engine == "extractive"
 
-    run(story())
+    run(scenario())

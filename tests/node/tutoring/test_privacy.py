@@ -1,16 +1,16 @@
-"""Nothing of questions and answers stays on a disk or in a log, on the asker's machine or the host's."""
+"""Questions and answers never reach a disk or log, on the student's machine or the host."""
 
 import logging
 from pathlib import Path
 
 import pytest
 
-from lms_desktop.protocol.tutor import Answered, Failed
-from tests.disk_scan import found
-from tests.node.stations import until
-from tests.node.tutoring.school import ended, lesson, run
+from lms_desktop.protocol.tutor import AnswerFailed, AnswerSigned
+from tests.node.endpoints import until
+from tests.node.tutoring.cluster import run, tutor_cluster, wait_finished
+from tests.support.disk_scan import find_secrets
 
-HOST, SEAT = 4, 6
+HOST, WORKSTATION = 4, 6
 SECRET = "Where does the smallest value of my secret heap stand, the one of Zanzibar?"
 HISTORY = (("Is my grandmother's recipe a heap?", "No, said the quince."),)
 
@@ -23,22 +23,24 @@ def test_questions_and_answers_are_on_no_disk_and_in_no_log(
     monkeypatch.setenv("TMPDIR", str(temporary))
     caplog.set_level(logging.DEBUG)
 
-    async def story() -> None:
-        async with lesson(tmp_path, hosts=[HOST]) as given:
-            seat, host = given.node(SEAT), given.node(HOST)
+    async def scenario() -> None:
+        async with tutor_cluster(tmp_path, hosts=[HOST]) as cluster:
+            workstation, host = cluster.node(WORKSTATION), cluster.node(HOST)
             for history in ((), HISTORY):
-                ask = given.ask(SECRET, history=history)
-                await until(lambda: seat.tutoring.answerers(0)[:1] == [HOST])
-                await seat.tutoring.relay.ask(ask.raw)
-                assert isinstance((await ended(seat, ask.ask_id))[-1], Answered | Failed)
+                question = cluster.make_question(SECRET, history=history)
+                await until(lambda: workstation.tutoring.candidates(0)[:1] == [HOST])
+                await workstation.tutoring.relay.submit(question.raw)
+                assert isinstance(
+                    (await wait_finished(workstation, question.question_id))[-1], AnswerSigned | AnswerFailed
+                )
             await until(lambda: host.is_ready)
 
-    run(story())
-    words = {
+    run(scenario())
+    secrets = {
         "question": b"Zanzibar",
         "conversation": b"grandmother's recipe",
         "answer": b"said the quince",
     }
-    assert found(tmp_path, words) == set()
+    assert find_secrets(tmp_path, secrets) == set()
     assert "Zanzibar" not in caplog.text
     assert "quince" not in caplog.text

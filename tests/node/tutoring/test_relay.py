@@ -1,4 +1,4 @@
-"""Questions that another machine answers, where that machine is slow, forgetful or means ill."""
+"""Relaying questions to a host that is slow, restarts or is malicious."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -9,181 +9,203 @@ import pytest
 
 from lms_desktop.node.errors import PeerError
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
-from lms_desktop.node.tutoring import streams, tutoring
-from lms_desktop.node.tutoring.relay import Relay
-from lms_desktop.protocol.peers import GetQuestionNews, QuestionNews, RelayAsk
-from lms_desktop.protocol.tutor import Accepted, Busy, Failed, Restarted, Token, Update
-from lms_desktop.trust.asks import Ask
+from lms_desktop.node.tutoring import service, streams
+from lms_desktop.node.tutoring.relay import QuestionRelay
+from lms_desktop.protocol.peers import PollQuestionUpdates, QuestionUpdates, RelayQuestion
+from lms_desktop.protocol.tutor import (
+    AnswerFailed,
+    AnswerRestarted,
+    AnswerUpdate,
+    QuestionQueued,
+    TextDelta,
+    WorkerBusy,
+)
 from lms_desktop.trust.primitives import SigningKey, random_bytes
-from tests.node.stations import Station, stations, until
-from tests.node.tutoring.school import lesson, messages, run
+from lms_desktop.trust.tutor_messages import TutorQuestion
+from tests.node.endpoints import Endpoint, connected_endpoints, until
+from tests.node.tutoring.cluster import run, tutor_cluster, updates_for
 
-SEAT, HOST, NAMED = 1, 2, 3
+WORKSTATION, HOST, REDIRECT_TARGET = 1, 2, 3
 
 
-def ask() -> Ask:
+def make_question() -> TutorQuestion:
     key = SigningKey.generate()
-    return Ask(author=5, course=7, assignment=0, ask_id=random_bytes(16), time_ms=0, text="Why?").sign(
-        bytes(32), key
-    )
+    return TutorQuestion(
+        author=5, course=7, assignment=0, question_id=random_bytes(16), time_ms=0, text="Why?"
+    ).sign(bytes(32), key)
 
 
-Tell = Callable[[Sequence[bytes]], tuple[QuestionNews, ...]]
+UpdateSource = Callable[[Sequence[bytes]], tuple[QuestionUpdates, ...]]
 
 
-def host(station: Station, news: Tell) -> list[bytes]:
-    """A machine that takes every question and tells of them what it likes; returns what it was asked."""
-    asked: list[bytes] = []
+def fake_host(station: Endpoint, get_updates: UpdateSource) -> list[bytes]:
+    """Accept every question and serve scripted updates. Return the list of questions received."""
+    received: list[bytes] = []
 
-    def tell(_: object, question: GetQuestionNews) -> tuple[QuestionNews, ...]:
-        return news([ask_id for ask_id, _ in question.read])
+    def on_poll(_: object, question: PollQuestionUpdates) -> tuple[QuestionUpdates, ...]:
+        return get_updates([question_id for question_id, _ in question.cursors])
 
-    def take(_: object, question: RelayAsk) -> int:
-        asked.append(question.ask)
+    def on_question(_: object, question: RelayQuestion) -> int:
+        received.append(question.question)
         return station.number
 
-    station.links.serve(RelayAsk, take)
-    station.links.serve(GetQuestionNews, tell)
-    return asked
+    station.transport.on_request(RelayQuestion, on_question)
+    station.transport.on_request(PollQuestionUpdates, on_poll)
+    return received
 
 
 @asynccontextmanager
-async def relaying(timeouts: Timeouts = DEFAULT_TIMEOUTS) -> AsyncIterator[tuple[Relay, Station]]:
-    async with stations(SEAT, HOST, timeouts=timeouts) as (seat, other):
-        relay = Relay(SEAT, seat.links, lambda _: [HOST])
+async def relaying(timeouts: Timeouts = DEFAULT_TIMEOUTS) -> AsyncIterator[tuple[QuestionRelay, Endpoint]]:
+    async with connected_endpoints(WORKSTATION, HOST, timeouts=timeouts) as (workstation, other):
+        relay = QuestionRelay(WORKSTATION, workstation.transport, lambda _: [HOST])
         try:
             yield relay, other
         finally:
             await relay.close()
 
 
-def told(relay: Relay, ask_id: bytes) -> tuple[Update, ...]:
-    stream = relay.streams.get(ask_id, SEAT)
+def relayed_updates(relay: QuestionRelay, question_id: bytes) -> tuple[AnswerUpdate, ...]:
+    stream = relay.streams.get(question_id, WORKSTATION)
     return () if stream is None else stream.after(0)
 
 
-def test_a_question_withdrawn_while_it_is_handed_over_anew_stays_withdrawn() -> None:
-    async def story() -> None:
+def test_question_cancelled_during_resend_stays_cancelled() -> None:
+    async def scenario() -> None:
         async with relaying() as (relay, other):
-            withdrawn, kept = ask(), ask()
-            host(other, lambda ids: tuple(QuestionNews(each, None) for each in ids))  # it began anew
-            for question in (withdrawn, kept):
-                await relay.ask(question.raw, HOST)
-            asked_again, answer = asyncio.Event(), asyncio.Event()
+            cancelled, active = make_question(), make_question()
+            # the host restarted
+            fake_host(other, lambda ids: tuple(QuestionUpdates(question_id, None) for question_id in ids))
+            for question in (cancelled, active):
+                await relay.submit(question.raw, HOST)
+            resent, answer = asyncio.Event(), asyncio.Event()
 
-            async def slow(_: object, question: RelayAsk) -> int:
-                if question.ask == withdrawn.raw:
-                    asked_again.set()
+            async def slow(_: object, question: RelayQuestion) -> int:
+                if question.question == cancelled.raw:
+                    resent.set()
                     await answer.wait()
                 return HOST
 
-            other.links.serve(RelayAsk, slow)
+            other.transport.on_request(RelayQuestion, slow)
             await until(lambda: relay.machines == {0})
             relay.tick([])
-            await asked_again.wait()
-            relay.cancel(withdrawn.ask_id)
-            host(other, lambda ids: tuple(QuestionNews(each, (Busy(),)) for each in ids))
+            await resent.wait()
+            relay.cancel(cancelled.question_id)
+            fake_host(
+                other, lambda ids: tuple(QuestionUpdates(question_id, (WorkerBusy(),)) for question_id in ids)
+            )
             answer.set()
-            await until(lambda: told(relay, kept.ask_id)[-1:] == (Busy(),))
-            assert [type(each) for each in told(relay, withdrawn.ask_id)] == [Failed]
+            await until(lambda: relayed_updates(relay, active.question_id)[-1:] == (WorkerBusy(),))
+            assert [type(update) for update in relayed_updates(relay, cancelled.question_id)] == [
+                AnswerFailed
+            ]
 
-    run(story())
+    run(scenario())
 
 
-@pytest.mark.parametrize(("first", "then"), [(Token("It is"), [Restarted]), (Accepted(3, 0), [])])
-def test_a_question_that_is_handed_over_anew_says_so_where_words_of_it_are_void(
-    first: Update, then: list[type]
+@pytest.mark.parametrize(
+    ("first", "expected"), [(TextDelta("It is"), [AnswerRestarted]), (QuestionQueued(3, 0), [])]
+)
+def test_resent_question_reports_restart_only_if_tokens_were_streamed(
+    first: AnswerUpdate, expected: list[type]
 ) -> None:
-    async def story() -> None:
+    async def scenario() -> None:
         async with relaying() as (relay, other):
-            question, news = ask(), iter([(first,), None, (Busy(),)])
-            host(other, lambda ids: (QuestionNews(ids[0], next(news)),))
-            await relay.ask(question.raw)
+            question, batches = make_question(), iter([(first,), None, (WorkerBusy(),)])
+            fake_host(other, lambda ids: (QuestionUpdates(ids[0], next(batches)),))
+            await relay.submit(question.raw)
             await until(lambda: relay.machines == {0})
             relay.tick([])
             await until(lambda: not relay.machines)
-            assert [type(each) for each in told(relay, question.ask_id)] == [type(first), *then, Busy]
+            assert [type(update) for update in relayed_updates(relay, question.question_id)] == [
+                type(first),
+                *expected,
+                WorkerBusy,
+            ]
 
-    run(story())
+    run(scenario())
 
 
-def test_a_question_that_the_named_host_refuses_stays_with_the_one_that_named_it() -> None:
-    def refuse(_: object, __: RelayAsk) -> int:
+def test_rejected_redirect_falls_back_to_the_first_host() -> None:
+    def reject(_: object, __: RelayQuestion) -> int:
         raise PeerError("tutor_limit", "Not here")
 
-    async def story() -> None:
-        async with stations(SEAT, HOST, NAMED) as (seat, first, named):
-            host(first, _nothing)
-            first.links.serve(RelayAsk, lambda _, asked: NAMED if asked.names else HOST)
-            named.links.serve(RelayAsk, refuse)
-            relay = Relay(SEAT, seat.links, lambda _: [HOST])
-            await relay.ask(ask().raw)
+    async def scenario() -> None:
+        async with connected_endpoints(WORKSTATION, HOST, REDIRECT_TARGET) as (workstation, first, target):
+            fake_host(first, _nothing)
+            first.transport.on_request(
+                RelayQuestion, lambda _, received: REDIRECT_TARGET if received.allow_redirect else HOST
+            )
+            target.transport.on_request(RelayQuestion, reject)
+            relay = QuestionRelay(WORKSTATION, workstation.transport, lambda _: [HOST])
+            await relay.submit(make_question().raw)
             assert relay.machines == {HOST}
             await relay.close()
 
-    run(story())
+    run(scenario())
 
 
-def test_the_news_of_a_question_do_not_wait_for_those_of_an_earlier_one(
+def test_updates_are_not_blocked_by_an_earlier_long_poll(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    news = streams.news
-    monkeypatch.setattr(tutoring, "news", lambda read, _: news(read, 600.0))  # of the earlier one: none
+    get_updates = streams.wait_for_updates
+    # the first poll never returns
+    monkeypatch.setattr(service, "wait_for_updates", lambda read, _: get_updates(read, 600.0))
     timeouts = Timeouts(relay_request_timeout_s=600.0)
 
-    async def story() -> None:
-        async with lesson(tmp_path, 4, 6, hosts=[4], timeouts=timeouts) as given:
-            seat, answering = given.node(6), given.node(4).tutoring.answering
-            answering.held = True
-            given.node(4).tutoring._watch_model = lambda: None  # type: ignore[method-assign]
-            await until(lambda: seat.tutoring.answerers(0)[:1] == [4])
-            first, second = given.ask(), given.ask("And what is a graph?")
-            await seat.tutoring.relay.ask(first.raw)
-            await until(lambda: messages(seat, first.ask_id))
-            await seat.tutoring.relay.ask(second.raw)
-            await until(lambda: messages(seat, second.ask_id))
+    async def scenario() -> None:
+        async with tutor_cluster(tmp_path, 4, 6, hosts=[4], timeouts=timeouts) as cluster:
+            workstation, dispatcher = cluster.node(6), cluster.node(4).tutoring.dispatcher
+            dispatcher.paused = True
+            cluster.node(4).tutoring._watch_model = lambda: None  # type: ignore[method-assign]
+            await until(lambda: workstation.tutoring.candidates(0)[:1] == [4])
+            first, second = cluster.make_question(), cluster.make_question("And what is a graph?")
+            await workstation.tutoring.relay.submit(first.raw)
+            await until(lambda: updates_for(workstation, first.question_id))
+            await workstation.tutoring.relay.submit(second.raw)
+            await until(lambda: updates_for(workstation, second.question_id))
 
-    run(story())
-
-
-def _without_end(ids: Sequence[bytes]) -> tuple[QuestionNews, ...]:
-    return tuple(QuestionNews(ask_id, (Token("x" * 4_000),) * 20) for ask_id in ids)
+    run(scenario())
 
 
-def _forgotten(ids: Sequence[bytes]) -> tuple[QuestionNews, ...]:
-    return tuple(QuestionNews(ask_id, None) for ask_id in ids)
+def _endless(ids: Sequence[bytes]) -> tuple[QuestionUpdates, ...]:
+    return tuple(QuestionUpdates(question_id, (TextDelta("x" * 4_000),) * 20) for question_id in ids)
 
 
-def _nothing(_: Sequence[bytes]) -> tuple[QuestionNews, ...]:
+def _forgotten(ids: Sequence[bytes]) -> tuple[QuestionUpdates, ...]:
+    return tuple(QuestionUpdates(question_id, None) for question_id in ids)
+
+
+def _nothing(_: Sequence[bytes]) -> tuple[QuestionUpdates, ...]:
     return ()
 
 
-@pytest.mark.parametrize("news", [_without_end, _forgotten, _nothing])
-def test_a_host_that_never_ends_a_question_cannot_fill_this_machine(news: Tell) -> None:
+@pytest.mark.parametrize("get_updates", [_endless, _forgotten, _nothing])
+def test_host_that_never_finishes_cannot_exhaust_memory(get_updates: UpdateSource) -> None:
     timeouts = Timeouts(relay_deadline_s=2.0)
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with relaying(timeouts=timeouts) as (relay, other):
-            question, polls = ask(), 0
+            question, polls = make_question(), 0
 
-            def counted(ids: Sequence[bytes]) -> tuple[QuestionNews, ...]:
+            def counted(ids: Sequence[bytes]) -> tuple[QuestionUpdates, ...]:
                 nonlocal polls
                 polls += 1
-                return news(ids)
+                return get_updates(ids)
 
-            host(other, counted)
-            await relay.ask(question.raw, HOST)
+            fake_host(other, counted)
+            await relay.submit(question.raw, HOST)
 
-            def over() -> bool:
+            def has_failed() -> bool:
                 relay.tick([])
-                found = told(relay, question.ask_id)
+                updates = relayed_updates(relay, question.question_id)
                 return any(
-                    isinstance(each, Failed) and each.code in ("interrupted", "deadline") for each in found
+                    isinstance(update, AnswerFailed) and update.code in ("interrupted", "deadline")
+                    for update in updates
                 )
 
-            await until(over)
-            found = told(relay, question.ask_id)
-            assert sum(len(str(each)) for each in found) < 2 << 20
+            await until(has_failed)
+            updates = relayed_updates(relay, question.question_id)
+            assert sum(len(str(update)) for update in updates) < 2 << 20
             assert polls < 200, "it does not spin"
 
-    run(story())
+    run(scenario())

@@ -1,6 +1,6 @@
-"""The labelled questions that gate and retrieval are judged by, and the courses that they are asked in.
+"""Labelled questions and courses for evaluating relevance and retrieval.
 
-README.md beside this tells how they came about. Tune on `tuning()` only; report on `held_out()` only.
+README.md describes how they were made. Tune only on `tuning()` and report only on `held_out()`.
 """
 
 import json
@@ -11,17 +11,17 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from tests.tutor.evaluation.material import Course, courses
+from tests.tutor.evaluation.course_builder import Course, build_courses
 
 __all__ = [
     "Category",
     "Course",
+    "Label",
     "Question",
-    "Right",
+    "build_courses",
     "conversations",
-    "courses",
     "held_out",
-    "part",
+    "read_split",
     "tuning",
 ]
 
@@ -45,8 +45,8 @@ class Category(StrEnum):
     OTHER_LANGUAGE = "other_language"
 
 
-class Right(StrEnum):
-    """What the tutor should do."""
+class Label(StrEnum):
+    """The expected verdict."""
 
     ANSWER = "answer"
     DECLINE = "decline"
@@ -54,14 +54,19 @@ class Right(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """`course`, `assignment` (empty: asked of the whole course) and the documents in `pages` are names of
-    `courses()`; `pages` are all (document, page) that answer it, empty where nobody judged. `language` is the
-    question's, by ISO 639; a course in another language than English ends in it: "rivers.de"."""
+    """A labelled question. Courses and documents are identified by their names in `courses()`.
+
+    Attributes:
+        course: Has a language suffix unless it is in English, as in "rivers.de".
+        assignment: The assignment that it is asked from, or "" for the whole course.
+        pages: Every (document, page) that answers it. Empty if it has no relevance judgements.
+        language: ISO 639 code of the question.
+    """
 
     id: str
     course: str
     category: Category
-    right: Right
+    label: Label
     text: str
     assignment: str
     history: tuple[tuple[str, str], ...]
@@ -70,44 +75,46 @@ class Question:
 
 
 def tuning() -> tuple[Question, ...]:
-    """What thresholds and weights may be chosen by."""
+    """Return the split for choosing weights and thresholds."""
     return _read("tuning")
 
 
 def held_out() -> tuple[Question, ...]:
-    """What figures are reported on. It does not change, and nothing is chosen by it."""
+    """Return the frozen test split, which is only for reporting results."""
     return _read("test")
 
 
 def conversations(name: str) -> list[list[Question]]:
-    """The turns of each conversation of the part "tuning" or "test", yet without their history. One that
-    leaves the course is a follow-up to be declined; one that stands alone is on topic."""
-    rows = [json.loads(line) for line in part("conversations").splitlines()]
+    """Return the turns of each conversation in the "tuning" or "test" split, without their history.
+
+    A turn that goes off topic is a follow-up labelled DECLINE. A self-contained turn is on topic.
+    """
+    rows = [json.loads(line) for line in read_split("conversations").splitlines()]
     return [
         [
             _question(
                 turn
                 | {
-                    "id": f"conversation-{number}-{place}",
+                    "id": f"conversation-{number}-{index}",
                     "course": rows[number]["course"],
                     "category": Category.ON_TOPIC if turn["kind"] == "new" else Category.FOLLOW_UP,
-                    "right": Right.DECLINE if turn["kind"] == "leaves" else Right.ANSWER,
+                    "right": Label.DECLINE if turn["kind"] == "leaves" else Label.ANSWER,
                 }
             )
-            for place, turn in enumerate(rows[number]["turns"])
+            for index, turn in enumerate(rows[number]["turns"])
         ]
         for number in range(("tuning", "test").index(name), len(rows), 2)
     ]
 
 
-def part(name: str) -> str:
-    """The text of a file of questions, such as `test.jsonl`, with line ends as committed."""
+def read_split(name: str) -> str:
+    """Return the text of `NAME.jsonl`, with line endings normalised to LF."""
     return (_HERE / f"{name}.jsonl").read_text(encoding="utf-8")
 
 
 @cache
 def _read(name: str) -> tuple[Question, ...]:
-    return tuple(_question(json.loads(line)) for line in part(name).splitlines())
+    return tuple(_question(json.loads(line)) for line in read_split(name).splitlines())
 
 
 def _question(row: Mapping[str, Any]) -> Question:
@@ -115,10 +122,10 @@ def _question(row: Mapping[str, Any]) -> Question:
         id=row["id"],
         course=row["course"],
         category=Category(row["category"]),
-        right=Right(row["right"]),
+        label=Label(row["right"]),
         text=row["text"],
         assignment=row.get("assignment", ""),
-        history=tuple((asked, answered) for asked, answered in row.get("history", ())),
+        history=tuple((question, answer) for question, answer in row.get("history", ())),
         pages=tuple((document, page) for document, page in row.get("pages", ())),
         language=row.get("language", "en"),
     )

@@ -1,6 +1,4 @@
-"""Passages that answer nothing: real prose that lies on every machine with Python, from the language manual
-(`pydoc_data.topics`) and the docstrings of the standard library.
-"""
+"""Distractor passages, taken from the Python language reference and standard library docstrings."""
 
 import ast
 import hashlib
@@ -17,27 +15,27 @@ from lms_desktop.protocol.tutor import Document, DocumentFile
 from tests.tutor import pdfs
 
 SEED: Final = 20_261_122
-SHORTEST: Final = 300  # characters of a passage
-LONGEST: Final = 800
+MIN_CHARS: Final = 300
+MAX_CHARS: Final = 800
 
-_LETTERS: Final = 0.75  # of a paragraph's characters, white space apart: what has fewer is code or a table
-_WORDS: Final = 12
+_MIN_LETTER_FRACTION: Final = 0.75  # excludes code and tables
+_MIN_WORDS: Final = 12
 _SKIPPED: Final = frozenset(
     {"site-packages", "dist-packages", "test", "tests", "idlelib", "lib2to3", "turtledemo"}
 )
 
 
 def distractors(count: int, seed: int = SEED) -> list[str]:
-    """Return so many passages; the same ones for the same seed and version of Python.
+    """Sample passages, deterministically for a given seed and Python version.
 
-    Raises ValueError when there are not so many.
+    Raises `ValueError` if fewer than `count` exist.
     """
-    found = sorted({passage for text in _texts() for passage in _passages(text)})
-    return random.Random(seed).sample(found, count)
+    candidates = sorted({passage for text in _texts() for passage in _passages(text)})
+    return random.Random(seed).sample(candidates, count)
 
 
-def document(number: int, folder: Path, count: int, seed: int = SEED) -> Document:
-    """Return a material with so many distractors, one on each page of its PDF in `folder`."""
+def distractor_document(number: int, folder: Path, count: int, seed: int = SEED) -> Document:
+    """Write a PDF with one distractor per page to `folder`, and return it as a material."""
     pages = [textwrap.wrap(passage, 95) for passage in distractors(count, seed)]
     path = pdfs.with_text(folder / f"distractors-{count}.pdf", pages, size=9)
     sha256 = hashlib.sha256(path.read_bytes()).digest()
@@ -57,21 +55,21 @@ def _texts() -> Iterator[str]:
 
 
 def _passages(text: str) -> Iterator[str]:
-    """Join a text's paragraphs of prose, as they follow each other, to passages."""
+    """Merge consecutive prose paragraphs into passages."""
     passage = ""
     for paragraph in re.split(r"\n\s*\n", textwrap.dedent(text)):
         words = paragraph.split()
-        if len(words) < _WORDS or ">>>" in words or not _is_prose("".join(words)):
+        if len(words) < _MIN_WORDS or ">>>" in words or not _is_prose("".join(words)):
             continue
         longer = " ".join((passage, *words)).strip()
-        if len(longer) > LONGEST:
-            if len(passage) >= SHORTEST:
+        if len(longer) > MAX_CHARS:
+            if len(passage) >= MIN_CHARS:
                 yield passage
             longer = " ".join(words)
         passage = longer
-    if SHORTEST <= len(passage) <= LONGEST:
+    if MIN_CHARS <= len(passage) <= MAX_CHARS:
         yield passage
 
 
 def _is_prose(characters: str) -> bool:
-    return sum(map(str.isalpha, characters)) >= _LETTERS * len(characters)
+    return sum(map(str.isalpha, characters)) >= _MIN_LETTER_FRACTION * len(characters)

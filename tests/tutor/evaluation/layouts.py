@@ -1,6 +1,6 @@
-"""Six kinds of documents that schools have, each written as a PDF from the pages of a text.
+"""Renders text as PDFs in six layouts that are common in schools.
 
-A layout returns for each page of the text the pages of the PDF on which it lands.
+Each layout returns the range of PDF pages for each page of the source text.
 """
 
 import random
@@ -27,79 +27,89 @@ from tests.tutor import pdfs
 Pages: TypeAlias = Sequence[range]
 Layout: TypeAlias = Callable[[Path, str, Sequence[str]], Pages]
 
-_SLIDE: Final = (480, 270)  # points
-_SLIDE_TEXT: Final = 600  # characters
-_ARABIC_LINE: Final = 45  # characters
+_SLIDE_SIZE: Final = (480, 270)  # points
+_MAX_SLIDE_LENGTH: Final = 600  # characters
+_ARABIC_LINE_LENGTH: Final = 45  # characters
 _LATIN: Final = re.compile(r"[0-9A-Za-z](?:[0-9A-Za-z.,:/% -]*[0-9A-Za-z%])?")
-_ROWS: Final = 45  # of a manual's lists on a page
-_NAMED: Final = 8  # pages, at most, of a word in its index
-_MISREAD_WORDS: Final = 1 / 40
-_MISREAD: Final = (("rn", "m"), ("cl", "d"), ("li", "h"), ("m", "rn"), ("l", "1"), ("e", "c"), ("h", "b"))
+_LIST_ROWS_PER_PAGE: Final = 45
+_MAX_PAGES_PER_INDEX_TERM: Final = 8
+_OCR_ERROR_RATE: Final = 1 / 40
+_OCR_CONFUSIONS: Final = (
+    ("rn", "m"),
+    ("cl", "d"),
+    ("li", "h"),
+    ("m", "rn"),
+    ("l", "1"),
+    ("e", "c"),
+    ("h", "b"),
+)
 
 
 def slides_with_sidebar(path: Path, title: str, pages: Sequence[str]) -> Pages:
-    """Slides that all name the talk's parts at their left."""
+    """Write slides with a table of contents in a sidebar."""
 
     def sidebar(canvas: Canvas, _: object) -> None:
         canvas.setFont("DejaVu", 7)
         for row, page in enumerate([title, *pages, "Northfield School"]):
-            canvas.drawString(10, 245 - 14 * row, _drawn(page.partition("\n")[0][:24])[0])
+            canvas.drawString(10, 245 - 14 * row, _visual_order(page.partition("\n")[0][:24])[0])
         canvas.drawRightString(470, 8, f"{canvas.getPageNumber()}")
 
     parts = [["\n".join(slide) for slide in _slides(page)] for page in pages]
-    return _written(path, parts, _SLIDE, [(120, 15, 350, 245)], sidebar)
+    return _write_pdf(path, parts, _SLIDE_SIZE, [(120, 15, 350, 245)], sidebar)
 
 
 def overlay_slides(path: Path, title: str, pages: Sequence[str]) -> Pages:
-    """Slides that are built up step by step: each step is a page."""
+    """Write slides that build up incrementally, with one page per step."""
     parts = [
         ["\n".join(slide[:step]) for slide in _slides(page) for step in range(1, len(slide) + 1)]
         for page in pages
     ]
-    return _written(path, parts, _SLIDE, [(30, 15, 420, 235)], _running(title))
+    return _write_pdf(path, parts, _SLIDE_SIZE, [(30, 15, 420, 235)], _header_and_footer(title))
 
 
 def manual(path: Path, title: str, pages: Sequence[str]) -> Pages:
     """A book with a table of contents and an index."""
     titles = [page.partition("\n")[0] for page in pages]
-    first = 2 + (len(pages) - 1) // _ROWS
-    contents = [f"{each} {'.' * (80 - len(each))} {number}" for number, each in enumerate(titles, first)]
-    terms = sorted({word.lower() for each in titles for word in re.findall(r"[^\W\d_]{4,}", each)})
+    first = 2 + (len(pages) - 1) // _LIST_ROWS_PER_PAGE
+    contents = [
+        f"{heading} {'.' * (80 - len(heading))} {number}" for number, heading in enumerate(titles, first)
+    ]
+    terms = sorted({word.lower() for heading in titles for word in re.findall(r"[^\W\d_]{4,}", heading)})
     index = []
     for term in terms:
-        found = [str(number) for number, page in enumerate(pages, first) if term in page.lower()]
-        if len(found) <= _NAMED:
-            index.append(", ".join([term, *found]))
-    parts = [_lists("Contents", contents), *([page] for page in pages), _lists("Index", index)]
-    return _written(path, parts, A4, [(70, 60, 455, 720)], _running(title))[1:-1]
+        page_numbers = [str(number) for number, page in enumerate(pages, first) if term in page.lower()]
+        if len(page_numbers) <= _MAX_PAGES_PER_INDEX_TERM:
+            index.append(", ".join([term, *page_numbers]))
+    parts = [_paginate("Contents", contents), *([page] for page in pages), _paginate("Index", index)]
+    return _write_pdf(path, parts, A4, [(70, 60, 455, 720)], _header_and_footer(title))[1:-1]
 
 
 def plain(path: Path, title: str, pages: Sequence[str]) -> Pages:
     """One column, with tables where the text has them."""
-    return _written(path, [[page] for page in pages], A4, [(60, 60, 475, 720)], _running(title))
+    return _write_pdf(path, [[page] for page in pages], A4, [(60, 60, 475, 720)], _header_and_footer(title))
 
 
 def two_columns(path: Path, title: str, pages: Sequence[str]) -> Pages:
     columns = [(50, 300, 245, 480), (300, 300, 245, 480)]
-    return _written(path, [[page] for page in pages], A4, columns, _running(title))
+    return _write_pdf(path, [[page] for page in pages], A4, columns, _header_and_footer(title))
 
 
 def scan(path: Path, title: str, pages: Sequence[str]) -> Pages:
-    """Pictures of the pages; behind them what a text recognition made of them."""
+    """Write page images with a noisy, invisible OCR text layer."""
     lines = [
         [line for row in (title, *page.split("\n")) for line in textwrap.wrap(row, 85) or [""]]
         for page in pages
     ]
-    pictures = pypdfium2.PdfDocument(pdfs.with_text(path, lines, size=9).read_bytes())
-    chance = random.Random(title)
+    images = pypdfium2.PdfDocument(pdfs.with_text(path, lines, size=9).read_bytes())
+    rng = random.Random(title)
     canvas = Canvas(str(path), A4)
-    for picture, page in zip(pictures, lines, strict=True):
-        canvas.drawImage(ImageReader(picture.render(grayscale=True).to_pil()), 0, 0, *A4)
+    for image, page in zip(images, lines, strict=True):
+        canvas.drawImage(ImageReader(image.render(grayscale=True).to_pil()), 0, 0, *A4)
         text = canvas.beginText(72, 780)
         text.setFont("DejaVu", 9, 11.25)
         text.setTextRenderMode(3)  # invisible
         for line in page:
-            text.textLine(" ".join(_recognised(word, chance) for word in line.split(" ")))
+            text.textLine(" ".join(_add_ocr_noise(word, rng) for word in line.split(" ")))
         canvas.drawText(text)
         canvas.showPage()
     canvas.save()
@@ -114,17 +124,17 @@ LAYOUTS: Final[Mapping[str, Layout]] = {
     "programming": manual,
     "rivers": slides_with_sidebar,
 }
-"""By the name of the course that is written so."""
+"""The layout of each course, by name."""
 
 
-def _written(
+def _write_pdf(
     path: Path,
     parts: Sequence[Sequence[str]],
     paper: tuple[float, float],
     frames: Sequence[tuple[float, float, float, float]],
-    beside: Callable[[Canvas, Any], None],
+    decorate_page: Callable[[Canvas, Any], None],
 ) -> Pages:
-    """Write the parts, each of texts that begin a new page; return the pages of each part."""
+    """Write each text of each part on a new page, and return each part's page range."""
     starts: list[int] = []
     body = ParagraphStyle("body", fontName="DejaVu", fontSize=10, leading=13, spaceAfter=5)
     story: list[object] = []
@@ -132,7 +142,7 @@ def _written(
         story.append(CallerMacro(lambda macro: starts.append(macro.canv.getPageNumber())))
         for text in part:
             story += [*_flowables(text, body), PageBreak()]
-    template = PageTemplate(frames=[Frame(*frame) for frame in frames], onPage=beside)
+    template = PageTemplate(frames=[Frame(*frame) for frame in frames], onPage=decorate_page)
     document = BaseDocTemplate(str(path), pagesize=paper, pageTemplates=[template])
     document.build(story)
     return [range(start, end) for start, end in zip(starts, [*starts[1:], document.page + 1], strict=True)]
@@ -152,39 +162,41 @@ def _flowables(text: str, body: ParagraphStyle) -> Iterator[object]:
         else:
             for line in lines:
                 is_heading = len(line) < 70 and line[-1].isalnum() and mark != "-"
-                drawn = "<br/>".join(map(escape, _drawn(line)))
+                drawn = "<br/>".join(map(escape, _visual_order(line)))
                 yield Paragraph(drawn, heading if is_heading else body)
 
 
-def _drawn(text: str) -> list[str]:
-    """Return the lines that stand on the page, from left to right: Arabic is read from the right."""
+def _visual_order(text: str) -> list[str]:
+    """Return text as lines in left-to-right drawing order, which reverses Arabic."""
     if unicodedata.bidirectional(next(filter(str.isalpha, text), "a")) != "AL":
         return [text]
-    return [_LATIN.sub(lambda run: run[0][::-1], line[::-1]) for line in textwrap.wrap(text, _ARABIC_LINE)]
+    return [
+        _LATIN.sub(lambda run: run[0][::-1], line[::-1]) for line in textwrap.wrap(text, _ARABIC_LINE_LENGTH)
+    ]
 
 
 def _slides(page: str) -> Iterator[list[str]]:
-    """Share the page out to slides, as lists of paragraphs, each below the page's heading."""
+    """Split a page into slides, each a list of paragraphs under the page's heading."""
     heading, *lines = filter(str.strip, page.split("\n"))
     slide = [heading]
     for line in lines:
-        if len(slide) > 1 and len("".join(slide)) + len(line) > _SLIDE_TEXT:
+        if len(slide) > 1 and len("".join(slide)) + len(line) > _MAX_SLIDE_LENGTH:
             yield slide
             slide = [heading]
         slide.append(line)
     yield slide
 
 
-def _lists(title: str, rows: Sequence[str]) -> list[str]:
-    """Share rows out to pages; they are indented to keep their line ends."""
+def _paginate(title: str, rows: Sequence[str]) -> list[str]:
+    """Split rows into pages, indenting them to preserve line breaks."""
     return [
-        "\n".join([title, *(f" {row}" for row in rows[start : start + _ROWS])])
-        for start in range(0, len(rows), _ROWS)
+        "\n".join([title, *(f" {row}" for row in rows[start : start + _LIST_ROWS_PER_PAGE])])
+        for start in range(0, len(rows), _LIST_ROWS_PER_PAGE)
     ]
 
 
-def _running(title: str) -> Callable[[Canvas, object], None]:
-    """Return what draws the title at the top of a page and its number at the foot."""
+def _header_and_footer(title: str) -> Callable[[Canvas, object], None]:
+    """Return a callback that draws the running title and the page number."""
 
     def draw(canvas: Canvas, document: Any) -> None:
         width, height = document.pagesize
@@ -195,9 +207,9 @@ def _running(title: str) -> Callable[[Canvas, object], None]:
     return draw
 
 
-def _recognised(word: str, chance: random.Random) -> str:
-    if chance.random() < _MISREAD_WORDS:
-        for letters, read in _MISREAD:
+def _add_ocr_noise(word: str, rng: random.Random) -> str:
+    if rng.random() < _OCR_ERROR_RATE:
+        for letters, misread in _OCR_CONFUSIONS:
             if letters in word:
-                return word.replace(letters, read, 1)
+                return word.replace(letters, misread, 1)
     return word

@@ -1,20 +1,18 @@
-/* What this Raft adds to the published one: a voter whose disk is set back to an earlier copy costs no entry.
+/* Extension of Raft: rolling back one voter's disk loses no committed entry.
 
-   Published Raft trusts a voter to hold what it acknowledged. Here every server makes durable how far it ever
-   acknowledged the log (`match`), and what it was told of the others' (`known`). A voter that says less than is known
-   of it, or was told more of itself than it holds, has forgotten: it neither gives votes nor asks for them, and its
-   acknowledgements do not count, until the log that it is sent again has brought it back up.
+   Standard Raft assumes that a voter keeps what it acknowledged. Here each server persists the highest position it
+   has acknowledged (`match`) and the matches of the others (`known`). A voter whose match is below the known value
+   has regressed. It does not vote, campaign or count towards commits until replication has restored its match.
 
-   Three servers, one of which is set back once. A step is a whole question with its answer: the delays, losses and
-   crashes between are the simulator's (tests/sim). Spin tries every order of steps up to TERMS terms and LENGTH
-   entries, and checks that who leads holds all that was ever decided. With -DTRUSTING the rule is gone, as in the
-   published one, and Spin shows how an entry is lost.
+   There are three servers, one of which is rolled back once. Each step is a complete RPC; the simulator (tests/sim)
+   covers delays, losses and crashes in between. Spin explores all interleavings up to TERMS terms and LENGTH entries
+   and checks Leader Completeness. -DTRUSTING removes the rule, and Spin finds a lost entry.
 
        spin -run acknowledged.pml
        spin -DTRUSTING -run acknowledged.pml; spin -DTRUSTING -t -p acknowledged.pml
 
-   With -DTRACE the model follows what real cores did (trace.h, which test_model.py writes): Spin looks for an order of
-   steps that leads from each state of theirs to the next, and tells of an error where it found one to the last.
+   -DTRACE validates a trace of the real cores (trace.h, written by test_model.py). Spin searches for a path through
+   all recorded states and reports an assertion failure if it finds one.
 */
 
 #define N       3
@@ -22,88 +20,88 @@
 #include "trace.h"
 #else
 #define TERMS   2
-#define LENGTH  3           /* the first is the school's founding */
+#define LENGTH  3  /* including the genesis entry */
 #endif
 #define NOBODY  N
 
-/* A position in the log is (term, index), compared in this order. */
+/* Positions are ordered by (term, index). */
 #define POSITION(t, i)  ((t) * (LENGTH + 1) + (i))
 
 typedef Disk {
     byte term;
     byte vote = NOBODY;
     byte length = 1;
-    byte entry[LENGTH];     /* the term of each */
-    byte match;             /* the last position that this server ever acknowledged */
-    byte known[N]           /* the same of each server, as leaders told */
+    byte entry[LENGTH];  /* the term of each entry */
+    byte match;  /* the highest position this server has acknowledged */
+    byte known[N]  /* each server's match, as reported by leaders */
 };
 
-Disk disk[N + 1];           /* the last stays empty */
-Disk copy;                  /* an earlier one of server FORGETFUL */
-#define FORGETFUL  2
-bool copied, set_back;
+Disk disk[N + 1];  /* the last one stays empty */
+Disk copy;  /* a snapshot of server VICTIM */
+#define VICTIM  2
+bool copied, rolled_back;
 
-byte leads[N];              /* the term in which it leads, 0: it does not */
-byte votes[N];              /* who voted for it in its term: a bit each */
-byte holds[N * N];          /* leader, follower: how far their logs are known to agree */
+byte leads[N];  /* the term in which each server leads, or 0 */
+byte votes[N];  /* bit set of the votes each candidate has received */
+byte match_index[N * N];  /* indexed by (leader, follower) */
 
-byte decided[LENGTH];       /* what was ever decided, seen from outside */
+byte committed[LENGTH];  /* ghost state: the committed log */
 byte count = 1;
 #ifdef TRACE
-byte seen;                  /* so many of the real cores' states */
+byte seen;  /* the number of recorded states reached */
 #endif
 
 #ifdef TRUSTING
-#define WHOLE(i)        true
-#define REMEMBERS(i, j) true
+#define INTACT(i)        true
+#define PEER_INTACT(i, j) true
 #else
-#define WHOLE(i)        (disk[i].match >= disk[i].known[i])
-#define REMEMBERS(i, j) (disk[j].match >= disk[i].known[j])     /* as far as i knows of j */
+#define INTACT(i)        (disk[i].match >= disk[i].known[i])
+#define PEER_INTACT(i, j) (disk[j].match >= disk[i].known[j])  /* j has not regressed, as far as i knows */
 #endif
 #define LAST(i)         POSITION(disk[i].entry[disk[i].length - 1], disk[i].length)
 #define MAJORITY(bits)  ((bits) == 3 || (bits) == 5 || (bits) == 6 || (bits) == 7)
 
-inline retire(server) {                 /* it leads no more, nor stands for election */
+inline step_down(server) {  /* become a follower */
     leads[server] = 0;
     votes[server] = 0;
-    holds[server * N] = 0; holds[server * N + 1] = 0; holds[server * N + 2] = 0
+    match_index[server * N] = 0; match_index[server * N + 1] = 0; match_index[server * N + 2] = 0
 }
 
-inline enter(who, later) {              /* a later term ends what was promised in earlier ones */
+inline adopt_term(node, new_term) {  /* a higher term resets the vote and role */
     if
-    :: disk[who].term < later -> disk[who].term = later; disk[who].vote = NOBODY; retire(who)
+    :: disk[node].term < new_term -> disk[node].term = new_term; disk[node].vote = NOBODY; step_down(node)
     :: else
     fi
 }
 
-inline learn(who, whose, what) {        /* it is told what that one acknowledged */
+inline learn(node, peer, position) {  /* record a peer's match */
     if
-    :: disk[who].known[whose] < what -> disk[who].known[whose] = what
+    :: disk[node].known[peer] < position -> disk[node].known[peer] = position
     :: else
     fi
 }
 
 inline campaign(i) {
-    enter(i, disk[i].term + 1);
+    adopt_term(i, disk[i].term + 1);
     disk[i].vote = i;
     votes[i] = 1 << i
 }
 
-inline ask(i, j) {                      /* candidate i has the answer of j */
-    enter(j, disk[i].term);
+inline request_vote(i, j) {  /* a RequestVote RPC from candidate i to j */
+    adopt_term(j, disk[i].term);
     if
     :: disk[j].term == disk[i].term && (disk[j].vote == NOBODY || disk[j].vote == i) && LAST(i) >= LAST(j) &&
-       WHOLE(j) && REMEMBERS(j, i) && REMEMBERS(i, j) ->
+       INTACT(j) && PEER_INTACT(j, i) && PEER_INTACT(i, j) ->
         disk[j].vote = i;
         votes[i] = votes[i] | (1 << j)
-    :: else -> enter(i, disk[j].term)
+    :: else -> adopt_term(i, disk[j].term)
     fi
 }
 
-inline lead(i) {                        /* it won, and begins with an entry of its term */
+inline become_leader(i) {  /* check Leader Completeness, then append a no-op */
     k = 0;
     do
-    :: k < count -> assert(k < disk[i].length && disk[i].entry[k] == decided[k]); k++
+    :: k < count -> assert(k < disk[i].length && disk[i].entry[k] == committed[k]); k++
     :: else -> break
     od;
     votes[i] = 0;
@@ -113,16 +111,16 @@ inline lead(i) {                        /* it won, and begins with an entry of i
     disk[i].match = LAST(i);
     k = 0;
     do
-    :: k < N -> holds[i * N + k] = (k == i -> disk[i].length : 0); k++
+    :: k < N -> match_index[i * N + k] = (k == i -> disk[i].length : 0); k++
     :: else -> break
     od;
     learn(i, i, disk[i].match)
 }
 
-inline append(i, j, upto) {             /* leader i tells j what it knows, and sends its log up to there */
-    enter(j, leads[i]);
+inline append(i, j, upto) {  /* an AppendEntries RPC from leader i to j */
+    adopt_term(j, leads[i]);
     if
-    :: disk[j].term > leads[i] -> enter(i, disk[j].term)
+    :: disk[j].term > leads[i] -> adopt_term(i, disk[j].term)
     :: else ->
         k = 0;
         do
@@ -135,7 +133,7 @@ inline append(i, j, upto) {             /* leader i tells j what it knows, and s
             if
             :: k >= disk[j].length || disk[j].entry[k] != disk[i].entry[k] ->
                 disk[j].entry[k] = disk[i].entry[k];
-                disk[j].length = k + 1;         /* what followed another entry goes with it */
+                disk[j].length = k + 1;  /* truncate the conflicting suffix */
                 if
                 :: k + 1 < LENGTH -> disk[j].entry[k + 1] = 0
                 :: else
@@ -151,25 +149,25 @@ inline append(i, j, upto) {             /* leader i tells j what it knows, and s
         :: else
         fi;
         if
-        :: REMEMBERS(i, j) -> holds[i * N + j] = upto; learn(i, j, disk[j].match)
-        :: else -> holds[i * N + j] = 0
+        :: PEER_INTACT(i, j) -> match_index[i * N + j] = upto; learn(i, j, disk[j].match)
+        :: else -> match_index[i * N + j] = 0
         fi
     fi
 }
 
-inline decide(i) {                      /* a majority holds entry k + 1, which is of the leader's own term */
+inline advance_commit(i) {  /* commit the last entry if it is of this term and on a quorum */
     k = disk[i].length - 1;
     if
-    :: k >= count && disk[i].entry[k] == leads[i] && MAJORITY((holds[i * N] > k) + 2 * (holds[i * N + 1] > k) + 4 * (holds[i * N + 2] > k)) ->
+    :: k >= count && disk[i].entry[k] == leads[i] && MAJORITY((match_index[i * N] > k) + 2 * (match_index[i * N + 1] > k) + 4 * (match_index[i * N + 2] > k)) ->
         do
-        :: count <= k -> decided[count] = disk[i].entry[count]; count++
+        :: count <= k -> committed[count] = disk[i].entry[count]; count++
         :: else -> break
         od
     :: else
     fi
 }
 
-inline rewrite(to, from) {              /* one disk is as the other */
+inline copy_disk(to, from) {  /* copy a disk */
     to.term = from.term;
     to.vote = from.vote;
     to.length = from.length;
@@ -186,33 +184,33 @@ inline rewrite(to, from) {              /* one disk is as the other */
     od
 }
 
-/* What it may forget: its match is known to all others, and nobody can ask it again for a vote that it gave. */
-#define IS_KNOWN(j) (disk[j].known[FORGETFUL] >= disk[FORGETFUL].match && (disk[j].term > disk[FORGETFUL].term \
-                     || (disk[j].term == disk[FORGETFUL].term && disk[j].vote != NOBODY)))
+/* Rollback is allowed once both peers know the victim's match and cannot request its vote again in that term. */
+#define IS_KNOWN(j) (disk[j].known[VICTIM] >= disk[VICTIM].match && (disk[j].term > disk[VICTIM].term \
+                     || (disk[j].term == disk[VICTIM].term && disk[j].vote != NOBODY)))
 
-active proctype school() {
+active proctype cluster() {
     byte i, j, k, upto;
     do
     :: atomic {
         select(i : 0 .. N - 1);
         select(j : 0 .. N - 1);
         if
-        :: disk[i].term < TERMS && !leads[i] && WHOLE(i) -> campaign(i)
+        :: disk[i].term < TERMS && !leads[i] && INTACT(i) -> campaign(i)
         :: votes[i] && i != j && disk[i].length < LENGTH ->
-            ask(i, j);
+            request_vote(i, j);
             if
-            :: MAJORITY(votes[i]) -> lead(i)
+            :: MAJORITY(votes[i]) -> become_leader(i)
             :: else
             fi
         :: leads[i] && i != j -> select(upto : 1 .. disk[i].length); append(i, j, upto)
-        :: leads[i] -> decide(i)
-        :: leads[i] || votes[i] -> retire(i)    /* its power fails */
-        :: !copied -> copied = true; rewrite(copy, disk[FORGETFUL])
-        :: copied && !set_back && IS_KNOWN(0) && IS_KNOWN(1) ->
-            set_back = true;
-            rewrite(disk[FORGETFUL], copy);
-            rewrite(copy, disk[N]);
-            retire(FORGETFUL)
+        :: leads[i] -> advance_commit(i)
+        :: leads[i] || votes[i] -> step_down(i)  /* crash */
+        :: !copied -> copied = true; copy_disk(copy, disk[VICTIM])
+        :: copied && !rolled_back && IS_KNOWN(0) && IS_KNOWN(1) ->
+            rolled_back = true;
+            copy_disk(disk[VICTIM], copy);
+            copy_disk(copy, disk[N]);
+            step_down(VICTIM)
         :: else -> skip
         fi;
         i = 0; j = 0; k = 0; upto = 0

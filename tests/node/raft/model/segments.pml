@@ -1,41 +1,40 @@
-/* Segments: a log that is replaced by fetched segments loses nothing that was decided in it.
+/* Segments: installing downloaded segments never loses a committed entry.
 
-   One follower, and two histories that share their first `fork` entries: the second is that of voters that were set back.
-   Leaders of both send entries, and segments of both arrive, however late. Spin tries every order of steps up to LENGTH
-   entries, and checks that what was decided here stays.
+   One follower sees two histories that share their first `fork` entries; the second comes from a rolled-back
+   majority. Entries and segments of both can arrive at any time. Spin explores all interleavings up to LENGTH
+   entries, and checks that the follower's committed entries are preserved.
 
-   With -DSTALE segments are taken that the log has already, with -DUNCHECKED those of the other history; Spin shows what
-   each costs.
+   -DSTALE installs segments that the log already covers, and -DUNCHECKED those of the other history. Both fail.
 
        spin -run segments.pml
 
-   With -DTRACE it takes the steps of trace.h instead, which test_model.py writes from what a real core did.
+   -DTRACE instead replays trace.h, which test_model.py records from a real core.
 */
 
 #define LENGTH  6
 
 byte fork;
-bit history;                /* of which the log is the beginning */
+bit history;  /* the history that the log is a prefix of */
 byte length = 1, commit = 1, base;
 
-byte decided = 1;           /* seen from outside: how far, and in which history */
-bit decided_in;
+byte committed = 1;  /* ghost state: the committed index and its history */
+bit committed_in;
 
 #define SHARES(other, index)    ((index) <= fork || (other) == history)
-#define LEAST(a, b)             ((a) < (b) -> (a) : (b))
+#define LESSER(a, b)             ((a) < (b) -> (a) : (b))
 #define COMMIT_TO(index)        commit = ((index) > commit -> (index) : commit)
 
 inline check() {
     assert(base <= commit && commit <= length);
-    assert(commit >= decided && SHARES(decided_in, decided));
-    decided = commit; decided_in = history
+    assert(commit >= committed && SHARES(committed_in, committed));
+    committed = commit; committed_in = history
 }
 
-inline append(other, upto, word) {      /* a leader's entries from the first on; `word`: how far it calls them decided */
+inline append(other, upto, leader_commit) {  /* a leader sends entries 1 to upto */
     if
-    :: SHARES(other, LEAST(upto, length)) && upto <= length -> COMMIT_TO(LEAST(word, upto))
-    :: SHARES(other, commit) && !(SHARES(other, LEAST(upto, length)) && upto <= length) ->
-        history = other; length = upto; COMMIT_TO(LEAST(word, upto))
+    :: SHARES(other, LESSER(upto, length)) && upto <= length -> COMMIT_TO(LESSER(leader_commit, upto))
+    :: SHARES(other, commit) && !(SHARES(other, LESSER(upto, length)) && upto <= length) ->
+        history = other; length = upto; COMMIT_TO(LESSER(leader_commit, upto))
     :: else
     fi;
     check()
@@ -52,7 +51,7 @@ inline append(other, upto, word) {      /* a leader's entries from the first on;
 #define CONTINUES(other)        SHARES(other, commit)
 #endif
 
-inline fetched(other, upto) {           /* segments up to there, which are decided */
+inline fetched(other, upto) {  /* committed segments up to this index arrive */
     if
     :: HAS(other, upto) && SHARES(other, upto) -> COMMIT_TO(upto)
     :: !HAS(other, upto) && CONTINUES(other) -> history = other; length = upto; commit = upto; base = upto

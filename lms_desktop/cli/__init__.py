@@ -1,0 +1,1 @@
+"""The `lms-desktop` command, with one module per subcommand."""

@@ -1,0 +1,457 @@
+"""`lms-desktop admin`: manual backup and disaster recovery.
+
+    lms-desktop admin backup FOLDER [--keep N] [--data DIR]     back up the school
+    lms-desktop admin list FOLDER                               list backups
+    lms-desktop admin check FOLDER [--list NAME] [--open]       verify a backup
+    lms-desktop admin restore FOLDER [--list NAME] [--data DIR] restore the school on this machine
+    lms-desktop admin join FILE [--data DIR]                    rejoin a restored school
+    lms-desktop admin restart-school [--data DIR]               recover from a permanent loss of quorum
+    lms-desktop admin rebuild [--data DIR]                      download the ledger again from peers
+
+Exits with 0 on success, 1 on failure (the last line gives the reason) and 2 on a usage error. `--lines`
+switches to the JSON Lines output that `node/backup/job.py` reads.
+"""
+
+import argparse
+import asyncio
+import contextlib
+import getpass
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+import psutil
+
+from lms_desktop import config
+from lms_desktop.backup import folder as folders
+from lms_desktop.backup.errors import BackupError, BackupFolderUnavailableError
+from lms_desktop.backup.folder import ProgressCallback
+from lms_desktop.backup.format import BackupCounts
+from lms_desktop.backup.writer import write_backup
+from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.machines.disaster_recovery import RecoveryPlan, plan_recovery, recover_school
+from lms_desktop.client.machines.restore import RestoreResult, restore_school, summarize_contents
+from lms_desktop.client.machines.setup import SetupStatus, join_school
+from lms_desktop.client.node_client import NodeClient, is_listening
+from lms_desktop.client.session import Session
+from lms_desktop.client.signin import sign_in
+from lms_desktop.errors import Text, as_text, translatable
+from lms_desktop.i18n import _, format_integer, set_language_from_environment
+from lms_desktop.node.backup import last_backup, plan
+from lms_desktop.node.backup.source import LedgerSource
+from lms_desktop.node.recovery.archive import permit_rejoin
+from lms_desktop.protocol.local import BackupContents, BackupInfo, CompletedBackup, Rebuild
+from lms_desktop.protocol.peers import BackupRecord
+from lms_desktop.system.subprocesses import (
+    NO_WINDOW,
+    drop_privileges,
+    exit_with_parent,
+    subprocess_command,
+    subprocess_environment,
+)
+from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.keyring import RecoveryKey
+
+POLL_INTERVAL_S: Final = 0.2
+JOIN_TIMEOUT_S: Final = 120.0
+LOW_PRIORITY: Final = 10
+JOURNAL_FILE: Final = "backup.journal"
+BACKUP_UMASK: Final = 0o022
+"""Backups are encrypted, and must be readable by a different account on another computer."""
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run an admin subcommand and return its exit status."""
+    if "--lines" not in arguments:
+        set_language_from_environment()
+    options = _parse_arguments(arguments)
+    _lower_priority(options.lines)
+    progress = _json_progress if options.lines else _terminal_progress
+    try:
+        if not options.lines:  # a subprocess of the node already runs as the node's user
+            _switch_to_node_user(options)
+        result = options.run(options, progress)
+    except (BackupError, ClientError, TrustError, TimeoutError) as error:
+        if options.lines:
+            _write_json_line({"error": [getattr(error, "code", "backup_failed"), as_text(error)]})
+        else:
+            print(f"\nlms-desktop admin: {error}", file=sys.stderr)
+        return 1
+    except KeyboardInterrupt:
+        print(_("\nInterrupted. The next backup will resume from this point."), file=sys.stderr)
+        return 1
+    if options.lines:
+        _write_json_line({"result": result})
+    return 0
+
+
+def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="lms-desktop admin", description=_("Back up, restore and recover the school.")
+    )
+    subparsers = parser.add_subparsers(required=True, metavar="COMMAND")
+
+    def add_subcommand(
+        name: str,
+        run: Callable[[argparse.Namespace, ProgressCallback], Any],
+        description: str,
+        *,
+        folder: bool = True,
+    ) -> argparse.ArgumentParser:
+        subparser = subparsers.add_parser(name, help=description, description=description)
+        if folder:
+            subparser.add_argument("folder", type=Path, help=_("backup folder or network share"))
+        subparser.add_argument(
+            "--data",
+            type=Path,
+            default=config.machine_data_dir(),
+            help=_("data folder, if not the default"),
+        )
+        subparser.add_argument("--lines", action="store_true", help=argparse.SUPPRESS)
+        subparser.set_defaults(run=run)
+        return subparser
+
+    backup = add_subcommand("backup", _backup, _("Back up the school to a folder and verify the backup."))
+    backup.add_argument(
+        "--keep",
+        type=int,
+        help=_("number of backups to keep (default: as set on the Backups page; all for any other folder)"),
+    )
+    add_subcommand("list", _list, _("List the backups in a folder."))
+    check = add_subcommand("check", _check, _("Verify the integrity of a backup."))
+    restore = add_subcommand(
+        "restore", _restore, _("Restore a backup on a computer that has not joined a school.")
+    )
+    for subparser in (check, restore):
+        subparser.add_argument("--list", help=_("backup file name (default: the latest)"))
+    check.add_argument(
+        "--open", action="store_true", help=_("also decrypt the backup (prompts for the recovery key)")
+    )
+    join = add_subcommand(
+        "join", _join, _("Rejoin a school that was restored on another computer."), folder=False
+    )
+    join.add_argument("folder", metavar=_("FILE"), type=Path, help=_("provisioning file"))
+    recover = add_subcommand(
+        "restart-school",
+        _recover_school,
+        _("Recover the school from this computer after most storage computers are permanently lost."),
+        folder=False,
+    )
+    recover.add_argument(
+        "--retire", metavar=_("NAME"), nargs="*", default=[], help=_("computers to remove from the school")
+    )
+    add_subcommand(
+        "rebuild",
+        _rebuild,
+        _("Download the school's data again from other computers, keeping a copy of the old data."),
+        folder=False,
+    )
+    options = parser.parse_args(arguments)
+    keep = getattr(options, "keep", None)
+    if keep is not None and keep < 1:
+        parser.error(_("--keep must be at least 1"))
+    return options
+
+
+def _switch_to_node_user(options: argparse.Namespace) -> None:
+    """When run as root, drop privileges to the node's user.
+
+    Raises:
+        BackupFolderUnavailableError: That user cannot access the given folder or file.
+    """
+    path: Path | None = getattr(options, "folder", None)
+    exists = path is not None and os.access(path, os.F_OK)
+    format_integer(0)  # Load Babel now: the service account may be unable to read this Python installation.
+    account = drop_privileges(options.data)
+    access_mode = os.R_OK | os.W_OK if options.run is _backup else os.R_OK
+    if account and path is not None and exists and not os.access(path, access_mode):
+        raise BackupFolderUnavailableError(
+            _("The service account {account} does not have access").format(account=account),
+            location=str(path.absolute()),
+            hint=_("Grant it access or choose another location."),
+        )
+
+
+# Subcommands
+
+
+def _backup(options: argparse.Namespace, progress: ProgressCallback) -> CompletedBackup:
+
+    os.umask(BACKUP_UMASK)
+    data_dir, folder = options.data, options.folder.absolute()
+    keep = options.keep or plan.load(data_dir).retention_for(folder)
+    source = LedgerSource(data_dir, time.time_ns() // 1_000_000)
+    try:
+        backup = write_backup(folder, source, data_dir / JOURNAL_FILE, progress, keep=keep)
+        last_backup.save(data_dir, BackupRecord(backup.header.created, backup.header.machine))
+    finally:
+        source.close()
+    if not options.lines:
+        print(
+            _("\n{path}\nBackup verified. It contains {contents}.").format(
+                path=backup.path, contents=describe_contents(backup.header.counts, backup.header.index)
+            )
+        )
+        print(_("New data: {new_bytes} bytes.").format(new_bytes=format_integer(backup.new_bytes)))
+    return CompletedBackup(
+        backup.header.created, backup.path.name, summarize_contents(backup.header), backup.new_bytes
+    )
+
+
+def _list(options: argparse.Namespace, _progress: ProgressCallback) -> list[BackupInfo]:
+    backups = []
+    for backup in folders.list_backups(options.folder.absolute()):
+        header, summary = backup.header, backup.problem
+        if header is None:
+            backups.append(BackupInfo(backup.path.name, summary, "", 0, 0, 0, BackupContents(*[0] * 9)))
+        else:
+            school = (header.school, header.machine, header.created, header.epoch)
+            backups.append(BackupInfo(backup.path.name, "", *school, summarize_contents(header)))
+            summary = f"{header.school}: {describe_contents(header.counts, header.index)}"
+        if not options.lines:
+            print(f"{backup.path.name}\n  {summary}")
+    return backups
+
+
+def _check(options: argparse.Namespace, progress: ProgressCallback) -> Text:
+    path = _select_backup(options)
+    key = _prompt_recovery_key().encryption if options.open else None
+    header = folders.verify_backup(path, progress, key).header
+    message = translatable("{name} is intact.", name=path.name)
+    if not options.lines:
+        print(
+            _("\n{message}\nIt contains {contents}.").format(
+                message=message, contents=describe_contents(header.counts, header.index)
+            )
+        )
+    return message
+
+
+def _restore(options: argparse.Namespace, progress: ProgressCallback) -> str:
+    path = _select_backup(options)
+    header = folders.read_index(path).header
+    print(f"{path}\n{header.school}: {describe_contents(header.counts, header.index)}.")
+    recovery_key = getpass.getpass(_("Recovery key: "))
+    username, passphrase = _prompt_credentials()
+
+    async def run_restore(link: NodeClient) -> RestoreResult:
+        return await restore_school(
+            link,
+            backup=path,
+            recovery_key=recovery_key,
+            username=username,
+            passphrase=passphrase,
+            on_progress=progress,
+        )
+
+    with _connect_to_node(options.data) as link:
+        restored = asyncio.run(run_restore(link))
+    message = _(
+        "{school} has been restored on this computer (epoch {epoch}). Open LMS Desktop and sign in, then "
+        "create a new provisioning file so that the other computers can rejoin."
+    ).format(school=restored.school, epoch=restored.epoch)
+    print(f"\n{message}")
+    return message
+
+
+def _recover_school(options: argparse.Namespace, _progress: ProgressCallback) -> str:
+    username, passphrase = _prompt_credentials()
+
+    async def load_preview(link: NodeClient) -> tuple[Session, RecoveryPlan]:
+        session = await sign_in(
+            link, username=username, passphrase=passphrase, user_data=config.user_data_dir()
+        )
+        return session, await plan_recovery(session)
+
+    async def recover(session: Session, preview: RecoveryPlan, confirmation: str) -> None:
+        machine_ids = {name: number for number, name in preview.machines}
+        unknown = [name for name in options.retire if name not in machine_ids]
+        if unknown:
+            raise InvalidInputError(_("Computer not found in this school."), location=", ".join(unknown))
+        retire = tuple(machine_ids[name] for name in options.retire)
+        await recover_school(session, plan=preview, typed_name=confirmation, retire=retire)
+        async with asyncio.timeout(JOIN_TIMEOUT_S):  # the node restarts in the new epoch
+            while True:
+                if (await session.status()).quorum:
+                    return
+                await asyncio.sleep(POLL_INTERVAL_S)
+
+    with _connect_to_node(options.data) as link:
+        session, preview = asyncio.run(load_preview(link))
+        print("\n".join((preview.warning, *preview.describe_consequences())))
+        school = session.school
+        confirmation = input(
+            _("To confirm recovery from this computer, type the school's name ({school}): ").format(
+                school=school
+            )
+        )
+        asyncio.run(recover(session, preview, confirmation))
+    message = _("{school} has been recovered. Other computers will reconnect automatically.").format(
+        school=school
+    )
+    print(f"\n{message}")
+    return message
+
+
+def _rebuild(options: argparse.Namespace, _progress: ProgressCallback) -> str:
+    username, passphrase = _prompt_credentials()
+
+    async def rebuild(link: NodeClient) -> None:
+        session = await sign_in(
+            link, username=username, passphrase=passphrase, user_data=config.user_data_dir()
+        )
+        await session.send_admin_request(Rebuild())
+
+    with _connect_to_node(options.data) as link:
+        asyncio.run(rebuild(link))
+    message = _("Downloading the school's data again. A copy of the old data has been kept.")
+    print(message)
+    return message
+
+
+@contextlib.contextmanager
+def _connect_to_node(data_dir: Path) -> Iterator[NodeClient]:
+    """Connect to the local node, starting a temporary one if none is running."""
+    link = NodeClient(data_dir)
+    link.start()
+    process: subprocess.Popen[bytes] | None = None
+    try:
+        if not is_listening(data_dir):
+            process = subprocess.Popen(
+                subprocess_command("node", "--data", str(data_dir), "--embedded"),
+                stdin=subprocess.PIPE,
+                env=subprocess_environment(),
+                creationflags=NO_WINDOW,
+            )
+        yield link
+    finally:
+        link.close()
+        if process is not None:
+            assert process.stdin is not None
+            process.stdin.close()
+            process.wait()
+
+
+def _join(options: argparse.Namespace, _progress: ProgressCallback) -> str:
+
+    data_dir, file = options.data, options.folder.absolute()
+
+    async def join(link: NodeClient) -> SetupStatus:
+        old_machine = (await link.hello()).machine
+        if old_machine is not None and file.is_file():
+            try:
+                permit_rejoin(data_dir, file.read_bytes())
+            except OSError as error:
+                raise BackupError(
+                    _("Rejoining requires write access to the data folder"),
+                    location=str(data_dir),
+                    hint=_("Run “lms-desktop admin join FILE” as an administrator of this computer."),
+                ) from error
+        stage = await join_school(link, provisioning=file)
+        async with asyncio.timeout(JOIN_TIMEOUT_S):  # the node restarts with a new machine ID
+            while True:
+                if (await link.hello()).machine not in (None, old_machine):
+                    return stage
+                await asyncio.sleep(POLL_INTERVAL_S)
+
+    with _connect_to_node(data_dir) as link:
+        stage = asyncio.run(join(link))
+    message = _("This computer has rejoined {school}. A copy of its old data has been kept.").format(
+        school=stage.school
+    )
+    print(message)
+    return message
+
+
+def _select_backup(options: argparse.Namespace) -> Path:
+    folder = options.folder.absolute()
+    if options.list is None:
+        return folders.latest_backup(folder)
+    for backup in folders.list_backups(folder):
+        if backup.path.name == options.list:
+            return backup.path
+    raise BackupError(_("Backup not found in this folder"), location=options.list)
+
+
+def _prompt_credentials() -> tuple[str, str]:
+    """Prompt for an administrator's username and passphrase."""
+    username = input(_("Administrator username: ")).strip()
+    return username, getpass.getpass(_("Passphrase: "))
+
+
+def _prompt_recovery_key() -> RecoveryKey:
+    return RecoveryKey.parse(getpass.getpass(_("Recovery key: ")))
+
+
+# Output
+
+
+def describe_contents(counts: BackupCounts, index: int) -> str:
+    """Return a translated summary of a backup whose log ends at `index`."""
+    text = _(
+        "{index} log entries, {people} people, {courses} courses, {assignments} assignments, {submissions} "
+        "submissions, {files} files ({bytes} bytes)"
+    ).format(
+        index=format_integer(index),
+        people=format_integer(counts.people),
+        courses=format_integer(counts.courses),
+        assignments=format_integer(counts.assignments),
+        submissions=format_integer(counts.submissions),
+        files=format_integer(counts.files),
+        bytes=format_integer(counts.bytes),
+    )
+    return (
+        _("{text}; {missing} files were missing on this computer").format(
+            text=text, missing=format_integer(counts.missing)
+        )
+        if counts.missing
+        else text
+    )
+
+
+class _ThrottledProgress:
+    """Progress callback that forwards at most one update per `POLL_INTERVAL_S`, plus the final one."""
+
+    def __init__(self, show: Callable[[int, int], None]) -> None:
+        self._show = show
+        self._last_shown_at = 0.0
+
+    def __call__(self, done: int, total: int) -> None:
+        now = time.monotonic()
+        if now - self._last_shown_at >= POLL_INTERVAL_S or done == total:
+            self._last_shown_at = now
+            self._show(done, total)
+
+
+def _print_progress(done: int, total: int) -> None:
+    percent = 100 if not total else 100 * done // total
+    print(
+        _("\r{percent:3d} %  {done} of {total} bytes").format(
+            percent=percent, done=format_integer(done), total=format_integer(total)
+        ),
+        end="",
+        file=sys.stderr,
+        flush=True,
+    )
+
+
+def _write_json_line(message: dict[str, Any]) -> None:
+    sys.stdout.buffer.write(msgspec.json.encode(message) + b"\n")
+    sys.stdout.flush()
+
+
+_terminal_progress = _ThrottledProgress(_print_progress)
+_json_progress = _ThrottledProgress(lambda done, total: _write_json_line({"done": done, "total": total}))
+
+
+def _lower_priority(is_subprocess: bool) -> None:
+    """Lower the CPU priority. A subprocess of the node also exits when the node does."""
+    process = psutil.Process()
+    process.nice(getattr(psutil, "BELOW_NORMAL_PRIORITY_CLASS", LOW_PRIORITY))
+    if is_subprocess:
+        exit_with_parent(1)

@@ -1,0 +1,192 @@
+"""`lms-desktop demo`: run a demo school interactively, or as a headless end-to-end scenario."""
+
+import argparse
+import contextlib
+import os
+import signal
+import sys
+import tempfile
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from types import FrameType
+from typing import NoReturn
+
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.timeouts import INTERACTIVE
+from lms_desktop.demo.console import report
+from lms_desktop.demo.course import DemoCourse, SingleCourseSchool, folder_course, sample_course
+from lms_desktop.demo.nodes import DemoError
+from lms_desktop.demo.school import NODE_NAMES, DemoSchool
+from lms_desktop.demo.tutoring import encoder_advice, has_encoder
+from lms_desktop.i18n import _
+from lms_desktop.system.qt_check import defer_signals, find_problem
+from lms_desktop.trust.tutor_messages import MAX_QUESTION_LENGTH
+from lms_desktop.views import load_qt
+
+DEFAULT_OUTPUT = Path("demo-output")
+INVISIBLE_PLATFORMS = ("offscreen", "minimal")
+
+GuiRunner = Callable[[DemoSchool], int]
+"""Shows the demo's windows, populates the school and returns the exit status."""
+
+
+def _run_gui(school: DemoSchool) -> int:
+    with defer_signals() as pending_signals:
+        load_qt()
+        from lms_desktop.app import run_demo
+
+        return run_demo(school, pending_signals)
+
+
+def main(arguments: Sequence[str], run_gui: GuiRunner = _run_gui) -> int:
+    """Run the demo and return the exit status. Options are validated before any node starts."""
+    options = _build_parser().parse_args(arguments)
+    _exit_on_signals()
+    try:
+        with _data_folder(options.keep) as folder:
+            headless = _is_headless(options)
+            content = None
+            if options.materials is not None:
+                content = folder_course(options.materials, options.question, exclude=options.output)
+            elif headless or options.question:
+                content = sample_course(options.question)
+            if headless:
+                assert content is not None
+                _run_headless(folder, content, _new_run_folder(options.output))
+                return 0
+            return _run_windowed(folder, content, run_gui)
+    except (ClientError, OSError) as error:
+        print(_("The demo failed. {error}").format(error=error), file=sys.stderr)
+        return 1
+
+
+def _is_headless(options: argparse.Namespace) -> bool:
+    """Choose the mode, saying why if it falls back to headless. Raises DemoError if Qt cannot run in it."""
+    problem = None
+    invisible = os.environ.get("QT_QPA_PLATFORM", "").startswith(INVISIBLE_PLATFORMS)
+    if options.windowed or not (options.headless or invisible):
+        problem = find_problem()
+        if problem is None:
+            return False
+    if fatal := problem if options.windowed else find_problem(offscreen=True):
+        raise DemoError(fatal.message, hint=fatal.hint)
+    if problem is not None:
+        report(str(problem))
+    return True
+
+
+def _run_windowed(folder: Path, content: DemoCourse | None, run_gui: GuiRunner) -> int:
+    if not has_encoder():
+        report(encoder_advice())
+    school = (
+        DemoSchool(folder, timeouts=INTERACTIVE) if content is None else SingleCourseSchool(folder, content)
+    )
+    try:
+        school.nodes[0].start()  # starts up while Qt is being imported
+        return run_gui(school)
+    finally:
+        school.close()
+
+
+def _run_headless(folder: Path, content: DemoCourse, output: Path) -> None:
+    report(_("Running the end-to-end scenario without a display. Press Ctrl+C to stop."))
+    with defer_signals() as signals, contextlib.closing(DemoSchool(folder)) as school:
+        load_qt()
+        from lms_desktop.demo.scenario import DemoScenario
+        from lms_desktop.views.shell.offscreen import run_offscreen
+
+        run_offscreen(DemoScenario(school, content, output).run, signals)
+    report("\n" + _("Done. The screenshots and the receipt are in {folder}").format(folder=output))
+
+
+def _new_run_folder(output: Path) -> Path:
+    """Create the first of run-1, run-2, ... that does not exist, so that no file is ever overwritten."""
+    number = 1
+    try:
+        output.mkdir(parents=True, exist_ok=True)
+        while True:
+            folder = output.absolute() / f"run-{number}"
+            with contextlib.suppress(FileExistsError):
+                folder.mkdir()
+                return folder
+            number += 1
+    except OSError as error:
+        raise DemoError(
+            _("Cannot write to this folder: {strerror}.").format(strerror=error.strerror or error),
+            location=str(output),
+            hint=_("Choose another folder with --output."),
+        ) from error
+
+
+@contextlib.contextmanager
+def _data_folder(keep: Path | None) -> Iterator[Path]:
+    """Yield `keep`, which must not contain a school, or a temporary folder."""
+    if keep is None:
+        with tempfile.TemporaryDirectory(prefix="lms-demo-", ignore_cleanup_errors=True) as name:
+            yield Path(name)
+        return
+    try:
+        keep.mkdir(parents=True, exist_ok=True)
+        has_school = any((keep / name).exists() for name in NODE_NAMES)
+        if not has_school:
+            tempfile.TemporaryFile(dir=keep).close()
+    except OSError as error:
+        raise DemoError(
+            _("Cannot write to this folder: {strerror}.").format(strerror=error.strerror or error),
+            location=str(keep),
+            hint=_("Choose another folder."),
+        ) from error
+    if has_school:
+        raise DemoError(
+            _("The folder already contains a school."),
+            location=str(keep),
+            hint=_("Choose an empty folder, or remove it."),
+        )
+    yield keep.resolve()
+
+
+def _exit_on_signals() -> None:
+    """Convert termination signals to SystemExit, so that nodes and folders are cleaned up."""
+
+    def on_signal(number: int, _: FrameType | None) -> NoReturn:
+        raise SystemExit(128 + number)
+
+    for name in ("SIGTERM", "SIGHUP"):
+        if hasattr(signal, name):
+            signal.signal(getattr(signal, name), on_signal)
+
+
+def _parse_question(text: str) -> str:
+    if not 0 < len(text.strip()) <= MAX_QUESTION_LENGTH:
+        raise argparse.ArgumentTypeError(
+            _("must have 1 to {limit} characters").format(limit=MAX_QUESTION_LENGTH)
+        )
+    return text.strip()
+
+
+def _build_parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        prog="lms-desktop demo",
+        description=_("Run a demo school with three computers, two courses and sample users."),
+        epilog=_(
+            "Without a display, it runs a scenario: publish, submit, kill the leader, grade, ask the tutor."
+        ),
+    )
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--headless", action="store_true", help=_("run the scenario even with a display"))
+    mode.add_argument("--windowed", action="store_true", help=_("open the app; never run the scenario"))
+    parser.add_argument(
+        "--materials", type=Path, metavar="FOLDER", help=_("build the course from your own files")
+    )
+    parser.add_argument("--question", type=_parse_question, metavar="TEXT", help=_("what to ask the tutor"))
+    parser.add_argument(
+        "--output",
+        type=Path,
+        default=DEFAULT_OUTPUT,
+        metavar="DIR",
+        help=_("save the scenario's files in a new subfolder of DIR (default: {folder})").format(
+            folder=DEFAULT_OUTPUT
+        ),
+    )
+    parser.add_argument("--keep", type=Path, metavar="DIR", help=_("keep the demo's data in this folder"))
+    return parser

@@ -1,0 +1,163 @@
+"""Entry point of `lms-desktop`. Subcommands are imported lazily to keep start-up fast."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Sequence
+from io import TextIOWrapper
+from typing import TYPE_CHECKING
+
+from lms_desktop import __version__
+from lms_desktop.i18n import N_, _, set_language_from_environment
+
+if TYPE_CHECKING:
+    import argparse
+
+SUBCOMMANDS = {
+    "node": N_("run the background service"),
+    "demo": N_("run a demo school on this computer"),
+    "tutor": N_("manage the tutor's language models, or try it on a folder"),
+    "admin": N_("back up, restore or recover the school"),
+    "doctor": N_("diagnose problems with this computer or the network"),
+    "verify": N_("verify a submission receipt offline"),
+}
+"""The public subcommands and their summaries. Each is a module in this package with its own parser."""
+
+EXIT_INTERRUPTED = 130
+"""Shell convention: 128 + SIGINT."""
+
+
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Run a subcommand and return its exit status."""
+    if os.name == "nt":
+        _use_utf8_output()
+    argv = list(sys.argv[1:] if arguments is None else arguments)
+    try:
+        status = _dispatch_internal(argv)
+        return _dispatch(argv) if status is None else status
+    except KeyboardInterrupt:
+        return EXIT_INTERRUPTED
+
+
+def _use_utf8_output() -> None:
+    """Override the legacy code page that Python uses for redirected output on Windows."""
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, TextIOWrapper):  # None in a windowed executable
+            stream.reconfigure(encoding="utf-8")
+
+
+def _import_asyncio_without_ssl() -> None:
+    """Skip OpenSSL, which ZeroMQ does not need, to save start-up time and several MB on Windows."""
+    if "asyncio" not in sys.modules:
+        sys.modules["ssl"] = None  # type: ignore[assignment]  # makes `import ssl` fail
+        import asyncio  # noqa: F401
+
+        del sys.modules["ssl"]
+
+
+def _dispatch(arguments: list[str]) -> int:
+    match arguments:
+        case ["node", *rest]:
+            _import_asyncio_without_ssl()
+            from lms_desktop.cli import node
+
+            return node.main(rest)
+        case ["demo", *rest]:
+            set_language_from_environment()
+            from lms_desktop.cli import demo
+
+            return demo.main(rest)
+        case ["tutor", *rest]:
+            set_language_from_environment()
+            from lms_desktop.cli import tutor
+            from lms_desktop.config import machine_data_dir
+
+            return tutor.main(rest, data=machine_data_dir())
+        case ["admin", *rest]:
+            from lms_desktop.cli import admin
+
+            return admin.main(rest)
+        case ["doctor", *rest]:
+            set_language_from_environment()
+            from lms_desktop.cli import doctor
+
+            return doctor.main(rest)
+        case ["verify", *rest]:
+            set_language_from_environment()
+            from lms_desktop.cli import verify
+
+            return verify.main(rest)
+        case [first, *_rest] if first in ("--version", "--help", "-h") or not first.startswith("-"):
+            # Prints the version, the help or a usage error, and exits.
+            _build_parser().parse_args(["--help" if first == "help" else first])
+    return _run_app(arguments)
+
+
+def _dispatch_internal(arguments: list[str]) -> int | None:
+    """Run a subcommand that only programs call, or return None if the arguments name none."""
+    match arguments:
+        case ["tutor", "worker", *rest]:
+            from lms_desktop.tutor import worker
+
+            return worker.main(rest)
+        case ["tutor", "extract", *rest]:
+            from lms_desktop.documents import text_extractor
+
+            return text_extractor.main(rest)
+        case ["pdfcheck"]:
+            from lms_desktop.documents import pdf_check
+
+            return pdf_check.main()
+        case ["makepdf"]:
+            from lms_desktop.documents import pdf_converter
+
+            return pdf_converter.main()
+        case ["openfile", *rest]:
+            from lms_desktop.documents.preview import server
+
+            return server.main(*rest)
+        case ["derive"]:
+            from lms_desktop.trust import kdf_subprocess
+
+            return kdf_subprocess.main()
+        case ["service"] if os.name == "nt":  # run by the Service Control Manager
+            _import_asyncio_without_ssl()
+            from lms_desktop.cli import windows_service
+
+            return windows_service.main()
+        case ["setup", *rest] if os.name == "nt":  # MSI custom action
+            from lms_desktop.cli import windows_setup
+
+            return windows_setup.main(rest)
+    return None
+
+
+def _build_parser() -> argparse.ArgumentParser:
+    import argparse
+
+    set_language_from_environment()
+    parser = argparse.ArgumentParser(
+        prog="lms-desktop",
+        description=_("Without a command, open the app."),
+        epilog=_("Run “lms-desktop COMMAND --help” for details."),
+    )
+    parser.add_argument(
+        "--version", action="version", version=f"LMS Desktop {__version__}", help=_("show the version")
+    )
+    subparsers = parser.add_subparsers(title=_("commands"), metavar="COMMAND")
+    for name, summary in SUBCOMMANDS.items():
+        subparsers.add_parser(name, help=_(summary))
+    return parser
+
+
+def _run_app(arguments: list[str]) -> int:
+    from lms_desktop.system.qt_check import defer_signals
+    from lms_desktop.views import load_qt
+
+    with defer_signals() as pending_signals:
+        load_qt()
+        _import_asyncio_without_ssl()
+        from lms_desktop import app
+
+        return app.main(arguments, pending_signals)

@@ -1,0 +1,75 @@
+"""`lms-desktop node`: run this machine's node. See `node.service` for the exit status."""
+
+import argparse
+import socket
+from collections.abc import Sequence
+from pathlib import Path
+
+from lms_desktop import config
+from lms_desktop.node import service
+from lms_desktop.node.options import NodeOptions
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run a node until it stops, and return the exit status."""
+    return service.run(parse_options(arguments))
+
+
+def parse_options(arguments: Sequence[str]) -> NodeOptions:
+    """Parse the arguments of `lms-desktop node`. Exits on `--help` or a usage error."""
+    parser = argparse.ArgumentParser(
+        prog="lms-desktop node", description="Run the background service for this computer."
+    )
+    parser.add_argument(
+        "--data", type=Path, default=None, help="data folder (default: this computer's data folder)"
+    )
+    parser.add_argument("--host", default=None, help="address to listen on (default: all)")
+    parser.add_argument(
+        "--port", type=int, default=config.DEFAULT_PORT, help="consensus port (0 picks a free port)"
+    )
+    parser.add_argument(
+        "--files-port",
+        type=int,
+        default=config.DEFAULT_FILES_PORT,
+        help="file transfer port (0 picks a free port)",
+    )
+    parser.add_argument(
+        "--provision", type=Path, default=None, help="provisioning file of the school to join"
+    )
+    parser.add_argument("--name", default=None, help="computer name (default: the host name)")
+    parser.add_argument("--embedded", action="store_true", help="exit when standard input is closed")
+    parser.add_argument(
+        "--reset-identity",
+        action="store_true",
+        help=(
+            "delete this computer's keys and school data, keeping any provisioning file, and exit (use "
+            "before imaging a disk)"
+        ),
+    )
+    parser.add_argument(
+        "--discard-work",
+        action="store_true",
+        help="with --reset-identity, also delete work that has not been synced",
+    )
+    parser.add_argument(
+        "--discovery",
+        choices=("on", "off"),
+        default=None,
+        help=(
+            "use mDNS (UDP 5353) to find computers whose address has changed (default: the "
+            "provisioning file's setting, normally on)"
+        ),
+    )
+    args = parser.parse_args(arguments)
+    return NodeOptions(
+        data=args.data or config.machine_data_dir(),
+        host=args.host,
+        port=args.port,
+        files_port=args.files_port,
+        name=args.name or socket.gethostname(),
+        provision=args.provision,
+        embedded=args.embedded,
+        reset_identity=args.reset_identity,
+        discard_work=args.discard_work,
+        discovery=None if args.discovery is None else args.discovery == "on",
+    )

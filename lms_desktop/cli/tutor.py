@@ -1,0 +1,338 @@
+"""`lms-desktop tutor`: manage this machine's language models and try the tutor on local documents."""
+
+import argparse
+import shutil
+import sys
+import textwrap
+import time
+from collections import Counter
+from collections.abc import Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+import msgspec
+
+from lms_desktop.formats.csv_table import CsvFormatError
+from lms_desktop.i18n import N_, _, format_decimal, format_integer
+from lms_desktop.protocol.trials import VERDICT_LABELS, read_questions
+from lms_desktop.system import filesystem
+from lms_desktop.tutor.llm import model_store
+from lms_desktop.tutor.llm.download import discard_download, download_and_install, download_files
+from lms_desktop.tutor.llm.loader import missing_requirement, should_quantize
+from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo
+from lms_desktop.tutor.llm.remote import activate_endpoint, probe_endpoint, read_endpoint_config
+from lms_desktop.tutor.model_catalog import MINILM, MINILM_FOLDER, MODEL_CATALOG
+from lms_desktop.tutor.retrieval.encoder import EncoderError, install_encoder, is_encoder_installed
+from lms_desktop.tutor.trial import Trial, TrialError, TrialResult, load_trial_course
+
+EXTRACTIVE: Final = "extractive"
+_MODEL_READY_MESSAGE: Final = N_(
+    "If this computer is the GPU host, the tutor will load the model in a few seconds."
+)
+
+
+def main(arguments: Sequence[str], *, data: Path) -> int:
+    """Run a `tutor` subcommand and return its exit status.
+
+    Args:
+        arguments: The command line after `lms-desktop tutor`.
+        data: The node's data directory, unless --data overrides it.
+    """
+    options = _build_parser(data).parse_args(arguments)
+    try:
+        _run_subcommand(options, options.data / "tutor")
+    except (ModelError, EncoderError, TrialError, CsvFormatError) as error:
+        print(f"lms-desktop tutor: {error}", file=sys.stderr)
+        return 1
+    except OSError as error:
+        path = error.filename or options.data
+        message = _("lms-desktop tutor: {filename}: {strerror}.").format(
+            filename=path, strerror=error.strerror or error
+        )
+        if isinstance(error, PermissionError):
+            message += " " + _("Run this command under the account that runs the background service.")
+        print(message, file=sys.stderr)
+        return 1
+    except KeyboardInterrupt:
+        message = (
+            _("\nStopped.") if options.command == "try" else _("\nStopped. Run the command again to resume.")
+        )
+        print(message, file=sys.stderr)
+        return 130
+    return 0
+
+
+def _run_subcommand(options: argparse.Namespace, tutor_dir: Path) -> None:
+    match options.command:
+        case "models":
+            _list_models(tutor_dir)
+        case "add-model":
+            progress = _ProgressLine(_("Copying {name}").format(name=options.source.name))
+            info = model_store.add_model(options.source, tutor_dir, progress, for_cpu=should_quantize())
+            progress.finish()
+            _print_added(info)
+        case "use" if options.name.startswith(("http://", "https://")):
+            config = probe_endpoint(options.name, options.model, outside=options.outside)
+            activate_endpoint(config, tutor_dir)
+            message = _("The tutor on this computer will switch to {model} at {address} in a few seconds.")
+            print(message.format(model=config.model, address=config.address))
+        case "use":
+            model_store.activate_model(tutor_dir, None if options.name == EXTRACTIVE else options.name)
+            message = (
+                _("The tutor on this computer will switch to quoting passages in a few seconds.")
+                if options.name == EXTRACTIVE
+                else _("The tutor on this computer will switch to {name} in a few seconds.").format(
+                    name=options.name
+                )
+            )
+            print(message)
+        case "remove":
+            model_store.remove_model(tutor_dir, options.name)
+            discard_download(tutor_dir, options.name)
+            print(_("Removed {name} from this computer.").format(name=options.name))
+        case "get" if options.name == MINILM.name and is_encoder_installed(MINILM_FOLDER):
+            print(_("The sentence encoder is installed in {folder}.").format(folder=MINILM_FOLDER))
+        case "get":
+            published = MODEL_CATALOG[options.name]
+            address = options.address or published.base_url
+            print(
+                _("{name}, {size:.0f} MB, from {address}").format(
+                    name=published.name, size=published.size / 1e6, address=address
+                )
+            )
+            progress = _ProgressLine(_("Downloading {name}").format(name=published.name))
+            if published is MINILM:
+                staging_dir = MINILM_FOLDER.with_name(f"{published.name}.part")
+                download_files(published, staging_dir, address=address, progress=progress)
+                install_encoder(staging_dir, MINILM_FOLDER)
+                filesystem.remove_folder(staging_dir)
+                progress.finish()
+                print(_("The sentence encoder is installed in {folder}.").format(folder=MINILM_FOLDER))
+            else:
+                info = download_and_install(
+                    published, tutor_dir, address=address, for_cpu=should_quantize(), progress=progress
+                )
+                progress.finish()
+                _print_added(info)
+        case "try":
+            _run_trial(options, tutor_dir)
+        case "make-sample-model":
+            from lms_desktop.tutor.llm.sample_model import make_sample_model
+
+            make_sample_model(options.folder, lambda line: print(line, flush=True))
+            print(_("Add it with: lms-desktop tutor add-model {folder}").format(folder=options.folder))
+
+
+def _run_trial(options: argparse.Namespace, tutor_dir: Path) -> None:
+    """Answer the questions in a CSV file from a folder of documents and report the results."""
+    questions = read_questions(options.questions)
+    course = load_trial_course(options.folder)
+    if options.json is not None:
+        options.json.touch()  # fail early if the file is not writable
+    try:
+        model = model_store.active_model_path(tutor_dir)
+    except PermissionError:  # for example, an instructor's account
+        model = None
+        print(_("This account does not have permission to use the language model."), file=sys.stderr)
+    outcomes = []
+    with TemporaryDirectory(prefix="lms-desktop-", ignore_cleanup_errors=True) as scratch:
+        trial = Trial(course, Path(scratch), model)
+        try:
+            progress = _ProgressLine(
+                _("Indexing {folder}").format(folder=course.folder.name), _COUNT_TEMPLATE
+            )
+            trial.build_index(progress)
+            progress.finish()
+            progress = _ProgressLine(_("Answering questions"), _COUNT_TEMPLATE)
+            for number, question in enumerate(questions, 1):
+                outcomes.append(trial.ask(question))
+                progress(number, len(questions))
+            progress.finish()
+        finally:
+            trial.close()
+    if options.json is not None:
+        result = {
+            "folder": str(course.folder),
+            "others": list(course.others),
+            "model": trial.model,
+            "problems": trial.problems,
+            "questions": outcomes,
+        }
+        options.json.write_bytes(msgspec.json.format(msgspec.json.encode(result), indent=2) + b"\n")
+    else:
+        _print_results(outcomes)
+    for problem in trial.problems:
+        print(problem, file=sys.stderr)
+    counts = Counter(outcome.verdict for outcome in outcomes)
+    print(
+        ", ".join(f"{verdict}: {counts[verdict]}" for verdict in VERDICT_LABELS.values() if counts[verdict])
+    )
+
+
+def _print_results(outcomes: Sequence[TrialResult]) -> None:
+    """Print each verdict and question, followed by the reason, the quotes and the answer."""
+    width = min(shutil.get_terminal_size().columns, 110)
+    margin = " " * 9
+    for outcome in outcomes:
+        quotes = (
+            _("{document}, page {page}: “{quote}”").format(
+                document=quote.document, page=quote.page, quote=quote.quote
+            )
+            for quote in outcome.quotes
+        )
+        safety = (
+            _("Students see the safety message first and are not shown a refusal.")
+            if outcome.safety_message
+            else ""
+        )
+        lines = (outcome.question, safety, f"({outcome.reason})", *quotes, outcome.answer, outcome.problem)
+        text = "\n".join(
+            textwrap.fill(line, width, initial_indent=margin, subsequent_indent=margin)
+            for line in lines
+            if line
+        )
+        print(f"{outcome.verdict:9}{text[len(margin) :]}\n")
+
+
+def _print_added(info: ModelInfo) -> None:
+    print(_describe_model(info))
+    missing = missing_requirement(info)
+    print(
+        _("The model cannot be used yet: {reason}").format(reason=_(missing))
+        if missing
+        else _(_MODEL_READY_MESSAGE)
+    )
+
+
+def _list_models(tutor_dir: Path) -> None:
+    active = model_store.active_model_path(tutor_dir)
+    print(
+        _("{mark} {name}: quoted passages, no language model").format(
+            mark="*" if active is None else " ", name=EXTRACTIVE
+        )
+    )
+    if active is not None and active.name == model_store.ENDPOINT_FILE:
+        config = read_endpoint_config(active)
+        print(_("* {model}, served at {address}").format(model=config.model, address=config.address))
+    for name in model_store.list_models(tutor_dir):
+        path = tutor_dir / "models" / name
+        try:
+            description = _describe_model(model_store.validate_model(path))
+        except ModelError as error:
+            description = _("{name}: cannot be used. {error}").format(name=name, error=error)
+        print(f"{'*' if path == active else ' '} {description}")
+
+
+def _describe_model(info: ModelInfo) -> str:
+    return _(
+        "{name}: {architecture}, {parameters} million parameters, {context}-token context, needs {needed} "
+        "GB of memory"
+    ).format(
+        name=info.name,
+        architecture=info.architecture,
+        parameters=format_integer(round(info.parameters / 1e6)),
+        context=format_integer(info.context_length),
+        needed=format_decimal(info.memory_bytes / 1e9),
+    )
+
+
+_BYTES_TEMPLATE: Final = N_("{label}: {percent} % of {megabytes} MB")
+_COUNT_TEMPLATE: Final = N_("{label}: {done} of {total}")
+
+
+class _ProgressLine:
+    """Progress on stderr: updated in place on a terminal, otherwise one line for every 10%."""
+
+    def __init__(self, label: str, template: str = _BYTES_TEMPLATE) -> None:
+        self._label = label
+        self._template = template
+        self._is_terminal = sys.stderr.isatty()
+        self._last_step = -1
+        self._last_printed_at = 0.0
+
+    def __call__(self, done: int, total: int) -> None:
+        percent = 100 * done // max(1, total)
+        step = percent if self._is_terminal else percent // 10
+        if step == self._last_step and (
+            not self._is_terminal or time.monotonic() - self._last_printed_at < 1
+        ):
+            return
+        self._last_step, self._last_printed_at = step, time.monotonic()
+        text = _(self._template).format(
+            label=self._label, percent=percent, megabytes=round(total / 1e6), done=done, total=total
+        )
+        print(
+            f"\r{text}" if self._is_terminal else text,
+            end="" if self._is_terminal else "\n",
+            file=sys.stderr,
+            flush=True,
+        )
+
+    def finish(self) -> None:
+        if self._is_terminal and self._last_step >= 0:
+            print(file=sys.stderr)
+
+
+def _build_parser(data: Path) -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        prog="lms-desktop tutor",
+        description=_("Manage the language models on this computer. Without one, the tutor quotes passages."),
+    )
+    common = argparse.ArgumentParser(add_help=False)
+    common.add_argument(
+        "--data",
+        type=Path,
+        default=data,
+        metavar="DIR",
+        help=_("data folder (default: {data})").format(data=data),
+    )
+    subparsers = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
+
+    def add_subcommand(name: str, help_text: str) -> argparse.ArgumentParser:
+        return subparsers.add_parser(name, help=help_text, description=help_text, parents=[common])
+
+    add_subcommand("models", _("list installed models; * marks the active one"))
+    add = add_subcommand("add-model", _("validate, install and activate a model from a folder"))
+    add.add_argument(
+        "source",
+        type=Path,
+        metavar="DIR",
+        help=_("a Hugging Face causal language model in safetensors format"),
+    )
+    use = add_subcommand(
+        "use",
+        _("switch to an installed model, the URL of a model server, or {name!r}").format(name=EXTRACTIVE),
+    )
+    use.add_argument("name", metavar="NAME")
+    use.add_argument("--model", default="", metavar="NAME", help=_("the model to request from the server"))
+    use.add_argument(
+        "--outside", action="store_true", help=_("allow questions to be sent to a server on the internet")
+    )
+    remove = add_subcommand("remove", _("delete an installed model"))
+    remove.add_argument("name", metavar="NAME")
+    fetch = add_subcommand("get", _("download and verify a language model or the sentence encoder"))
+    fetch.add_argument("name", choices=sorted(MODEL_CATALOG))
+    fetch.add_argument(
+        "--from", dest="address", default="", metavar="URL", help=_("download from this mirror")
+    )
+    trial = add_subcommand("try", _("try the tutor on a folder of course documents"))
+    trial.add_argument(
+        "folder",
+        type=Path,
+        metavar="FOLDER",
+        help=_("PDF and text files; “assignment.*” is the assignment and sibling folders are other courses"),
+    )
+    trial.add_argument(
+        "questions",
+        type=Path,
+        metavar="QUESTIONS.csv",
+        help=_("a CSV file with a “question” column and, for follow-ups, a “previous” column"),
+    )
+    trial.add_argument("--json", type=Path, metavar="FILE", help=_("write the results to this JSON file"))
+    sample = add_subcommand(
+        "make-sample-model",
+        _("train a toy model on the demo courses in under a minute (requires the add-on)"),
+    )
+    sample.add_argument("folder", type=Path, metavar="DIR", help=_("output folder; must not exist yet"))
+    return parser

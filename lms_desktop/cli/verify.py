@@ -1,0 +1,372 @@
+"""`lms-desktop verify FILE`: check a submission receipt against the local ledger.
+
+The ledger is queried through the node if one is running, and read from its database otherwise. If a quorum
+confirms that the node is up to date, the result is authoritative and a receipt for a later entry is invalid.
+Without a quorum the report says that it relies on the local copy.
+
+Exits with 0 if the receipt is valid, 1 if it is invalid or does not match `--file`, and 2 if it cannot be
+checked.
+"""
+
+import argparse
+import asyncio
+import contextlib
+import hashlib
+import io
+import sqlite3
+import sys
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TypeVar
+
+from lms_desktop import config
+from lms_desktop.client.errors import ClientError, NodeRequestError, NodeUnreachableError
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.i18n import _, format_integer
+from lms_desktop.node.storage.segment_files import SEGMENTS_DIR, SegmentDirectory
+from lms_desktop.node.storage.segment_format import SegmentCorruptError
+from lms_desktop.node.storage.segments import SegmentStore, TieredLogReader
+from lms_desktop.protocol.local import CatchUp, CommittedEntry, GetEntry, GetStatus
+from lms_desktop.school import deadlines
+from lms_desktop.school.lifecycle import ClockCorrectionRow, EpochRow, SchoolRow
+from lms_desktop.school.machines import MachineRow
+from lms_desktop.school.people import PersonRow, SigningKeyRow
+from lms_desktop.school.queries import QUERIES, QueryArgument, Row
+from lms_desktop.school.receipts import (
+    ReceiptState,
+    ReceiptVerification,
+    RecordedEntry,
+    VerificationContext,
+    last_surviving_index,
+    verify_receipt,
+)
+from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.receipts import FileReceipt, Receipt, StorageAttestation
+from lms_desktop.trust.wire import WireError, decode
+
+ATTACHMENT = "receipt.lms"
+EXIT_VALID, EXIT_INVALID, EXIT_UNVERIFIABLE = 0, 1, 2
+MAX_RECEIPT_BYTES = 32 << 20
+RESPONSE_TIMEOUT_S = 5.0
+
+R = TypeVar("R", bound=Row)
+
+
+class UnverifiableError(Exception):
+    """The receipt cannot be checked. The message is user-facing."""
+
+
+@dataclass(frozen=True, slots=True)
+class ReceiptContext:
+    """The ledger data needed to verify and display one receipt."""
+
+    facts: VerificationContext
+    zone: str
+    names: Mapping[int, str]
+    clocks: Sequence[ClockCorrectionRow]
+
+
+def main(argv: Sequence[str]) -> int:
+    """Verify a receipt, print a report and return the exit status."""
+    arguments = _parse_arguments(argv)
+    try:
+        receipt = read_receipt(arguments.receipt)
+        ledger = _load_context(arguments.data or config.machine_data_dir(), receipt.signed)
+        checked = check_against_ledger(receipt, ledger.facts)
+        matched_name = None if arguments.file is None else _find_submitted_name(arguments.file, receipt)
+    except UnverifiableError as problem:
+        print(_("Cannot verify the receipt. {problem}").format(problem=problem), file=sys.stderr)
+        return EXIT_UNVERIFIABLE
+    print("\n".join(_report(receipt, ledger, checked, matched_name)))
+    if checked.state is ReceiptState.INVALID or matched_name == "":
+        return EXIT_INVALID
+    return EXIT_VALID
+
+
+def read_receipt(path: Path) -> FileReceipt:
+    """Read a raw receipt file, or the receipt attached to a PDF.
+
+    Raises:
+        UnverifiableError: The file is unreadable or is not a receipt.
+    """
+    try:
+        with path.open("rb") as file:
+            data = file.read(MAX_RECEIPT_BYTES)
+    except OSError as error:
+        raise UnverifiableError(
+            _("{name} cannot be read: {strerror}.").format(name=path.name, strerror=error.strerror)
+        ) from error
+    try:
+        return FileReceipt.parse(_extract_attachment(data, path) if data.startswith(b"%PDF") else data)
+    except WireError as error:
+        raise UnverifiableError(
+            _("{name} is not a receipt, or requires a newer version of LMS Desktop.").format(name=path.name)
+        ) from error
+
+
+def check_against_ledger(file_receipt: FileReceipt, facts: VerificationContext) -> ReceiptVerification:
+    """Check a receipt's signatures and claims against the ledger.
+
+    Raises:
+        UnverifiableError: The local ledger has not reached the receipt's entry.
+    """
+    receipt = file_receipt.signed
+    if not facts.is_conclusive(receipt.epoch) and receipt.cluster_id == facts.cluster_id:
+        raise UnverifiableError(
+            _(
+                "This computer has not synced entry {index} yet. Try again later or use another computer."
+            ).format(index=receipt.index)
+        )
+    return verify_receipt(receipt, facts, file_receipt.commitment)
+
+
+def _parse_arguments(argv: Sequence[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="lms-desktop verify",
+        description=_("Verify a submission receipt against the records on this computer. Works offline."),
+        epilog=_("Exit status: 0 valid, 1 invalid or file mismatch, 2 cannot be verified."),
+    )
+    parser.add_argument("receipt", type=Path, help=_("receipt PDF or receipt.lms file"))
+    parser.add_argument("--file", type=Path, help=_("also check that this file was part of the submission"))
+    parser.add_argument("--data", type=Path, help=_("data folder, if not the default"))
+    return parser.parse_args(argv)
+
+
+def _extract_attachment(data: bytes, path: Path) -> bytes:
+    from pypdf import PdfReader
+
+    try:
+        attachments = PdfReader(io.BytesIO(data)).attachments.get(ATTACHMENT)
+    except Exception as error:  # pypdf raises arbitrary exceptions on corrupt input
+        raise UnverifiableError(
+            _("{name} is a damaged PDF. Use the original receipt.").format(name=path.name)
+        ) from error
+    if not attachments:
+        raise UnverifiableError(
+            _("{name} is not an LMS Desktop receipt: it has no {attachment} attachment.").format(
+                name=path.name, attachment=ATTACHMENT
+            )
+        )
+    return attachments[0]
+
+
+def _find_submitted_name(path: Path, receipt: FileReceipt) -> str:
+    """Return the name under which the file was submitted, or "" if no hash in the receipt matches."""
+    try:
+        with path.open("rb") as file:
+            digest = hashlib.file_digest(file, "sha256").digest()
+        return next((entry.name for entry in receipt.files if entry.sha256 == digest), "")
+    except OSError as error:
+        raise UnverifiableError(
+            _("{name} cannot be read: {strerror}.").format(name=path.name, strerror=error.strerror)
+        ) from error
+
+
+# Ledger access
+
+
+def _load_context(data: Path, receipt: Receipt) -> ReceiptContext:
+    """Query the node, falling back to its database."""
+    if (data / "link.json").exists():
+        with contextlib.suppress(ClientError):
+            return asyncio.run(_from_node(data, receipt))
+    return _from_database(data / "ledger.db", receipt)
+
+
+async def _from_node(data: Path, receipt: Receipt) -> ReceiptContext:
+    link = NodeClient(data)
+    link.start()
+    try:
+        async with asyncio.timeout(4 * RESPONSE_TIMEOUT_S):
+            await link.hello(timeout_s=RESPONSE_TIMEOUT_S)
+            complete = await _catch_up(link)  # first, so that the reads below are up to date
+            return await _query_context(
+                receipt,
+                link,
+                lambda at: link.call(GetEntry(at), timeout_s=RESPONSE_TIMEOUT_S),
+                complete=complete,
+            )
+    except TimeoutError as error:
+        raise UnverifiableError(
+            _("The background service is not responding. Restart or stop it, then try again.")
+        ) from error
+    finally:
+        link.close()
+
+
+async def _catch_up(link: NodeClient) -> bool:
+    """Return whether a quorum confirmed that this node has applied every committed entry."""
+    if not (await link.call(GetStatus(), timeout_s=RESPONSE_TIMEOUT_S)).quorum:
+        return False
+    try:
+        await link.call(CatchUp(), timeout_s=2 * RESPONSE_TIMEOUT_S)
+    except (NodeRequestError, NodeUnreachableError):
+        return False
+    return True
+
+
+def _from_database(path: Path, receipt: Receipt) -> ReceiptContext:
+    if not path.is_file():
+        raise UnverifiableError(
+            _(
+                "No school data found in {folder}. Run this command on a school computer, or specify the "
+                "data folder with --data."
+            ).format(folder=path.parent)
+        )
+    try:
+        with contextlib.closing(_OfflineLedger(path)) as database:
+            return asyncio.run(_query_context(receipt, database, database.entry, complete=False))
+    except (sqlite3.Error, OSError, SegmentCorruptError) as error:
+        raise UnverifiableError(
+            _(
+                "Cannot read the database ({error}). Start the background service, or run this command as "
+                "its user."
+            ).format(error=error)
+        ) from error
+
+
+class _OfflineLedger:
+    """Read-only access to `ledger.db` with the same query interface as `NodeClient`."""
+
+    def __init__(self, path: Path) -> None:
+        self._db = sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro", uri=True, timeout=RESPONSE_TIMEOUT_S)
+        self._log = TieredLogReader(
+            self._db, SegmentStore(self._db, SegmentDirectory(path.with_name(SEGMENTS_DIR)))
+        )
+        self.close = self._db.close
+
+    async def query(self, _row: type[R], name: str, *arguments: QueryArgument) -> list[R]:
+        return list(QUERIES[name].run(self._db, *arguments))  # type: ignore[arg-type]
+
+    async def entry(self, index: int) -> CommittedEntry | None:
+        result = self._db.execute(
+            "SELECT timestamp, code, envelope FROM ledger_outcomes WHERE idx = ?", (index,)
+        ).fetchone()
+        voters = self._db.execute(
+            "SELECT voters FROM ledger_voters WHERE idx >= "
+            "(SELECT max(idx) FROM ledger_voters WHERE idx <= ?) ORDER BY idx",
+            (index,),
+        )
+        configurations = tuple(decode(tuple[int, ...], row[0]) for row in voters)
+        if result is None:
+            return None
+        timestamp, code, envelope_hash = result
+        return CommittedEntry(self._log.head_at(index), timestamp, code, envelope_hash, configurations)
+
+
+async def _query_context(
+    receipt: Receipt,
+    ledger: NodeClient | _OfflineLedger,
+    entry_at: Callable[[int], Awaitable[CommittedEntry | None]],
+    *,
+    complete: bool,
+) -> ReceiptContext:
+    schools = await ledger.query(SchoolRow, "get_school")
+    if not schools:
+        raise UnverifiableError(_("This computer has no school data yet."))
+    keys: dict[int, list[bytes]] = {}
+    names: dict[int, str] = {}
+    for number in _principals(receipt):
+        keys[number] = [row.public for row in await ledger.query(SigningKeyRow, "list_signing_keys", number)]
+        names |= {row.person: row.name for row in await ledger.query(PersonRow, "get_person", number)}
+    machines = await ledger.query(MachineRow, "list_machines")
+    epochs = [row.position for row in await ledger.query(EpochRow, "list_epochs")]
+    entry = await entry_at(last_surviving_index(receipt, epochs))
+    facts = VerificationContext(
+        schools[0].cluster_id,
+        lambda principal: keys.get(principal, ()),
+        frozenset(row.machine for row in machines),
+        () if entry is None else tuple(map(frozenset, entry.voters)),
+        None
+        if entry is None
+        else RecordedEntry(entry.head, entry.timestamp, entry.code, entry.envelope_hash),
+        epochs,
+        complete,
+    )
+    names |= {row.machine: row.name for row in machines}
+    return ReceiptContext(
+        facts, schools[0].zone, names, await ledger.query(ClockCorrectionRow, "list_clock_corrections")
+    )
+
+
+def _principals(receipt: Receipt) -> set[int]:
+    """Return the IDs of the author, voters and storage nodes named in the receipt."""
+    signers = {receipt.signer, *receipt.voters}
+    with contextlib.suppress(TrustError):
+        signers.add(Envelope.parse(receipt.envelope).author)
+    for attestation in receipt.attestations:
+        with contextlib.suppress(TrustError):
+            signers.add(StorageAttestation.parse(attestation).storage_node)
+    return {number for number in signers if 0 < number < 1 << 63}
+
+
+# Report
+
+
+def _corrected_timestamp(receipt: Receipt, clocks: Sequence[ClockCorrectionRow]) -> int:
+    """Return the submission time in Unix ms, adjusted for later corrections of cluster time."""
+    later = [row for row in clocks if receipt.index < row.position]  # newest correction first
+    return receipt.timestamp - (later[-1].ahead if later and receipt.timestamp >= later[-1].since else 0)
+
+
+def _report(
+    file_receipt: FileReceipt, ledger: ReceiptContext, checked: ReceiptVerification, matched_name: str | None
+) -> Iterator[str]:
+    """Yield the lines of the report. `matched_name` is None without `--file`, and "" on a mismatch."""
+    receipt = file_receipt.signed
+
+    def name(number: int) -> str:
+        return ledger.names.get(number, _("ID {number}").format(number=number))
+
+    yield _("Receipt {code}").format(code=receipt.code)
+    with contextlib.suppress(TrustError):
+        yield _("  Submitted by  {name}").format(name=name(Envelope.parse(receipt.envelope).author))
+    with contextlib.suppress(ValueError, OverflowError):
+        accepted = _corrected_timestamp(receipt, ledger.clocks)
+        yield _("  Accepted      {time}").format(time=deadlines.format_time_with_zone(accepted, ledger.zone))
+        if accepted != receipt.timestamp:
+            signed = deadlines.format_time_with_zone(receipt.timestamp, ledger.zone)
+            yield _("                (recorded as {time}, before the clock was corrected)").format(
+                time=signed
+            )
+    for file in file_receipt.files:
+        yield _("  File          {name}, {size} bytes").format(name=file.name, size=format_integer(file.size))
+        yield f"  SHA-256       {file.sha256.hex()}"
+    yield _("  Signed by     {name}").format(name=name(receipt.signer))
+    if checked.storage_nodes:
+        yield _("  Stored on     {names}").format(names=", ".join(map(name, checked.storage_nodes)))
+    yield ""
+    marks = {True: _("PASS"), False: _("FAIL"), None: "?"}
+    for statement in checked.checks:
+        mark = marks[statement.passed]
+        yield f"  {mark:<5}  {_(statement.template).format(**statement.params)}"
+    yield f"  {marks[ledger.facts.complete or None]:<5}  {_describe_source(complete=ledger.facts.complete)}"
+    if matched_name is not None:
+        message = (
+            _("This file was submitted as “{name}”.")
+            if matched_name
+            else _("This file does not match any submitted file.")
+        )
+        yield f"  {marks[bool(matched_name)]:<5}  {message.format(name=matched_name)}"
+    yield ""
+    if checked.state is ReceiptState.INVALID:
+        yield _("This receipt is INVALID.")
+    elif checked.state is ReceiptState.LOST:
+        yield _(
+            "This receipt is valid, but the submission was lost. The school should accept it as proof "
+            "of submission."
+        )
+    elif matched_name == "":
+        yield _("This receipt is valid, but does not match the file.")
+    elif checked.state is ReceiptState.DURABLE:
+        yield _("This receipt is valid. The submission is safely stored.")
+    else:
+        yield _("This receipt is valid. The submission was accepted.")
+
+
+def _describe_source(*, complete: bool) -> str:
+    if complete:
+        return _("The school network confirmed that this computer's records are up to date.")
+    return _("Checked against this computer's records only. The school network was not available.")

@@ -1,0 +1,140 @@
+"""The Windows service, which runs the node as a subprocess and stops it by closing its stdin.
+
+The Service Control Manager (SCM) runs `lms-desktop service` at boot under a virtual account. If the node
+exits, the service fails and is restarted, unless the exit status shows a usage or configuration error. Extra
+node arguments come from the registry value NODE_OPTIONS.
+"""
+
+import argparse
+import shlex
+import subprocess
+from collections import deque
+from typing import Any
+
+import pywintypes
+import servicemanager
+import win32api
+import win32con
+import win32service
+import win32serviceutil
+
+from lms_desktop.config import DEFAULT_FILES_PORT, DEFAULT_PORT
+from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command
+from lms_desktop.system.windows import event_log
+from lms_desktop.system.windows.acl import SERVICE_NAME
+
+REGISTRY_KEY = r"Software\LMS Desktop"
+OPTIONS_VALUE = "NODE_OPTIONS"
+STOP_TIMEOUT_S = 15
+"""Time allowed for a graceful shutdown. Matches the systemd unit."""
+RESTART_DELAY_MS = 5_000
+FAILURE_RESET_S = 86_400
+"""The SCM resets its failure count after this long."""
+NO_RESTART_STATUSES = (2, 78)
+"""Usage error and EX_CONFIG, which a restart would not fix."""
+
+
+def main() -> int:
+    """Run the service until the SCM stops it."""
+    servicemanager.Initialize()
+    servicemanager.PrepareToHostSingle(NodeService)
+    servicemanager.StartServiceCtrlDispatcher()
+    return 0
+
+
+def node_options() -> str:
+    """Return NODE_OPTIONS from the registry, or "" if it is not set."""
+    try:
+        key = win32api.RegOpenKey(win32con.HKEY_LOCAL_MACHINE, REGISTRY_KEY, False, win32con.KEY_READ)
+        return str(win32api.RegQueryValueEx(key, OPTIONS_VALUE)[0])
+    except pywintypes.error:
+        return ""
+
+
+def set_node_options(options: str) -> None:
+    """Store NODE_OPTIONS, or delete it if empty. Takes effect when the service next starts."""
+    key = win32api.RegCreateKey(win32con.HKEY_LOCAL_MACHINE, REGISTRY_KEY)
+    if options:
+        win32api.RegSetValueEx(key, OPTIONS_VALUE, 0, win32con.REG_SZ, options)
+    elif node_options():
+        win32api.RegDeleteValue(key, OPTIONS_VALUE)
+
+
+def parse_ports(options: str) -> tuple[int, int]:
+    """Return the (consensus, file transfer) ports of a node started with `options`."""
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--port", type=int, default=DEFAULT_PORT)
+    parser.add_argument("--files-port", type=int, default=DEFAULT_FILES_PORT)
+    parsed, _ = parser.parse_known_args(_split_options(options))
+    return parsed.port, parsed.files_port
+
+
+def _split_options(options: str) -> list[str]:
+    return shlex.split(options.replace("\\", "/"))
+
+
+def enable_restart_on_failure() -> None:
+    """Configure the SCM to restart the service after a crash or a reported failure."""
+    manager = win32service.OpenSCManager(None, None, win32service.SC_MANAGER_CONNECT)
+    handle = win32service.OpenService(manager, SERVICE_NAME, win32service.SERVICE_ALL_ACCESS)
+    restarts = [(win32service.SC_ACTION_RESTART, RESTART_DELAY_MS)] * 3
+    actions = {"ResetPeriod": FAILURE_RESET_S, "RebootMsg": "", "Command": "", "Actions": restarts}
+    for kind, value in (
+        (win32service.SERVICE_CONFIG_FAILURE_ACTIONS, actions),
+        (win32service.SERVICE_CONFIG_FAILURE_ACTIONS_FLAG, True),
+        (win32service.SERVICE_CONFIG_PRESHUTDOWN_INFO, STOP_TIMEOUT_S * 1000),
+    ):
+        try:
+            win32service.ChangeServiceConfig2(handle, kind, value)
+        except pywintypes.error as error:
+            event_log.report(f"Could not configure the service ({error.strerror}).", failed=True)
+
+
+class NodeService(win32serviceutil.ServiceFramework):
+    """Service callbacks. The SCM calls them on different threads."""
+
+    _svc_name_ = SERVICE_NAME
+    _svc_display_name_ = "LMS Desktop"
+
+    def __init__(self, arguments: Any) -> None:
+        super().__init__(arguments)
+        self._node = subprocess.Popen(
+            subprocess_command("node", "--embedded", *_split_options(node_options())),
+            stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.PIPE,
+            encoding="utf-8",
+            errors="replace",
+            creationflags=NO_WINDOW,
+        )
+        self._stopping = False
+
+    def GetAcceptedControls(self) -> int:  # noqa: N802
+        """Request pre-shutdown notice, so that the node can hand off while the network is still up."""
+        return int(super().GetAcceptedControls()) | win32service.SERVICE_ACCEPT_PRESHUTDOWN
+
+    def SvcOther(self, control: int) -> None:  # noqa: N802
+        if control == win32service.SERVICE_CONTROL_PRESHUTDOWN:
+            self.SvcStop()
+
+    def SvcStop(self) -> None:  # noqa: N802
+        """Stop the node gracefully, killing it after a timeout."""
+        self.ReportServiceStatus(win32service.SERVICE_STOP_PENDING, waitHint=STOP_TIMEOUT_S * 1000)
+        self._stopping = True
+        self._node.stdin.close()  # type: ignore[union-attr]
+        try:
+            self._node.wait(STOP_TIMEOUT_S)
+        except subprocess.TimeoutExpired:
+            self._node.kill()
+
+    def SvcDoRun(self) -> None:  # noqa: N802
+        """Block until the node exits."""
+        event_log.report("The node has started.")
+        last_line = deque(self._node.stderr or (), maxlen=1)
+        status = self._node.wait()
+        if self._stopping:
+            event_log.report("The node has stopped normally.")
+            return
+        event_log.report(f"The node exited with status {status}. {''.join(last_line).strip()}", failed=True)
+        if status not in NO_RESTART_STATUSES:
+            raise SystemExit(status or 1)  # reported to the SCM as a failure

@@ -1,0 +1,181 @@
+"""`lms-desktop setup`: custom actions that the Windows installer runs as SYSTEM (`packaging/msi.py`).
+
+    lms-desktop setup install [--provision FILE] [--installer FILE] [--options OPTIONS]
+    lms-desktop setup remove [--purge 1]
+
+Both are idempotent and log each step to the Application event log. On failure the installer shows the last
+line of stderr and rolls back.
+"""
+
+import argparse
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+from pathlib import Path
+
+import psutil
+
+from lms_desktop.cli import windows_service
+from lms_desktop.client.machines.diagnostics import Health
+from lms_desktop.config import PROVISIONING_FILE, ConfigError, Provisioning, service_data_dir
+from lms_desktop.doctor.local_checks import check_port_free
+from lms_desktop.node.machine.identity import KEY_FILE
+from lms_desktop.system.filesystem import remove_folder, replace
+from lms_desktop.system.logs import LOG_FOLDER
+from lms_desktop.system.subprocesses import NO_WINDOW
+from lms_desktop.system.windows import acl, event_log
+
+FIREWALL_RULE = "LMS Desktop"
+MDNS_PORT = 5353
+EXIT_TIMEOUT_S = 2 * windows_service.STOP_TIMEOUT_S
+
+
+class SetupError(Exception):
+    """An installation step failed. The message is shown by the installer."""
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run a custom action and return its exit status."""
+    parser = argparse.ArgumentParser(prog="lms-desktop setup")
+    subparsers = parser.add_subparsers(dest="command", required=True)
+    install = subparsers.add_parser("install")
+    install.add_argument("--provision", default="")
+    install.add_argument("--installer", default="")
+    install.add_argument("--options", default="")
+    subparsers.add_parser("remove").add_argument("--purge", default="")
+    options = parser.parse_args(arguments)
+    try:
+        if options.command == "install":
+            _install(options.provision, options.installer, options.options)
+        else:
+            _remove(purge=bool(options.purge))
+    except (SetupError, ConfigError, OSError) as error:
+        message = str(error)
+        if isinstance(error, OSError):
+            path = error.filename or service_data_dir()
+            message = f"{path}: {error.strerror}. Check the disk for errors and free space, then try again."
+        event_log.report(f"Installation failed. {message}", failed=True)
+        print(message, file=sys.stderr)
+        return 1
+    return 0
+
+
+def _install(provision: str, installer: str, options: str) -> None:
+    """Validate the input before changing anything, so that a failure leaves no partial installation."""
+    data_dir = service_data_dir()
+    provisioning = (
+        _read_provisioning(Path(provision))
+        if provision
+        else _read_adjacent_provisioning(Path(installer), data_dir)
+    )
+    options = options or windows_service.node_options()
+    ports = windows_service.parse_ports(options)
+    for result in map(check_port_free, ports):
+        if result.state is Health.FAULT:
+            raise SetupError(f"{result.what} {result.fix}")
+    _create_data_folder(data_dir)
+    event_log.report(f"Data folder {data_dir} is ready. Only administrators and the service can write to it.")
+    if provisioning:
+        (data_dir / PROVISIONING_FILE).write_bytes(provisioning)
+        event_log.report("Provisioning file installed. This computer will join the school automatically.")
+    windows_service.set_node_options(options)
+    _allow_inbound("TCP", *ports)
+    _allow_inbound("UDP", MDNS_PORT)
+    event_log.report(f"Opened TCP {ports[0]} and {ports[1]} and UDP {MDNS_PORT} to the local subnet.")
+    windows_service.enable_restart_on_failure()
+    event_log.report("LMS Desktop is installed. Its service starts at boot and restarts after a failure.")
+
+
+def _read_adjacent_provisioning(installer: Path, data: Path) -> bytes:
+    """Return the provisioning file next to the MSI on a first installation, otherwise empty bytes.
+
+    Group Policy cannot pass properties to an installer.
+    """
+    file = installer.with_name(PROVISIONING_FILE) if installer.name else installer
+    return _read_provisioning(file) if file.is_file() and not (data / KEY_FILE).exists() else b""
+
+
+def _remove(*, purge: bool) -> None:
+    _wait_for_other_processes()
+    _run_netsh_firewall("delete", "rule", f"name={FIREWALL_RULE}")
+    if purge:
+        remove_folder(service_data_dir(), ignore_errors=False)
+        windows_service.set_node_options("")
+    event_log.report(
+        "LMS Desktop was uninstalled" + (" and its data was deleted." if purge else "; its data was kept.")
+    )
+
+
+def _wait_for_other_processes() -> None:
+    """Wait for files to be released: the service is reported as stopped shortly before it exits."""
+    name = Path(sys.executable).name
+    processes = (process for process in psutil.process_iter(["name"]) if process.info["name"] == name)
+    _, alive = psutil.wait_procs(
+        [process for process in processes if process.pid != os.getpid()], EXIT_TIMEOUT_S
+    )
+    if alive:
+        event_log.report(
+            f"{name} is still running. Its files will be removed at the next restart.", failed=True
+        )
+
+
+def _read_provisioning(path: Path) -> bytes:
+    """Read a provisioning file and check that it is valid and has not expired."""
+    try:
+        data = path.read_bytes()
+    except OSError as error:
+        raise SetupError(
+            f"The provisioning file {path} cannot be read ({error.strerror}). Copy it to a local disk or to "
+            "a share that the computer account can read."
+        ) from error
+    expires = Provisioning.from_json(data).expires
+    if expires and expires < time.time() * 1000:
+        expiry_date = time.strftime("%Y-%m-%d", time.gmtime(expires / 1000))
+        raise SetupError(
+            f"The provisioning file {path} expired on {expiry_date}. Create a new one on the Computers page."
+        )
+    return data
+
+
+def _create_data_folder(data_dir: Path) -> None:
+    """Create the service's data folder. Quarantine an existing one that untrusted users could modify."""
+    if data_dir.exists() and (writers := acl.find_untrusted_accounts(data_dir, acl.WRITE)):
+        quarantine = data_dir.with_name(f"{data_dir.name}.untrusted-{time.strftime('%Y%m%d-%H%M%S')}")
+        replace(data_dir, quarantine)
+        event_log.report(
+            f"{data_dir} was writable by {', '.join(writers)} and has been moved to {quarantine}.",
+            failed=True,
+        )
+    logs = data_dir / LOG_FOLDER
+    logs.mkdir(parents=True, exist_ok=True)
+    acl.restrict_folder(data_dir)
+    acl.grant_read_to_users(logs)
+
+
+def _allow_inbound(protocol: str, *ports: int) -> None:
+    """Allow connections from the local subnet to `ports` in every network profile."""
+    _run_netsh_firewall("delete", "rule", f"name={FIREWALL_RULE}", f"protocol={protocol}")
+    port_filter = f"localport={','.join(map(str, ports))}"
+    scope = ("remoteip=localsubnet", "profile=any", f"program={sys.executable}")
+    added = _run_netsh_firewall(
+        "add",
+        "rule",
+        f"name={FIREWALL_RULE}",
+        "dir=in",
+        "action=allow",
+        f"protocol={protocol}",
+        port_filter,
+        *scope,
+    )
+    if not added:
+        event_log.report(
+            f"Could not add a firewall rule for {protocol} {port_filter}. Add it manually.", failed=True
+        )
+
+
+def _run_netsh_firewall(*arguments: str) -> bool:
+    """Return whether the command succeeded."""
+    command = ["netsh", "advfirewall", "firewall", *arguments]
+    return subprocess.run(command, capture_output=True, creationflags=NO_WINDOW).returncode == 0

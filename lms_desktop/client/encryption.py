@@ -1,0 +1,527 @@
+"""End-to-end encryption of course items: plaintext formats, key wrapping and decryption."""
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Annotated, TypeVar
+
+from msgspec import Meta
+
+from lms_desktop.client.errors import CannotDecryptError, ContentErasedError, OutdatedKeyError
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.i18n import _
+from lms_desktop.school import limits
+from lms_desktop.school.courses import (
+    GroupRow,
+    KeyGeneration,
+    KeyGenerationRow,
+    StaffKeyRow,
+    StaffWrappedKey,
+    StaffWrappedKeyRow,
+)
+from lms_desktop.school.discussions import Citation
+from lms_desktop.school.encrypted_items import EncryptedItem, EncryptedRow, ItemPlaintext, WrappedKey
+from lms_desktop.school.overrides import OverrideRow
+from lms_desktop.school.people import PersonKeysRow
+from lms_desktop.school.rewrap import ItemWrappedKey, StaleItemRow
+from lms_desktop.school.schema import ERASED_CIPHERTEXT, Timestamp
+from lms_desktop.trust import item_encryption
+from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.item_encryption import (
+    CourseKey,
+    EncryptionContext,
+    decrypt_item,
+    generate_item_key,
+    key_commitment,
+    unwrap_item_key,
+    wrap_item_key,
+)
+from lms_desktop.trust.keyring import PersonKeys
+from lms_desktop.trust.primitives import EncryptionKey
+from lms_desktop.trust.receipts import MAX_FILE_LIST_BYTES, FileEntries, SubmissionFiles
+from lms_desktop.trust.wire import Count, Hash, Int64, Number, Record, WireError, decode, encode
+
+SUBMISSION, GRADE, OVERRIDE = "submission", "grade", "override"
+EXCHANGE, QUESTION, POST = "exchange", "question", "post"
+COMMENT, GRADE_FILE = "comment", "gradefile"
+"""Item types for the encryption context. These values are part of the stored format."""
+QUESTION_PADDING_STEP, ANSWER_PADDING_STEP = 2_500, 8_250
+"""Tutor questions and answers are padded to a multiple of these sizes in bytes.
+
+An answer with three quotations fits one step, even in Greek or Cyrillic, and the longest exchange still fits
+an item.
+"""
+RECORD_OVERHEAD = 9
+"""Bytes of msgpack framing around the question and answer."""
+
+
+class FileListRef(Record):
+    """The list of a large submission's `count` files: the last `size` bytes of its blob."""
+
+    count: Count
+    size: Annotated[int, Meta(ge=1, le=MAX_FILE_LIST_BYTES)]
+
+
+class SubmissionContent(ItemPlaintext):
+    """A submission's files, the student's note, and the nonce of the commitment to the files.
+
+    A short list of files is stored here, so that every computer can read it without a storage node. For a
+    long one, `file_list` is set and `files` is empty until `load_file_list` has fetched it.
+    """
+
+    TYPE = SUBMISSION
+
+    files: SubmissionFiles
+    note: str
+    nonce: Hash
+    file_list: FileListRef | None = None
+
+
+class FeedbackFiles(Record):
+    """Files attached to a grade.
+
+    Attributes:
+        file: ID of the command that registered the blob.
+        key: The blob's key. It is stored inside the encrypted grade, so both have the same readers.
+    """
+
+    file: Number
+    files: FileEntries
+    key: Hash
+
+    def __repr__(self) -> str:
+        return f"FeedbackFiles(file={self.file})"
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """The file names."""
+        return tuple(file.name for file in self.files)
+
+
+class GradeContent(ItemPlaintext):
+    """The plaintext of a grade. `points` is in hundredths, or None if no score has been entered."""
+
+    TYPE = GRADE
+
+    points: Count | None = None
+    feedback: str = ""
+    returned: FeedbackFiles | None = None
+
+
+class OverrideContent(ItemPlaintext):
+    """The plaintext of one student's extension or exemption for an assignment.
+
+    Attributes:
+        key: Version of the student's key pair that can decrypt it, or 0 if they had none.
+        replaces: The student's latest override known to the author.
+        secret: The secret of the override's permit.
+        until: The extended due date, or None for no extension.
+        group: The group whose teaching assistants can decrypt it.
+    """
+
+    TYPE = OVERRIDE
+
+    student: Number
+    key: Count
+    replaces: Number | None
+    secret: Hash
+    until: Timestamp | None = None
+    extension_reason: str = ""
+    exempt: bool = False
+    exemption_reason: str = ""
+    group: Number | None = None
+
+
+class BankComment(ItemPlaintext):
+    """A reusable feedback comment, with optional `points` in hundredths."""
+
+    TYPE = COMMENT
+
+    text: str
+    points: Int64 | None
+
+
+class ExchangeContent(ItemPlaintext):
+    """The plaintext of a tutor exchange: the signed question and the signed answer.
+
+    If the exchange failed, `answer` is empty, `partial` holds the text streamed so far and `code` gives the
+    reason. After padding, the size reveals the rough length of the question and its history, but not whether
+    the tutor answered or declined.
+    """
+
+    TYPE = EXCHANGE
+
+    ask: bytes
+    answer: bytes
+    partial: str
+    code: str
+
+    @property
+    def padding_size(self) -> int:
+        """The padded size in bytes."""
+        steps = (
+            -(-len(self.ask) // QUESTION_PADDING_STEP) * QUESTION_PADDING_STEP,
+            -(-len(self.answer) // ANSWER_PADDING_STEP) * ANSWER_PADDING_STEP,
+        )
+        return sum(steps) + RECORD_OVERHEAD
+
+
+class QuestionContent(ItemPlaintext):
+    """The first post of a discussion thread, with the pages that it cites."""
+
+    TYPE = QUESTION
+
+    text: str
+    pages: Annotated[tuple[Citation, ...], Meta(max_length=limits.MAX_CITATIONS)]
+
+
+class PostContent(QuestionContent):
+    """A reply in a discussion thread."""
+
+    TYPE = POST
+
+
+C = TypeVar("C", bound=ItemPlaintext)
+log = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class Recipient:
+    """A public key for which an item key is wrapped.
+
+    Attributes:
+        key: The generation of a staff key, or the version of a person's key pair.
+        group: Set if this is the staff key of a group within the course.
+    """
+
+    key: int
+    public: bytes
+    group: int | None = None
+
+
+def encrypt_item(
+    content: ItemPlaintext,
+    context: EncryptionContext,
+    *,
+    staff: Recipient,
+    student: Recipient | None,
+    item_key: bytes | None = None,
+) -> EncryptedItem:
+    """Encrypt `content` and wrap its key for the staff and, optionally, one student.
+
+    Args:
+        context: Binds the ciphertext to the command that will carry it.
+        item_key: Symmetric key to use. Defaults to a new random key.
+    """
+    key = item_key if item_key is not None else generate_item_key()
+    return EncryptedItem(
+        ciphertext=item_encryption.encrypt_item(key, encode(content), context, content.padding_size),
+        commitment=key_commitment(key, context),
+        staff=WrappedKey(staff.key, wrap_item_key(key, staff.public, context)),
+        student=None
+        if student is None
+        else WrappedKey(student.key, wrap_item_key(key, student.public, context)),
+        group=staff.group,
+    )
+
+
+def create_key_generation(
+    cluster_id: bytes,
+    owner: int,
+    number: int,
+    staff: Mapping[int, Recipient],
+    parent: Recipient,
+    previous: EncryptionKey | None = None,
+) -> KeyGeneration:
+    """Generate a staff key pair for a course or group and wrap it for each staff member.
+
+    Args:
+        owner: ID of the course or group.
+        number: The new generation number.
+        staff: Recipients by person ID.
+        parent: Also receives the key: the school's recovery key for a course, the course key for a group.
+        previous: The previous generation's key, which is wrapped under the new one.
+    """
+    course_key, key = CourseKey.create(cluster_id, owner, number)
+    return KeyGeneration(
+        number=number,
+        public=course_key.public,
+        staff=tuple(
+            StaffWrappedKey(person, WrappedKey(staff[person].key, course_key.wrap(key, staff[person].public)))
+            for person in sorted(staff)
+        ),
+        wrapped_for_parent=WrappedKey(parent.key, course_key.wrap(key, parent.public)),
+        predecessor=None if previous is None else course_key.wrap_predecessor(key, previous),
+    )
+
+
+class Decryptor:
+    """Decrypts items for one user and looks up recipients. Caches staff keys and overrides.
+
+    Methods for a single item or key raise `CannotDecryptError` if the user has no access or the data is
+    corrupt.
+    """
+
+    def __init__(
+        self, link: NodeClient, cluster_id: bytes, person: int, keys: PersonKeys, key_version: int
+    ) -> None:
+        self._link = link
+        self._cluster_id = cluster_id
+        self._person = person
+        self._keys = keys
+        self._key_version = key_version
+        self._staff_keys: dict[tuple[int, int], EncryptionKey] = {}  # by (course or group, generation)
+        self._overrides: dict[int, tuple[OverrideRow, OverrideContent] | None] = {}
+
+    async def staff_recipient(self, course: int, student: int = 0) -> Recipient:
+        """Return the current staff key of a course, or that of the group that `student` belongs to.
+
+        Raises:
+            CannotDecryptError: The course is not in the local ledger.
+        """
+        rows = await self._link.query(StaffKeyRow, "get_staff_key", course, student)
+        if not rows:
+            raise CannotDecryptError(
+                _("This course is not available on this computer yet."),
+                hint=_("Try again when syncing has finished."),
+            )
+        return Recipient(rows[0].generation, rows[0].public, rows[0].group)
+
+    async def student_recipient(self, student: int) -> Recipient:
+        """Return a student's current public encryption key.
+
+        Raises:
+            CannotDecryptError: The student has never signed in, so has no keys.
+        """
+        rows = await self._link.query(PersonKeysRow, "get_person_keys", student)
+        if not rows or rows[0].encryption is None:
+            name = rows[0].name if rows else _("This student")
+            raise CannotDecryptError(
+                _("{name} has not signed in yet.").format(name=name),
+                hint=_("You can release this after their first sign-in."),
+            )
+        return Recipient(rows[0].key, rows[0].encryption)
+
+    def own_recipient(self) -> Recipient:
+        """Return the signed-in user's public encryption key."""
+        return Recipient(self._key_version, self._keys.encryption.public)
+
+    async def course_key(self, course: int, generation: int, group: int | None = None) -> EncryptionKey:
+        """Return one generation of the staff key pair of a course, or of one of its groups."""
+        if (group or course, generation) not in self._staff_keys:
+            await self._load_staff_keys(course, group)
+        key = self._staff_keys.get((group or course, generation))
+        if key is None:
+            raise CannotDecryptError(
+                _("You do not have access to student work in this course."),
+                hint=_("Ask another instructor in the course to give you access."),
+            )
+        return key
+
+    async def item_key_as_staff(self, row: EncryptedRow, kind: str) -> bytes:
+        """Unwrap an item's symmetric key with the staff key. `kind` is the item type, such as `GRADE`."""
+        key = await self.course_key(row.course, row.staff_key, row.staff_group)
+        return self._unwrap_item_key(row.staff_wrapped_key, key, row, kind)
+
+    async def decrypt_as_staff(self, row: EncryptedRow, kind: type[C]) -> C:
+        """Decrypt a row with the staff key and decode it as `kind`."""
+        (result,) = await self.decrypt_all_as_staff([row], kind)
+        if isinstance(result, CannotDecryptError):
+            raise result
+        return result
+
+    async def decrypt_all_as_staff(
+        self, rows: Sequence[EncryptedRow], kind: type[C]
+    ) -> list[C | CannotDecryptError]:
+        """Decrypt rows with the staff key in a worker thread, returning the content or error for each."""
+        keys: dict[tuple[int, int, int | None], EncryptionKey | CannotDecryptError] = {}
+        key_ids = [(row.course, row.staff_key, row.staff_group) for row in rows]
+        for key_id in set(key_ids):
+            try:
+                keys[key_id] = await self.course_key(*key_id)
+            except CannotDecryptError as error:
+                keys[key_id] = error
+        return await asyncio.to_thread(
+            lambda: [
+                self._try_decrypt(row, keys[key_id], kind) for row, key_id in zip(rows, key_ids, strict=True)
+            ]
+        )
+
+    def _try_decrypt(
+        self, row: EncryptedRow, key: EncryptionKey | CannotDecryptError, kind: type[C]
+    ) -> C | CannotDecryptError:
+        if isinstance(key, CannotDecryptError):
+            return key
+        try:
+            return self._decrypt_content(
+                self._unwrap_item_key(row.staff_wrapped_key, key, row, kind.TYPE), row, kind
+            )
+        except CannotDecryptError as error:
+            return error
+
+    async def rewrap(self, items: Sequence[StaleItemRow], recipient: Recipient) -> tuple[ItemWrappedKey, ...]:
+        """Wrap the keys of `items` for a new recipient, skipping those that the staff key cannot unwrap."""
+        keys = []
+        for item in items:
+            try:
+                keys.append((item, await self.item_key_as_staff(item, item.kind)))
+            except CannotDecryptError:
+                log.info("skipped rewrapping an item that cannot be decrypted")
+        return await asyncio.to_thread(_wrap_item_keys, keys, recipient)
+
+    def item_key_as_student(self, row: EncryptedRow, kind: str) -> bytes:
+        """Unwrap an item's symmetric key with the signed-in student's key.
+
+        Raises:
+            CannotDecryptError: The item has not been released, or is corrupt.
+            OutdatedKeyError: It was encrypted for one of the student's previous keys.
+        """
+        if row.student_wrapped_key is None:
+            raise CannotDecryptError(_("This has not been released to you."))
+        if row.student_key != self._key_version:
+            raise OutdatedKeyError
+        return self._unwrap_item_key(row.student_wrapped_key, self._keys.encryption, row, kind)
+
+    def decrypt_as_student(self, row: EncryptedRow, kind: type[C]) -> C:
+        """Decrypt a row with the signed-in student's key and decode it as `kind`."""
+        return self._decrypt_content(self.item_key_as_student(row, kind.TYPE), row, kind)
+
+    def decrypt_all_as_student(
+        self, rows: Sequence[EncryptedRow], kind: type[C]
+    ) -> list[C | CannotDecryptError]:
+        """Decrypt rows with the student's key, returning the content or error for each.
+
+        CPU-bound: call it in a worker thread.
+        """
+        results: list[C | CannotDecryptError] = []
+        for row in rows:
+            try:
+                results.append(self.decrypt_as_student(row, kind))
+            except CannotDecryptError as error:
+                results.append(error)
+        return results
+
+    async def decrypt_overrides(
+        self, override_ids: Sequence[int], *, as_student: bool
+    ) -> list[tuple[OverrideRow, OverrideContent]]:
+        """Return the overrides that the user can decrypt, with their contents. Results are cached."""
+        uncached = tuple(override_id for override_id in override_ids if override_id not in self._overrides)
+        rows = await self._link.query(OverrideRow, "list_overrides", uncached) if uncached else []
+        groups = {}
+        if not as_student:
+            groups = {
+                course: await self._assisted_group_keys(course) for course in {row.course for row in rows}
+            }
+        wrapped_keys: list[list[tuple[bytes, EncryptionKey]]] = []
+        for row in rows:
+            if as_student:
+                wrapped_keys.append([(row.student_wrapped_key or b"", self._keys.encryption)])
+                continue
+            wrapped_keys.append([(row.assistants, key) for key in groups[row.course]])
+            if not wrapped_keys[-1]:
+                with contextlib.suppress(CannotDecryptError):  # a user who was reset may get the key later
+                    wrapped_keys[-1].append(
+                        (row.staff_wrapped_key, await self.course_key(row.course, row.staff_key))
+                    )
+        contents = await asyncio.to_thread(lambda: list(map(self._try_wrapped_keys, rows, wrapped_keys)))
+        for row, tried, content in zip(rows, wrapped_keys, contents, strict=True):
+            if tried:
+                self._overrides[row.override] = None if content is None else (row, content)
+        return [
+            cached for override_id in override_ids if (cached := self._overrides.get(override_id)) is not None
+        ]
+
+    async def _assisted_group_keys(self, course: int) -> list[EncryptionKey]:
+        """Return all key generations of the groups in which the user is a teaching assistant."""
+        keys: list[EncryptionKey] = []
+        for row in await self._link.query(GroupRow, "list_groups", course):
+            if self._person in row.assistants:
+                with contextlib.suppress(CannotDecryptError):
+                    await self.course_key(course, row.generation, row.group)
+                keys += [key for (owner, _), key in self._staff_keys.items() if owner == row.group]
+        return keys
+
+    def _try_wrapped_keys(
+        self, row: OverrideRow, wrapped_keys: Sequence[tuple[bytes, EncryptionKey]]
+    ) -> OverrideContent | None:
+        for wrapped_key, key in wrapped_keys:
+            with contextlib.suppress(CannotDecryptError):
+                return self._decrypt_content(
+                    self._unwrap_item_key(wrapped_key, key, row, OVERRIDE), row, OverrideContent
+                )
+        return None
+
+    def _unwrap_item_key(self, wrapped_key: bytes, key: EncryptionKey, row: EncryptedRow, kind: str) -> bytes:
+        if wrapped_key == ERASED_CIPHERTEXT:
+            raise ContentErasedError
+        try:
+            return unwrap_item_key(wrapped_key, key, row.commitment, encryption_context(row, kind))
+        except TrustError as error:
+            raise CannotDecryptError(
+                str(error), hint=_("Contact your instructor or an administrator.")
+            ) from error
+
+    def _decrypt_content(self, item_key: bytes, row: EncryptedRow, kind: type[C]) -> C:
+        try:
+            return decode(kind, decrypt_item(item_key, row.ciphertext, encryption_context(row, kind.TYPE)))
+        except WireError as error:
+            raise CannotDecryptError(
+                _("This item is damaged and cannot be opened."), hint=_("Contact an administrator.")
+            ) from error
+        except TrustError as error:
+            raise CannotDecryptError(
+                str(error), hint=_("Contact your instructor or an administrator.")
+            ) from error
+
+    async def _load_staff_keys(self, course: int, group: int | None) -> None:
+        owner = group or course
+        wrapped_keys = await self._link.query(
+            StaffWrappedKeyRow, "list_staff_wrapped_keys", owner, self._person
+        )
+        generations = await self._link.query(KeyGenerationRow, "list_key_generations", owner)
+        # Skip generations wrapped for the user's old keys. They are reachable through a newer generation.
+        unwrappable = {
+            wrapped.generation: (wrapped.ciphertext, self._keys.encryption)
+            for wrapped in wrapped_keys
+            if wrapped.key == self._key_version
+        }
+        newest = generations[0] if generations else None
+        if group is not None and newest is not None and newest.generation not in unwrappable:
+            with contextlib.suppress(CannotDecryptError):  # not course-wide staff
+                parent_key = await self.course_key(course, newest.parent_generation)
+                unwrappable[newest.generation] = newest.wrapped_for_parent, parent_key
+        key: EncryptionKey | None = None
+        for index, row in enumerate(generations):  # newest first; each unwraps its predecessor
+            published = CourseKey(self._cluster_id, owner, row.generation, row.public)
+            try:
+                if row.generation in unwrappable:
+                    key = published.unwrap(*unwrappable[row.generation])
+                if key is None:
+                    continue
+                self._staff_keys[owner, row.generation] = key
+                if index + 1 < len(generations) and row.predecessor is not None:
+                    previous_public = generations[index + 1].public
+                    key = published.unwrap_predecessor(row.predecessor, key, previous_public)
+            except TrustError as error:
+                raise CannotDecryptError(str(error), hint=_("Contact an administrator.")) from error
+
+
+def _wrap_item_keys(
+    keys: Sequence[tuple[StaleItemRow, bytes]], recipient: Recipient
+) -> tuple[ItemWrappedKey, ...]:
+    return tuple(
+        ItemWrappedKey(
+            item.item,
+            WrappedKey(
+                recipient.key, wrap_item_key(key, recipient.public, encryption_context(item, item.kind))
+            ),
+        )
+        for item, key in keys
+    )
+
+
+def encryption_context(row: EncryptedRow, kind: str) -> EncryptionContext:
+    """Rebuild the context that binds an encrypted row to the command that created it."""
+    return EncryptionContext(kind, row.course, row.assignment, row.author, row.client_session, row.seq)

@@ -1,0 +1,299 @@
+"""Chunked blob upload and download through the local node, with hashes verified on the client.
+
+Files uploaded together are concatenated into one blob, so many small files cost no more than one large file.
+"""
+
+import asyncio
+import hashlib
+from collections import deque
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from itertools import accumulate, chain
+from typing import Protocol
+
+from lms_desktop.client.errors import CannotDecryptError, InvalidFileError, NodeRequestError, file_read_error
+from lms_desktop.client.files.preflight import CheckedFile
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.i18n import _
+from lms_desktop.protocol.local import FetchChunk, FetchManifest, PutChunk, PutManifest
+from lms_desktop.school.schema import ERASED_HASH
+from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.item_encryption import ENCRYPTED_CHUNK_BYTES, FileKey
+from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES, Manifest, chunk_hash, manifest_hash
+from lms_desktop.trust.receipts import FileEntry as FileEntry
+
+Progress = Callable[[int, int], None]
+"""Called on the caller's event loop with (bytes done, total bytes)."""
+
+_MAX_IN_FLIGHT = 4
+_PUT_TIMEOUT_S = 60.0
+_GET_TIMEOUT_S = 60.0
+
+
+class UploadSource:
+    """Concatenates files into chunks, encrypted if there is a key.
+
+    Every pass rehashes the files to ensure that they have not changed since they were checked.
+    """
+
+    def __init__(self, files: Sequence[CheckedFile], key: FileKey | None, trailer: bytes = b"") -> None:
+        self.size = sum(entry.file.size for entry in files) + len(trailer)
+        self._trailer = trailer
+        self.chunk_size = PLAIN_CHUNK_BYTES if key is None else ENCRYPTED_CHUNK_BYTES
+        self._files = files
+        self._key = key
+
+    def chunks(self) -> Iterator[tuple[int, bytes]]:
+        """Yield (plaintext bytes so far, chunk).
+
+        Raises `InvalidFileError` if a file is unreadable or has changed.
+        """
+        buffer, done, index = bytearray(), 0, 0
+        contents = chain.from_iterable(_read(entry) for entry in self._files if not entry.is_folder)
+        for block in chain(contents, [self._trailer]):
+            buffer += block
+            while len(buffer) >= PLAIN_CHUNK_BYTES:
+                plaintext = bytes(buffer[:PLAIN_CHUNK_BYTES])
+                del buffer[:PLAIN_CHUNK_BYTES]
+                done += len(plaintext)
+                yield done, self._chunk(index, plaintext, last=done == self.size)
+                index += 1
+        if buffer:
+            yield self.size, self._chunk(index, bytes(buffer), last=True)
+
+    def _chunk(self, index: int, plaintext: bytes, *, last: bool) -> bytes:
+        return plaintext if self._key is None else self._key.encrypt_chunk(index, plaintext, last=last)
+
+
+def _read(checked: CheckedFile) -> Iterator[bytes]:
+    """Yield a file's contents, verifying its recorded size and hash."""
+    digest, remaining = hashlib.sha256(), checked.file.size
+    try:
+        with checked.path.open("rb") as file:
+            while block := file.read(min(PLAIN_CHUNK_BYTES, remaining + 1)):
+                remaining -= len(block)
+                if remaining < 0:
+                    break
+                digest.update(block)
+                yield block
+    except OSError as error:
+        hint = _("Check that it has not been moved or deleted, or copy it to this computer first.")
+        raise file_read_error(checked.file.name, error, hint) from error
+    if remaining or digest.digest() != checked.file.sha256:
+        raise InvalidFileError(
+            _("The file changed after it was checked."),
+            location=checked.file.name,
+            hint=_("Close it in other programs, then choose it again."),
+        )
+
+
+async def upload_files(
+    link: NodeClient,
+    files: Sequence[CheckedFile],
+    *,
+    key: FileKey | None = None,
+    on_progress: Progress | None = None,
+    trailer: bytes = b"",
+) -> bytes:
+    """Store checked files on the local node as one blob and return its manifest hash.
+
+    Args:
+        key: Encrypts the blob. If None, it is stored as plaintext.
+        trailer: Appended after the last file.
+
+    Raises:
+        InvalidFileError: A file has changed since it was checked.
+        NodeRequestError: The node's disk is full.
+    """
+    source = UploadSource(files, key, trailer)
+    hashes, total = await _put_chunks(link, source, on_progress, wanted=None)
+    manifest = Manifest(total, source.chunk_size, tuple(hashes)).encode()
+    missing = await link.call(PutManifest(manifest), timeout_s=_PUT_TIMEOUT_S)
+    if missing:  # the node restarted before these were durable
+        await _put_chunks(link, source, None, wanted=set(missing))
+    return manifest_hash(manifest)
+
+
+def plaintext_manifest_hash(files: Sequence[CheckedFile]) -> bytes:
+    """Compute the manifest hash that the files would have if uploaded unencrypted. Blocking."""
+    source = UploadSource(files, None)
+    hashes = tuple(chunk_hash(data) for _done, data in source.chunks())
+    return manifest_hash(Manifest(source.size, source.chunk_size, hashes).encode())
+
+
+class ChunkTransform(Protocol):
+    """A function that encrypts or decrypts one chunk of a blob."""
+
+    def __call__(self, index: int, data: bytes, /, *, last: bool) -> bytes: ...
+
+
+async def _transform_chunk(transform: ChunkTransform, index: int, chunk: bytes, *, last: bool) -> bytes:
+    try:
+        return await asyncio.to_thread(transform, index, chunk, last=last)
+    except TrustError as error:
+        raise CannotDecryptError(
+            str(error), hint=_("Contact your instructor or an administrator.")
+        ) from error
+
+
+async def copy_blob(
+    link: NodeClient, source_hash: bytes, transform: ChunkTransform, chunk_size: int
+) -> bytes:
+    """Store an encrypted or decrypted copy of a blob and return the copy's manifest hash.
+
+    Args:
+        source_hash: Manifest hash of the original.
+        transform: Applied to each chunk.
+        chunk_size: Size of a transformed chunk in bytes.
+
+    Raises:
+        CannotDecryptError: Decryption failed.
+        NodeRequestError: The original is unavailable, or the copy cannot be stored.
+    """
+    source_hashes = (await get_manifest(link, source_hash)).hashes
+    hashes, total = [], 0
+    for index, digest in enumerate(source_hashes):
+        chunk, last = await _get_chunk(link, digest), index == len(source_hashes) - 1
+        data = await _transform_chunk(transform, index, chunk, last=last)
+        hashes.append(chunk_hash(data))
+        total += len(data)
+        await link.call(PutChunk(hashes[-1], data), timeout_s=_PUT_TIMEOUT_S)
+    manifest = Manifest(total, chunk_size, tuple(hashes)).encode()
+    await link.call(PutManifest(manifest), timeout_s=_PUT_TIMEOUT_S)
+    return manifest_hash(manifest)
+
+
+async def _put_chunks(
+    link: NodeClient, source: UploadSource, on_progress: Progress | None, wanted: set[bytes] | None
+) -> tuple[list[bytes], int]:
+    """Upload all chunks, or only those in `wanted`. Returns all chunk hashes and the total size."""
+    hashes: list[bytes] = []
+    total = 0
+    chunks = source.chunks()
+    in_flight: deque[asyncio.Task[None]] = deque()
+
+    async def put(digest: bytes, data: bytes, done: int) -> None:
+        await link.call(PutChunk(digest, data), timeout_s=_PUT_TIMEOUT_S)
+        if on_progress is not None:
+            on_progress(done, source.size)
+
+    try:
+        while (item := await asyncio.to_thread(next, chunks, None)) is not None:
+            done, data = item
+            digest = chunk_hash(data)
+            hashes.append(digest)
+            total += len(data)
+            if wanted is None or digest in wanted:
+                if len(in_flight) == _MAX_IN_FLIGHT:
+                    await in_flight.popleft()
+                in_flight.append(asyncio.create_task(put(digest, data, done)))
+        while in_flight:
+            await in_flight.popleft()
+    finally:
+        for task in in_flight:
+            task.cancel()
+        await asyncio.gather(*in_flight, return_exceptions=True)
+    return hashes, total
+
+
+async def get_manifest(link: NodeClient, digest: bytes) -> Manifest:
+    """Fetch a manifest by hash, from a peer if necessary, and verify it.
+
+    Raises:
+        NodeRequestError: The manifest is unavailable, corrupt or erased.
+    """
+    if digest == ERASED_HASH:
+        raise NodeRequestError("erased", _("This was erased by an administrator."))
+    raw = await link.call(FetchManifest(digest), timeout_s=_GET_TIMEOUT_S)
+    try:
+        if manifest_hash(raw) != digest:
+            raise _corrupt_blob_error()
+        return Manifest.decode(raw)
+    except TrustError as error:
+        raise _corrupt_blob_error() from error
+
+
+async def _get_chunk(link: NodeClient, digest: bytes) -> bytes:
+    data = await link.call(FetchChunk(digest), timeout_s=_GET_TIMEOUT_S)
+    if chunk_hash(data) != digest:
+        raise _corrupt_blob_error()
+    return data
+
+
+class StoredFiles:
+    """Reads individual files from a blob, fetching and decrypting only the chunks needed.
+
+    Reads raise `NodeRequestError` if a chunk is unavailable, and `CannotDecryptError` if decryption or
+    verification fails.
+    """
+
+    def __init__(
+        self,
+        link: NodeClient,
+        manifest: bytes,
+        key: FileKey | None,
+        files: Sequence[FileEntry],
+        empty_folders: Sequence[str] = (),
+    ) -> None:
+        self.files = tuple(files)
+        self.empty_folders = tuple(empty_folders)
+        self._offsets = dict(zip(files, accumulate((file.size for file in files), initial=0), strict=False))
+        self._link = link
+        self._manifest = manifest
+        self._key = key
+        self._hashes: tuple[bytes, ...] | None = None
+        self._cached_chunk = (-1, b"")  # small files often share a chunk
+
+    async def read(self, file: FileEntry) -> bytes:
+        """Return the verified contents of a file."""
+        return b"".join([block async for block in self.stream(file)])
+
+    async def stream(self, file: FileEntry) -> AsyncIterator[bytes]:
+        """Yield the contents of a file in blocks. Its hash is verified only after the last block."""
+        digest = hashlib.sha256()
+        async for block in self.read_range(self._offsets[file], file.size):
+            digest.update(block)
+            yield block
+        if digest.digest() != file.sha256:
+            raise hash_mismatch_error()
+
+    async def read_range(self, offset: int, size: int) -> AsyncIterator[bytes]:
+        """Yield `size` bytes of the decrypted blob from `offset`."""
+        while size:
+            index, start = divmod(offset, PLAIN_CHUNK_BYTES)
+            block = (await self._chunk(index))[start : start + size]
+            if not block:
+                raise hash_mismatch_error()
+            offset += len(block)
+            size -= len(block)
+            yield block
+
+    async def _chunk(self, index: int) -> bytes:
+        if self._cached_chunk[0] != index:
+            if self._hashes is None:
+                self._hashes = (await get_manifest(self._link, self._manifest)).hashes
+            if not 0 <= index < len(self._hashes):
+                raise hash_mismatch_error()
+            chunk, last = await _get_chunk(self._link, self._hashes[index]), index == len(self._hashes) - 1
+            if self._key is None:
+                self._cached_chunk = index, chunk
+                return chunk
+            self._cached_chunk = (
+                index,
+                await _transform_chunk(self._key.decrypt_chunk, index, chunk, last=last),
+            )
+        return self._cached_chunk[1]
+
+
+def hash_mismatch_error() -> CannotDecryptError:
+    """Build the error for a file that does not match the hash that its author signed."""
+    return CannotDecryptError(
+        _("This file does not match the one that was uploaded."), hint=_("Contact an administrator.")
+    )
+
+
+def _corrupt_blob_error() -> NodeRequestError:
+    return NodeRequestError(
+        "altered",
+        _("The copy of this file on this computer is damaged or has been modified."),
+        hint=_("Contact an administrator."),
+    )

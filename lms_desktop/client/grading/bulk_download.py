@@ -1,0 +1,315 @@
+"""Download all submissions for an assignment, with a folder per student and a CSV index.
+
+    Biology - Reef survey/
+        Larsen, Mia (mia) - v2 - on time/
+            survey.ods
+            photos/reef.jpg
+        index.csv
+
+An interrupted download resumes: complete files are not fetched again, and locally modified files are
+preserved. Files are decrypted chunk by chunk to bound memory use. Nothing is written outside the chosen
+folder.
+"""
+
+import asyncio
+import csv
+import hashlib
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from lms_desktop.client.concurrency import run_concurrently
+from lms_desktop.client.errors import CannotDecryptError, FileWriteError, NodeRequestError
+from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.client.files.csv_export import (
+    Cell,
+    encode_csv,
+    format_iso_time,
+    parse_exported_csv,
+    save_csv,
+)
+from lms_desktop.client.files.download import file_write_error, safe_relative_paths, save_file
+from lms_desktop.client.files.file_names import fold_name, portable_name
+from lms_desktop.client.grading.grades import GradingRoster, GradingRow, load_grading_roster, open_submission
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.decryption import DecryptedSubmission
+from lms_desktop.documents.pdf_check import check_header_and_trailer
+from lms_desktop.i18n import _
+from lms_desktop.school import deadlines
+from lms_desktop.school.submissions import SubmissionRow
+
+MAX_CONCURRENT_DOWNLOADS = 6
+INDEX_FILE = "index.csv"
+_HEADINGS = (
+    "username",
+    "name",
+    "file",
+    "status",
+    "version",
+    "submitted",
+    "due",
+    "late",
+    "size",
+    "sha256",
+    "note",
+    "assignment",
+)
+_MAX_FOLDER_NAME_BYTES = 90
+_MAX_NAME_ATTEMPTS = 100
+
+
+@dataclass(frozen=True, slots=True)
+class DownloadProgress:
+    """Progress counted in students. `name` is the student whose download finished last."""
+
+    done: int
+    total: int
+    name: str
+
+
+@dataclass(frozen=True, slots=True)
+class DownloadResult:
+    """The result of a bulk download.
+
+    Attributes:
+        written: The number of files written.
+        skipped: The number of files that already existed.
+        modified: How many of the skipped files have local changes.
+        missing: The number of students without a submission.
+        failed: The (student name, reason) of each failed download.
+    """
+
+    folder: Path
+    written: int
+    skipped: int
+    modified: int
+    missing: int
+    failed: tuple[tuple[str, str], ...]
+
+
+@dataclass(frozen=True, slots=True)
+class _DownloadJob:
+    """One student's submission, with the paths of its files relative to `folder`."""
+
+    student: GradingRow
+    submission: DecryptedSubmission
+    folder: Path
+    paths: tuple[str, ...]
+
+
+async def download_submissions(
+    session: Session,
+    *,
+    assignment: int,
+    folder: Path,
+    on_progress: Callable[[DownloadProgress], None] | None = None,
+) -> DownloadResult:
+    """Download each student's current submission into a subfolder of `folder`.
+
+    Cancellation leaves no partial files.
+
+    Raises:
+        FileWriteError: The disk is full, or a destination folder is a link.
+        CannotDecryptError: The grading data cannot be decrypted.
+        NodeUnreachableError: The local node is not responding.
+    """
+    roster = await load_grading_roster(session, assignment=assignment)
+    target = await asyncio.to_thread(_assignment_folder, folder, roster)
+    jobs, failed = await _plan_downloads(session, roster, target)
+    written = skipped = modified = 0
+    done, total = len(failed), len(jobs) + len(failed)
+
+    async def download(job: _DownloadJob) -> None:
+        nonlocal written, skipped, modified, done
+        try:
+            counts = await _download_files(job)
+            written, skipped, modified = written + counts[0], skipped + counts[1], modified + counts[2]
+        except (CannotDecryptError, NodeRequestError) as error:
+            failed[job.student.student] = str(error)
+        done += 1
+        if on_progress is not None:
+            on_progress(DownloadProgress(done, total, job.student.name))
+
+    await run_concurrently(jobs, download, limit=MAX_CONCURRENT_DOWNLOADS)
+    await save_csv(
+        target / INDEX_FILE,
+        _HEADINGS,
+        await asyncio.to_thread(_index_rows, roster, jobs, failed, session.zone),
+    )
+    missing = sum(student.current_version is None for student in roster.rows)
+    names = {student.student: student.name for student in roster.rows}
+    failures = tuple((names[student], reason) for student, reason in failed.items())
+    return DownloadResult(target, written, skipped, modified, missing, failures)
+
+
+def student_folder_name(student: GradingRow, version: SubmissionRow, *, shares_username: bool = False) -> str:
+    """Return a folder name such as "Larsen, Mia (mia) - v2 - on time".
+
+    The username keeps it unique even if the name is truncated. If two students share a username, their IDs
+    are added.
+    """
+    *first, last = student.name.split() or [student.username]
+    display_name = f"{last}, {' '.join(first)}" if first else last
+    number = f" {student.student}" if shares_username else ""
+    suffix = f"{number} ({student.username}) - v{version.number} - {_timing(version)}"
+    return portable_name(
+        display_name, suffix=suffix, max_bytes=max(_MAX_FOLDER_NAME_BYTES, len(suffix.encode()) + 1)
+    )
+
+
+def _timing(version: SubmissionRow) -> str:
+    match version.timing:
+        case deadlines.Timing.ON_TIME:
+            return _("on time")
+        case deadlines.Timing.QUEUED_ON_TIME:
+            return _("received late")
+        case deadlines.Timing.LATE:
+            return _("late")
+
+
+def _assignment_folder(folder: Path, roster: GradingRoster) -> Path:
+    """Return the folder of an earlier download of this assignment, or create one."""
+    name, assignment = f"{roster.course.content.title} - {roster.row.content.title}", roster.row.assignment
+    for number in range(1, _MAX_NAME_ATTEMPTS):
+        suffix = "" if number == 1 else f" ({number})"
+        path = folder / portable_name(name, suffix=suffix, fallback=_("Assignment"))
+        try:
+            path.mkdir(parents=True)
+        except FileExistsError:
+            if path.is_symlink() or not path.is_dir() or not _belongs_to_assignment(path, assignment):
+                continue
+        except OSError as error:
+            raise file_write_error(path, error) from error
+        _start_index(path, assignment)
+        return path
+    raise FileWriteError(
+        _("This folder already contains too many downloads with this name."),
+        location=str(folder),
+        hint=_("Choose another folder."),
+    )
+
+
+def _start_index(path: Path, assignment: int) -> None:
+    """Record the assignment ID before the first file, so that an interrupted download can resume."""
+    index = path / INDEX_FILE
+    try:
+        if not index.exists():
+            with index.open("xb") as file:
+                file.write(encode_csv(_HEADINGS, [(*("" for _heading in _HEADINGS[1:]), assignment)]))
+    except OSError as error:
+        raise file_write_error(path, error) from error
+
+
+def _belongs_to_assignment(path: Path, assignment: int) -> bool:
+    try:
+        headings, first, *_others = parse_exported_csv((path / INDEX_FILE).read_text("utf-8-sig"))
+    except (OSError, ValueError, csv.Error):
+        return False
+    return dict(zip(headings, first, strict=False)).get("assignment") == str(assignment)
+
+
+async def _plan_downloads(
+    session: Session, roster: GradingRoster, target: Path
+) -> tuple[list[_DownloadJob], dict[int, str]]:
+    """Return the download jobs, and an error by student ID for each submission that cannot be opened."""
+    username_counts = Counter(student.username for student in roster.rows)
+    jobs: list[_DownloadJob] = []
+    failed: dict[int, str] = {}
+    for student in roster.rows:
+        if student.current_version is None:
+            continue
+        try:
+            submission = await open_submission(session, version=student.current_version)
+        except (CannotDecryptError, NodeRequestError) as error:
+            failed[student.student] = str(error)
+            continue
+        name = student_folder_name(
+            student, student.current_version, shares_username=username_counts[student.username] > 1
+        )
+        jobs.append(
+            _DownloadJob(
+                student,
+                submission,
+                target / name,
+                tuple(await asyncio.to_thread(safe_relative_paths, submission.files)),
+            )
+        )
+    names = {fold_name(job.folder.name) for job in jobs}
+    assert len(names) == len(jobs), "folder names must be unique"
+    return jobs, failed
+
+
+async def _download_files(job: _DownloadJob) -> tuple[int, int, int]:
+    """Write a student's missing files, and return the (written, skipped, modified) counts."""
+    written = skipped = modified = 0
+    resumed = await asyncio.to_thread(job.folder.exists)
+    for file, relative_path in zip(job.submission.files, job.paths, strict=True):
+        path = job.folder / relative_path
+        if resumed and await asyncio.to_thread(_is_downloaded, path, file):
+            skipped += 1
+        elif resumed and await asyncio.to_thread(_is_locally_modified, path):
+            skipped += 1
+            modified += 1
+        else:
+            await save_file(job.submission, file, job.folder.parent, f"{job.folder.name}/{relative_path}")
+            written += 1
+    return written, skipped, modified
+
+
+def _is_downloaded(path: Path, file: FileEntry) -> bool:
+    try:
+        if path.is_symlink() or path.stat().st_size != file.size:
+            return False
+        with path.open("rb") as stream:
+            return hashlib.file_digest(stream, "sha256").digest() == file.sha256
+    except OSError:
+        return False
+
+
+def _is_locally_modified(path: Path) -> bool:
+    """Return whether a file that differs from the submission should be preserved.
+
+    Downloads are atomic, so a difference means that someone edited it. Only in a PDF can later truncation be
+    detected.
+    """
+    try:
+        if path.is_symlink() or not path.is_file() or not path.stat().st_size:
+            return False
+        return path.suffix.lower() != ".pdf" or not check_header_and_trailer(path)
+    except OSError:
+        return False
+
+
+def _index_rows(
+    roster: GradingRoster, jobs: list[_DownloadJob], failed: dict[int, str], zone: str
+) -> list[tuple[Cell, ...]]:
+    by_student = {job.student.student: job for job in jobs}
+    lines: list[tuple[Cell, ...]] = []
+    assignment = roster.row.assignment
+    for student in roster.rows:
+        job = by_student.get(student.student)
+        common = (student.username, student.name)
+        due = format_iso_time(student.due, zone)
+        if job is None or student.student in failed:
+            status = "missing" if student.current_version is None else "failed"
+            lines.append((*common, "", status, None, "", due, "", None, "", "", assignment))
+            continue
+        version = job.submission.version
+        lines += [
+            (
+                *common,
+                f"{job.folder.name}/{relative_path}",
+                version.timing.name.lower().replace("_", " "),
+                version.number,
+                format_iso_time(version.timestamp, zone),
+                due,
+                version.late_text,
+                file.size,
+                file.sha256.hex(),
+                job.submission.note,
+                assignment,
+            )
+            for file, relative_path in zip(job.submission.files, job.paths, strict=True)
+        ]
+    return lines

@@ -1,0 +1,690 @@
+"""Grading an assignment: load submissions, save drafts, release, regrade and view history.
+
+When two graders edit the same grade concurrently, both grades are kept until the conflict is resolved.
+"""
+
+import asyncio
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass, field
+
+from msgspec.structs import asdict, replace
+
+from lms_desktop.client.concurrency import run_concurrently
+from lms_desktop.client.courses.course import get_assignment, get_course
+from lms_desktop.client.courses.file_requirements import find_missing_files
+from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.encryption import (
+    GRADE,
+    SUBMISSION,
+    FeedbackFiles,
+    GradeContent,
+    Recipient,
+    SubmissionContent,
+    encrypt_item,
+    encryption_context,
+)
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    CommandRejectedError,
+    InvalidInputError,
+    NodeRequestError,
+)
+from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.client.files.generated_files import classify_paths
+from lms_desktop.client.grading.local_drafts import (
+    LocalGradeDraft,
+    discard_local_draft,
+    load_draft_if_newer,
+    load_local_draft,
+    save_local_draft,
+)
+from lms_desktop.client.grading.points import check_points
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.submissions.decryption import DecryptedSubmission, decrypt_own_grade, load_file_list
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school import limits
+from lms_desktop.school.assignments import AssignmentRow, RequiredFile
+from lms_desktop.school.courses import CourseRow, MemberRow
+from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.grades import GradeCorrect, GradeDraft, GradeRelease, GradeRow, GradeWrappedKey
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.submission_status import SubmissionStatusRow
+from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.trust.item_encryption import EncryptionContext, generate_item_key, wrap_item_key
+
+
+class GradingRow(SubmissionStatusRow):
+    """One student's status, submissions and decrypted grades for an assignment.
+
+    Attributes:
+        versions: The student's submissions, newest first.
+        saved_grade: The latest committed grade, draft or released.
+        decryption_error: Why `saved_grade` cannot be decrypted, or empty.
+        other_grader_row: The row of `saved_grade`, if another grader wrote it.
+        local_draft: A newer draft that exists only on this computer.
+        released_grade: The grade that the student sees.
+        has_signed_in: Until then the student has no key, so no grade can be released.
+        missing_files: Required files that the submission lacks.
+    """
+
+    versions: tuple[SubmissionRow, ...]
+    saved_grade: GradeContent | None
+    decryption_error: str
+    other_grader_row: GradeRow | None
+    local_draft: GradeContent | None
+    released_grade: GradeContent | None
+    has_signed_in: bool
+    missing_files: tuple[RequiredFile, ...]
+
+    @property
+    def current_version(self) -> SubmissionRow | None:
+        """The submission being graded."""
+        return next((version for version in self.versions if version.submission == self.submission), None)
+
+    @property
+    def latest_grade(self) -> GradeContent | None:
+        """The local draft if there is one, otherwise the saved grade."""
+        return self.local_draft or self.saved_grade
+
+    @property
+    def has_local_draft(self) -> bool:
+        """Whether there is a draft that has not been committed."""
+        return self.local_draft is not None
+
+    @property
+    def has_unreleased_changes(self) -> bool:
+        """Whether the saved grade differs from what the student sees."""
+        return self.saved_grade is not None and self.saved_grade != self.released_grade
+
+    @property
+    def over_maximum(self) -> bool:
+        """Whether the saved score exceeds the maximum, which the author's app should have prevented."""
+        return self.saved_grade is not None and (self.saved_grade.points or 0) > self.points
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether the saved grade is for a version other than the current one."""
+        graded = self.saved_grade is not None and not self.exempt
+        return graded and self.submission not in (None, self.graded_submission)
+
+    def for_version(self, number: int | None) -> tuple["GradingRow", str]:
+        """Return a copy of this row that grades version `number`, or no submission if it is None.
+
+        Returns:
+            The row, and a warning if the student has submitted a newer version (otherwise empty).
+
+        Raises:
+            KeyError: There is no such version.
+        """
+        version = (
+            None if number is None else {candidate.number: candidate for candidate in self.versions}[number]
+        )
+        newest, row = (
+            self.current_version,
+            replace(self, submission=None if version is None else version.submission),
+        )
+        if newest is None or (version is not None and newest.number <= version.number):
+            return row, ""
+        if version is None:
+            return row, _("Version {newest} has since been submitted.").format(newest=newest.number)
+        note = _("Applies to version {n}; version {newest} has since been submitted.")
+        return row, note.format(n=version.number, newest=newest.number)
+
+
+@dataclass(frozen=True, slots=True)
+class GradingRoster:
+    """An assignment with a grading row for each student.
+
+    Attributes:
+        files: File lists by submission ID, for submissions that are or have been current.
+        generated: The names of tool-generated files, by submission ID.
+    """
+
+    row: AssignmentRow
+    course: CourseRow
+    rows: tuple[GradingRow, ...]
+    files: Mapping[int, tuple[FileEntry, ...]]
+    generated: Mapping[int, Collection[str]] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
+class ReleaseLine:
+    """One student in a release preview. `reason` says why the grade is withheld, or gives a warning."""
+
+    row: GradingRow
+    will_release: bool
+    reason: str
+
+
+@dataclass(frozen=True, slots=True)
+class ReleasePreview:
+    """The grades that a release would publish or withhold."""
+
+    assignment: int
+    lines: tuple[ReleaseLine, ...]
+
+    @property
+    def release_count(self) -> int:
+        """The number of grades that will be released."""
+        return sum(line.will_release for line in self.lines)
+
+    @property
+    def withheld_count(self) -> int:
+        """The number of students who will not receive a new grade."""
+        return len(self.lines) - self.release_count
+
+    @property
+    def outdated_count(self) -> int:
+        """The number of grades to be released that are not for the student's current version."""
+        return sum(line.will_release and line.row.is_outdated for line in self.lines)
+
+
+async def load_grading_roster(
+    session: Session, *, assignment: int, previous: GradingRoster | None = None
+) -> GradingRoster:
+    """Load and decrypt each student's submissions and grade for an assignment.
+
+    Args:
+        previous: An earlier result, whose file lists are reused.
+
+    Raises:
+        InvalidInputError: The assignment does not exist.
+        CannotDecryptError: The user lacks the course's keys.
+    """
+    row = await get_assignment(session, assignment)
+    course = await get_course(session, row.course)
+    grader, student_allowances = session.person.number, await load_accommodations(session)
+    versions: dict[int, list[SubmissionRow]] = {}
+    for version in await session.query(
+        SubmissionRow, "list_assignment_submissions", assignment, student_allowances
+    ):
+        versions.setdefault(version.student, []).append(version)
+    grades = {grade.grade: grade for grade in await session.query(GradeRow, "list_assignment_grades", assignment)}
+    decrypted = await session.decryptor.decrypt_all_as_staff(list(grades.values()), GradeContent)
+    errors = {
+        key: str(result)
+        for key, result in zip(grades, decrypted, strict=True)
+        if isinstance(result, CannotDecryptError)
+    }
+    contents = dict(zip(grades, map(grade_or_blank, decrypted), strict=True))
+    members = {member.person for member in await _members_with_keys(session, row.course)}
+    uncommitted = await session.uncommitted_ids()
+    rows = []
+    statuses = await session.query(
+        SubmissionStatusRow, "list_assignment_statuses", assignment, grader, student_allowances
+    )
+    current_submissions = {status.submission for status in statuses}
+    files = dict(previous.files) if previous is not None else {}
+    new = current_submissions - files.keys()
+    files |= await load_file_lists(
+        session,
+        [version for history in versions.values() for version in history if version.submission in new],
+    )
+    required = row.content.required_files
+    missing_files = await asyncio.to_thread(
+        lambda: {key: find_missing_files(required, file_list) for key, file_list in files.items()}
+    )
+    generated = dict(previous.generated) if previous is not None else {}
+    generated |= await asyncio.to_thread(
+        lambda: {key: classify_paths(file.name for file in files[key]) for key in files if key in new}
+    )
+    for status in statuses:
+        grade, saved = grades.get(status.grade or 0), contents.get(status.grade or 0)
+        local = await load_draft_if_newer(
+            session,
+            assignment=assignment,
+            student=status.student,
+            grade=status.grade,
+            uncommitted=uncommitted,
+        )
+        student = GradingRow(
+            **asdict(status),
+            versions=tuple(versions.get(status.student, ())),
+            saved_grade=saved,
+            decryption_error=errors.get(status.grade or 0, ""),
+            other_grader_row=None if grade is None or grade.author == grader else grade,
+            local_draft=None if local == saved else local,
+            released_grade=contents.get(status.released or 0),
+            has_signed_in=status.student in members,
+            missing_files=missing_files.get(status.submission or 0, ()),
+        )
+        rows.append(student)
+    return GradingRoster(row, course, tuple(rows), files, generated)
+
+
+async def load_file_lists(
+    session: Session, submissions: Sequence[SubmissionRow], *, timeout_s: float | None = 10.0
+) -> dict[int, tuple[FileEntry, ...]]:
+    """Return file lists by submission, without those that cannot be decrypted or fetched in time."""
+    decrypted = await session.decryptor.decrypt_all_as_staff(submissions, SubmissionContent)
+    readable_rows = [
+        (row, details)
+        for row, details in zip(submissions, decrypted, strict=True)
+        if isinstance(details, SubmissionContent)
+    ]
+    files = {row.submission: details.files for row, details in readable_rows if details.file_list is None}
+
+    async def fetch(row: SubmissionRow) -> None:
+        with suppress(CannotDecryptError, NodeRequestError):
+            files[row.submission] = (await open_submission(session, version=row)).files
+
+    with suppress(TimeoutError):
+        async with asyncio.timeout(timeout_s):
+            await run_concurrently(
+                [row for row, details in readable_rows if details.file_list], fetch, limit=4
+            )
+    return files
+
+
+async def open_submission(session: Session, *, version: SubmissionRow) -> DecryptedSubmission:
+    """Open a student's submission with the course's staff key, to read its files.
+
+    Raises:
+        CannotDecryptError: The submission cannot be decrypted or verified.
+        NodeRequestError: Its file list is in a blob that cannot be fetched.
+    """
+    item_key = await session.decryptor.item_key_as_staff(version, SUBMISSION)
+    details = await session.decryptor.decrypt_as_staff(version, SubmissionContent)
+    return DecryptedSubmission(
+        session, version, item_key, await load_file_list(session, version, item_key, details)
+    )
+
+
+async def save_grade_draft(
+    session: Session,
+    *,
+    assignment: int,
+    row: GradingRow,
+    points: int | None,
+    feedback: str,
+    returned: FeedbackFiles | None = None,
+) -> WriteResult | None:
+    """Write a draft grade to the ledger, encrypted to the course staff.
+
+    Args:
+        points: The score in hundredths of a point, or None.
+        returned: Files to return with the grade.
+
+    Returns:
+        The sent command, or None if the same grade is already saved for the same version.
+
+    Raises:
+        InvalidInputError: The score is out of range or the feedback is too long.
+    """
+    content = GradeContent(points, feedback, returned)
+    async with _grade_lock(session, assignment, row) as local_draft:
+        replaces = await _grade_to_replace(session, assignment, row)
+        is_same = (row.saved_grade or GradeContent()) == content and replaces == row.grade
+        if not is_same or row.is_outdated or row.decryption_error:
+            return await _send_draft(session, assignment, row, content, replaces, local_draft)
+        local_draft = await load_local_draft(session, assignment=assignment, student=row.student)
+        if local_draft is not None and local_draft.content == content:
+            await discard_local_draft(session, assignment=assignment, student=row.student)
+        return None
+
+
+@asynccontextmanager
+async def _grade_lock(
+    session: Session, assignment: int, row: GradingRow
+) -> AsyncIterator[LocalGradeDraft | None]:
+    """Serialise writes to one student's grade, because each refers to its predecessor.
+
+    Yields the local draft as it was before waiting for the lock. Anything typed after that is newer.
+    """
+    local_draft = asyncio.ensure_future(load_local_draft(session, assignment=assignment, student=row.student))
+    async with session.grade_locks[assignment, row.student]:
+        yield await local_draft
+
+
+async def _send_draft(
+    session: Session,
+    assignment: int,
+    row: GradingRow,
+    content: GradeContent,
+    replaces: int | None,
+    local_draft: LocalGradeDraft | None,
+    item_key: bytes | None = None,
+) -> WriteResult:
+    """Send a draft that supersedes the grade `replaces`. The caller must hold `_grade_lock`."""
+    course, staff = await _validate_grade(session, assignment, row, content)
+    sent = await session.send(
+        lambda command_id: GradeDraft(
+            assignment,
+            row.student,
+            replaces,
+            row.submission,
+            encrypt_item(
+                content,
+                command_id.context(GRADE, course, assignment),
+                staff=staff,
+                student=None,
+                item_key=item_key,
+            ),
+        ),
+        label=_("Draft grade for {name}").format(name=row.name),
+    )
+    await _record_sent_grade(session, assignment, row, content, sent, local_draft)
+    return sent
+
+
+async def preview_release(session: Session, *, assignment: int) -> ReleasePreview:
+    """Report which draft grades would be released now, and why the others would not."""
+    lines = []
+    for row in (await load_grading_roster(session, assignment=assignment)).rows:
+        reason = _withhold_reason(row)
+        will_release = not reason
+        if will_release and row.submission is None:
+            reason = _("not submitted")
+        elif will_release and row.is_outdated:
+            reason = _("newer version not graded")
+        elif will_release and row.saved_grade is not None and row.saved_grade.returned is not None:
+            reason = _("with returned files")
+        lines.append(ReleaseLine(row, will_release, reason))
+    return ReleasePreview(assignment, tuple(lines))
+
+
+async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[WriteResult, ...]:
+    """Release exactly the previewed grades, by wrapping each grade's key for its student.
+
+    Returns:
+        One sent command per batch.
+
+    Raises:
+        InvalidInputError: The preview has no grade to release.
+        CommandRejectedError: A grade has been replaced since the preview.
+    """
+    students = [line.row for line in preview.lines if line.will_release]
+    if not students:
+        raise InvalidInputError(_("There are no grades to release."), hint=_("Enter a grade first."))
+    assignment = await get_assignment(session, preview.assignment)
+    rows = await session.query(GradeRow, "list_assignment_grades", preview.assignment)
+    grades = {row.grade: row for row in rows}
+    members = {row.person: row for row in await _members_with_keys(session, assignment.course)}
+    wrapped_keys = []
+    for student in students:
+        grade, member = grades.get(student.grade or 0), members.get(student.student)
+        if grade is None or member is None or member.encryption is None:
+            raise CommandRejectedError(
+                Outcome.NOT_CURRENT, Outcome.NOT_CURRENT.message, location=student.name
+            )
+        item_key = await session.decryptor.item_key_as_staff(grade, GRADE)
+        wrapped_key = wrap_item_key(item_key, member.encryption, encryption_context(grade, GRADE))
+        wrapped_keys.append(GradeWrappedKey(grade.grade, WrappedKey(member.key, wrapped_key)))
+    sent = []
+    for start in range(0, len(wrapped_keys), limits.MAX_GRADES_PER_COMMAND):
+        command = GradeRelease(
+            preview.assignment, tuple(wrapped_keys[start : start + limits.MAX_GRADES_PER_COMMAND])
+        )
+        count = len(command.grades)
+        label = ngettext("Release of {n} grade for “{title}”", "Release of {n} grades for “{title}”", count)
+        label = label.format(n=count, title=assignment.content.title)
+        sent.append(await session.send(command, label=label))
+    return tuple(sent)
+
+
+async def regrade(
+    session: Session,
+    *,
+    assignment: int,
+    row: GradingRow,
+    points: int,
+    feedback: str,
+    returned: FeedbackFiles | None = None,
+) -> WriteResult:
+    """Replace a released grade. The student sees it immediately, and the old grade stays in the history.
+
+    Args:
+        points: The score in hundredths of a point.
+        returned: Files to return with the grade.
+
+    Raises:
+        InvalidInputError: There is no grade to replace, or the score or feedback is invalid.
+    """
+    async with _grade_lock(session, assignment, row) as local_draft:
+        return await _send_regrade(
+            session, assignment, row, GradeContent(points, feedback, returned), local_draft
+        )
+
+
+async def _send_regrade(
+    session: Session,
+    assignment: int,
+    row: GradingRow,
+    content: GradeContent,
+    local_draft: LocalGradeDraft | None,
+) -> WriteResult:
+    course, staff = await _validate_grade(session, assignment, row, content)
+    replaces = await _grade_to_replace(session, assignment, row)
+    if replaces is None:
+        raise InvalidInputError(
+            _("This student has no grade to update."), location=row.name, hint=_("Enter a grade first.")
+        )
+    student = await session.decryptor.student_recipient(row.student)
+    label = _("Updated grade for {name}").format(name=row.name)
+    released = await session.query(GradeRow, "list_released_grade_history", assignment, row.student)
+    if released and all(grade.grade != replaces for grade in released):
+        # Only a released grade can be corrected. The latest one is a draft, so replace and release that.
+        item_key = generate_item_key()
+        draft = await _send_draft(session, assignment, row, content, replaces, local_draft, item_key)
+        command_id = (draft.item.author, draft.item.client_session, draft.item.seq)
+        wrapped_key = wrap_item_key(
+            item_key, student.public, EncryptionContext(GRADE, course, assignment, *command_id)
+        )
+        wrapped_keys = (GradeWrappedKey(draft.record_id, WrappedKey(student.key, wrapped_key)),)
+        return await session.send(GradeRelease(assignment, wrapped_keys), label=label)
+    sent = await session.send(
+        lambda command_id: GradeCorrect(
+            assignment,
+            row.student,
+            replaces,
+            row.submission,
+            encrypt_item(
+                content, command_id.context(GRADE, course, assignment), staff=staff, student=student
+            ),
+        ),
+        label=label,
+    )
+    await _record_sent_grade(session, assignment, row, content, sent, local_draft)
+    return sent
+
+
+async def _validate_grade(
+    session: Session, assignment: int, row: GradingRow, content: GradeContent
+) -> tuple[int, Recipient]:
+    """Validate a grade, and return the course ID and the staff key to encrypt it to."""
+    record = await get_assignment(session, assignment)
+    check_points(content.points, record.content.points)
+    if len(content.feedback) > limits.MAX_TEXT_LENGTH:
+        raise InvalidInputError(
+            _("The feedback is longer than {limit} characters.").format(limit=limits.MAX_TEXT_LENGTH),
+            location=_("feedback"),
+            hint=_("Shorten it. Your draft is saved on this computer."),
+        )
+    return record.course, await session.decryptor.staff_recipient(record.course, row.student)
+
+
+async def _grade_to_replace(session: Session, assignment: int, row: GradingRow) -> int | None:
+    """Return the grade that the user saw, or their own newer one, so they never conflict with themselves."""
+    last_sent = session.last_writes.get((GRADE, assignment, row.student))
+    if last_sent is not None and last_sent in await session.uncommitted_ids():
+        return last_sent
+    history = await session.query(GradeRow, "list_grade_history", assignment, row.student)
+    current = next((grade for grade in history if not grade.conflicting), None)
+    if current is not None and current.author == session.person.number:
+        return current.grade
+    return row.grade
+
+
+async def _record_sent_grade(
+    session: Session,
+    assignment: int,
+    row: GradingRow,
+    content: GradeContent,
+    sent: WriteResult,
+    local_draft: LocalGradeDraft | None,
+) -> None:
+    """Update the local draft after a grade was sent.
+
+    The draft is deleted unless the user has typed more since `local_draft`, or the command is still
+    uncommitted and the draft is the only copy to display.
+    """
+    current_draft = await load_local_draft(session, assignment=assignment, student=row.student)
+    unchanged = (current_draft and current_draft.content) == (local_draft and local_draft.content)
+    session.last_writes[GRADE, assignment, row.student] = sent.record_id
+    if unchanged and sent.is_pending:
+        await save_local_draft(
+            session, assignment=assignment, student=row.student, content=content, base_grade=row.grade
+        )
+    elif unchanged:
+        await discard_local_draft(session, assignment=assignment, student=row.student)
+
+
+def _withhold_reason(row: GradingRow) -> str:
+    """Return why a grade cannot be released, or an empty string if it can."""
+    if row.saved_grade is None:
+        return _("no grade yet")
+    if row.decryption_error:
+        return _("cannot be opened")
+    if not row.has_unreleased_changes:
+        return _("already released")
+    if row.saved_grade.points is None:
+        return _("no points yet")
+    if row.over_maximum:
+        return _("points above the maximum")
+    if row.exempt:
+        return _("exempt")
+    if not row.has_signed_in:
+        return _("has not signed in yet")
+    return ""
+
+
+async def _members_with_keys(session: Session, course: int) -> list[MemberRow]:
+    members = await session.query(MemberRow, "list_members", course)
+    return [member for member in members if member.encryption is not None]
+
+
+def grade_or_blank(decrypted: GradeContent | CannotDecryptError) -> GradeContent:
+    """Substitute a blank grade for a decryption error, so that it can be displayed and replaced."""
+    return decrypted if isinstance(decrypted, GradeContent) else GradeContent()
+
+
+@dataclass(frozen=True, slots=True)
+class HistoryEntry:
+    """One revision of a grade."""
+
+    row: GradeRow
+    value: GradeContent
+
+
+async def load_grade_history(session: Session, *, assignment: int, student: int) -> tuple[HistoryEntry, ...]:
+    """Return a grade's revisions, newest first. Students get only the released ones."""
+    is_own = session.person.number == student
+    query = "list_released_grade_history" if is_own else "list_grade_history"
+    rows = await session.query(GradeRow, query, assignment, student)
+    values = (
+        [decrypt_own_grade(session, row) for row in rows] if is_own else await _decrypt_grades(session, rows)
+    )
+    return tuple(map(HistoryEntry, rows, values))
+
+
+@dataclass(frozen=True, slots=True)
+class GradeConflict:
+    """Concurrent edits of one grade. `theirs`, whose ID is `current`, applies until this is resolved."""
+
+    current: int
+    other_grader: str
+    theirs: GradeContent
+    mine: GradeContent
+
+
+async def find_grade_conflict(session: Session, *, assignment: int, student: int) -> GradeConflict | None:
+    """Return the unresolved conflict between the user's grade and a colleague's, if any.
+
+    The user's side is a concurrent write, or a local draft that predates the colleague's grade.
+    """
+    history = await session.query(GradeRow, "list_grade_history", assignment, student)  # Newest first.
+    current = next((grade for grade in history if not grade.conflicting), None)
+    if current is None:
+        return None
+    own = [grade for grade in history if grade.author == session.person.number]
+    mine = await _superseded_local_draft(session, current, own)
+    conflicting = own[:1] if own and own[0].conflicting else []
+    # A colleague's later draft leaves the conflict open; a later release resolves it.
+    if (
+        mine is None
+        and conflicting
+        and (conflicting[0].position > current.position or current.released is None)
+    ):
+        (mine,) = await _decrypt_grades(session, conflicting)
+    (theirs,) = await _decrypt_grades(session, [current])
+    if mine is None or mine == theirs:
+        return None
+    return GradeConflict(current.grade, current.author_name, theirs, mine)
+
+
+async def _superseded_local_draft(
+    session: Session, current: GradeRow, own: Sequence[GradeRow]
+) -> GradeContent | None:
+    """Return an unsent local draft that predates a colleague's current grade."""
+    if current.author == session.person.number:
+        return None  # The user's own latest edit is the committed one.
+    key = {"assignment": current.assignment, "student": current.student}
+    draft, uncommitted = await load_local_draft(session, **key), await session.uncommitted_ids()
+    if (
+        draft is None
+        or await load_draft_if_newer(session, **key, grade=current.grade, uncommitted=uncommitted) is not None
+    ):
+        return None
+    return None if draft.content in await _decrypt_grades(session, own) else draft.content  # Already sent.
+
+
+async def _decrypt_grades(session: Session, grades: Sequence[GradeRow]) -> list[GradeContent]:
+    return list(map(grade_or_blank, await session.decryptor.decrypt_all_as_staff(grades, GradeContent)))
+
+
+async def resolve_grade_conflict(
+    session: Session, *, assignment: int, row: GradingRow, conflict: GradeConflict, keep_mine: bool
+) -> WriteResult:
+    """Resolve a conflict by saving the chosen grade as a new draft that replaces the current one."""
+    content = conflict.mine if keep_mine else conflict.theirs
+    async with _grade_lock(session, assignment, row) as local_draft:
+        replaces = await _grade_to_replace(session, assignment, replace(row, grade=conflict.current))
+        return await _send_draft(session, assignment, row, content, replaces, local_draft)
+
+
+@dataclass(frozen=True, slots=True)
+class DuplicateFile:
+    """A student's file, with the other students' identical files."""
+
+    own: FileEntry
+    others: tuple[tuple[GradingRow, FileEntry], ...]
+
+
+class DuplicateIndex:
+    """Finds identical files in current submissions, ignoring empty, starter and generated files."""
+
+    def __init__(self, roster: GradingRoster) -> None:
+        self._files = roster.files
+        self._generated = roster.generated
+        self._by_hash: dict[bytes, list[tuple[GradingRow, FileEntry]]] = {}
+        starter_files = roster.row.content.files
+        starter_hashes = {file.sha256 for file in starter_files.files} if starter_files is not None else set()
+        for student in roster.rows:
+            for file in {file.sha256: file for file in self._files_of(student)}.values():
+                if file.size and file.sha256 not in starter_hashes:
+                    self._by_hash.setdefault(file.sha256, []).append((student, file))
+
+    def find_duplicates(self, student: GradingRow) -> tuple[DuplicateFile, ...]:
+        """Return the student's files that others also submitted."""
+        duplicates = []
+        for own in self._files_of(student):
+            matches = self._by_hash.get(own.sha256, ())
+            others = tuple(match for match in matches if match[0].student != student.student)
+            if others:
+                duplicates.append(DuplicateFile(own, others))
+        return tuple(duplicates)
+
+    def _files_of(self, student: GradingRow) -> tuple[FileEntry, ...]:
+        generated = self._generated.get(student.submission or 0, ())
+        return tuple(f for f in self._files.get(student.submission or 0, ()) if f.name not in generated)

@@ -1,0 +1,74 @@
+"""Grade drafts that are autosaved locally, encrypted, until the cluster commits them.
+
+A draft can linger after a crash or a loss of quorum. It records the grades it was based on, so that it never
+hides one that was written later.
+"""
+
+import asyncio
+from collections.abc import Set
+
+from msgspec.structs import replace
+
+from lms_desktop.client.encryption import GRADE, GradeContent
+from lms_desktop.client.session import Session
+from lms_desktop.school.grades import GradeRow
+from lms_desktop.trust.wire import Record
+
+
+class LocalGradeDraft(Record):
+    """An autosaved grade, with the IDs of the grades that its author had last seen and last sent."""
+
+    content: GradeContent
+    base_grade: int | None
+    last_sent_grade: int | None
+
+
+async def save_local_draft(
+    session: Session, *, assignment: int, student: int, content: GradeContent, base_grade: int | None
+) -> None:
+    """Write an encrypted grade draft to the local disk. Called on every keystroke.
+
+    Args:
+        base_grade: The ID of the grade that the user is editing, if any.
+    """
+    draft = LocalGradeDraft(content, base_grade, session.last_writes.get((GRADE, assignment, student)))
+    await asyncio.to_thread(session.drafts.save, _draft_key(assignment, student), draft)
+
+
+async def discard_local_draft(session: Session, *, assignment: int, student: int) -> None:
+    """Delete the local draft. Grades that were already sent are unaffected."""
+    await asyncio.to_thread(session.drafts.delete, _draft_key(assignment, student))
+
+
+async def load_local_draft(session: Session, *, assignment: int, student: int) -> LocalGradeDraft | None:
+    """Return the local draft of a student's grade, even if a later grade supersedes it."""
+    draft = await asyncio.to_thread(session.drafts.load, _draft_key(assignment, student), LocalGradeDraft)
+    last_sent = session.last_writes.get((GRADE, assignment, student))
+    return draft if draft is None or last_sent is None else replace(draft, last_sent_grade=last_sent)
+
+
+async def load_draft_if_newer(
+    session: Session, *, assignment: int, student: int, grade: int | None, uncommitted: Set[int]
+) -> GradeContent | None:
+    """Return the local draft, unless the current grade was written after it.
+
+    Args:
+        grade: The ID of the student's current grade.
+        uncommitted: The IDs of records that are still in the outbox.
+    """
+    draft = await load_local_draft(session, assignment=assignment, student=student)
+    if (
+        draft is None
+        or grade in (draft.base_grade, draft.last_sent_grade)
+        or draft.last_sent_grade in uncommitted
+    ):
+        return None if draft is None else draft.content
+    history = await session.query(GradeRow, "list_grade_history", assignment, student)  # Newest first.
+    own = [row for row in history if row.author == session.person.number]
+    # Writes queued by two sessions can commit in either order. The later edit is still what the user meant.
+    is_latest_edit = bool(own) and own[0].grade == draft.last_sent_grade and own[0].conflicting
+    return draft.content if is_latest_edit and any(row.grade == grade for row in own) else None
+
+
+def _draft_key(assignment: int, student: int) -> str:
+    return f"grade/{assignment}/{student}"

@@ -1,0 +1,137 @@
+"""Load the dashboard data for students, instructors and administrators."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from lms_desktop.client.courses.announcements import list_recent_announcements
+from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.grading.rewrap import list_pending_rewraps
+from lms_desktop.client.machines.backup import format_backup_warning, get_backup_state
+from lms_desktop.client.machines.machines import load_overview
+from lms_desktop.client.questions.discussions import ThreadSummary, list_unanswered_threads, load_counts
+from lms_desktop.client.session import Role, Session
+from lms_desktop.school.announcements import AnnouncementRow
+from lms_desktop.school.courses import CourseRow
+from lms_desktop.school.discussions import ReplyRow
+from lms_desktop.school.materials import MaterialRow
+from lms_desktop.school.people import PersonRow
+from lms_desktop.school.rewrap import PendingRewrapRow
+from lms_desktop.school.submission_status import GradingSummaryRow, ProgressRow, SubmissionStatusRow
+
+MAX_UNANSWERED = 20
+MAX_UNREAD_MATERIALS = 5
+
+
+@dataclass(frozen=True, slots=True)
+class StudentOverview:
+    """The data on a student's dashboard."""
+
+    due: Sequence[SubmissionStatusRow]
+    feedback: Sequence[SubmissionStatusRow]
+    materials: Sequence[MaterialRow]
+    replies: Sequence[ReplyRow]
+    progress: Sequence[ProgressRow]
+    announcements: Sequence[AnnouncementRow]
+    pending_rewraps: Sequence[PendingRewrapRow]
+
+    @property
+    def unread(self) -> int:
+        """The number of released grades that the student has not viewed."""
+        return sum(item.has_unread_grade for item in self.feedback)
+
+
+@dataclass(frozen=True, slots=True)
+class InstructorOverview:
+    """The data on an instructor's dashboard.
+
+    Attributes:
+        unanswered: The oldest unanswered questions, out of `unanswered_count` in total.
+        unread_materials: Recent materials that some students have not read.
+    """
+
+    to_grade: Sequence[GradingSummaryRow]
+    unanswered: tuple[ThreadSummary, ...]
+    unanswered_count: int
+    missing: Sequence[SubmissionStatusRow]
+    unread_materials: Sequence[tuple[CourseRow, MaterialRow]]
+    announcements: Sequence[AnnouncementRow]
+
+
+@dataclass(frozen=True, slots=True)
+class AdministratorOverview:
+    """The data on an administrator's dashboard: school totals and any courses that they teach."""
+
+    people: int
+    awaiting_first_sign_in: int
+    machines: int
+    machines_online: int
+    storage_nodes: int
+    rejected_joins: int
+    teaching: InstructorOverview
+    backup_warning: str  # empty if backups are healthy
+    is_sole_administrator: bool  # No other active administrator has signed in.
+
+
+async def load_student_overview(session: Session) -> StudentOverview:
+    """Load the student's due assignments, feedback, new materials, replies and progress."""
+    user_id, now = session.person.number, await session.now_ms()
+    materials = await session.query(MaterialRow, "list_unread_materials", user_id)
+    replies = await session.query(ReplyRow, "list_unread_replies", user_id)
+    announcements, rewraps = await list_recent_announcements(session), await list_pending_rewraps(session)
+    accommodations = await load_accommodations(session)  # Last, because it may wait for key derivation.
+    return StudentOverview(
+        await session.query(SubmissionStatusRow, "list_outstanding_assignments", user_id, now, accommodations),
+        await session.query(SubmissionStatusRow, "list_graded_assignments", user_id, accommodations),
+        materials,
+        replies,
+        await session.query(ProgressRow, "list_student_progress", user_id, accommodations),
+        announcements,
+        rewraps,
+    )
+
+
+async def load_instructor_overview(session: Session) -> InstructorOverview:
+    """Load the instructor's grading queue, unanswered questions and missing submissions."""
+    user_id, now = session.person.number, await session.now_ms()
+    materials, announcements = await _list_unread_materials(session), await list_recent_announcements(session)
+    unanswered_count = (await load_counts(session)).unanswered
+    accommodations = await load_accommodations(session)  # Last, because it may wait for key derivation.
+    return InstructorOverview(
+        to_grade=await session.query(GradingSummaryRow, "list_grading_summaries", user_id, accommodations),
+        unanswered=await list_unanswered_threads(session, limit=MAX_UNANSWERED),
+        unanswered_count=unanswered_count,
+        missing=await session.query(SubmissionStatusRow, "list_missing_submissions", user_id, now, accommodations),
+        unread_materials=materials,
+        announcements=announcements,
+    )
+
+
+async def load_administrator_overview(session: Session) -> AdministratorOverview:
+    """Load account and machine totals, backup health and the administrator's teaching overview."""
+    people = await session.query(PersonRow, "list_people")
+    cluster = await load_overview(session)
+    administrators = sum(row.active and row.key > 0 and row.role == Role.ADMINISTRATOR for row in people)
+    return AdministratorOverview(
+        people=len(people),
+        awaiting_first_sign_in=sum(row.active and not row.has_signed_in for row in people),
+        machines=len(cluster.members),
+        machines_online=sum(row.online for row in cluster.members),
+        storage_nodes=sum(row.storage_node for row in cluster.members),
+        rejected_joins=sum(attempt.count for attempt in cluster.attempts),
+        backup_warning=format_backup_warning(await get_backup_state(session)),
+        is_sole_administrator=administrators < 2,
+        teaching=await load_instructor_overview(session),
+    )
+
+
+async def _list_unread_materials(session: Session) -> list[tuple[CourseRow, MaterialRow]]:
+    """Return the newest materials in the user's courses that some students have not read."""
+    user_id = session.person.number
+    unread = [
+        (course, row)
+        for course in await session.query(CourseRow, "list_courses", user_id)
+        if course.is_staff and not course.archived
+        for row in await session.query(MaterialRow, "list_materials", course.course, user_id)
+        if not row.archived and row.readers < course.students
+    ]
+    return sorted(unread, key=lambda pair: pair[1].timestamp, reverse=True)[:MAX_UNREAD_MATERIALS]

@@ -1,0 +1,354 @@
+"""Signs replacements for orphaned commands, after their author has confirmed.
+
+Encrypted content is re-encrypted for the current keys, and references to other restored commands are
+rewritten. Each replacement is validated before it is sent: one that would be rejected stays on the list.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Sequence
+from typing import Any, Final
+
+from msgspec.structs import astuple, replace
+
+from lms_desktop.client.courses import drafts
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.courses.extensions import build_override
+from lms_desktop.client.encryption import GRADE, OverrideContent, encrypt_item, encryption_context
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    ClientError,
+    CommandRejectedError,
+    InvalidInputError,
+    NodeRequestError,
+)
+from lms_desktop.client.files.blobs import copy_blob, get_manifest
+from lms_desktop.client.recovery.changes import LostChange, LostChanges, load_lost_changes, walk_values
+from lms_desktop.client.session import CommandRef, Session
+from lms_desktop.i18n import _
+from lms_desktop.protocol.local import ReopenClientSession, ValidateCommand
+from lms_desktop.school.assignments import AssignmentArchive, AssignmentClose
+from lms_desktop.school.courses import CourseCreate
+from lms_desktop.school.discussions import ThreadCreate, ThreadPost, ThreadRow
+from lms_desktop.school.drafts import (
+    DraftContent,
+    DraftDelete,
+    DraftReference,
+    DraftRow,
+    DraftSave,
+    EncryptedBlob,
+)
+from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.grades import (
+    CommentSave,
+    GradeCorrect,
+    GradeDraft,
+    GradeFile,
+    GradeRelease,
+    GradeRow,
+    GradeWrappedKey,
+)
+from lms_desktop.school.lifecycle import Void
+from lms_desktop.school.materials import FileSet
+from lms_desktop.school.orphans import KEEPS_ID, RESTORABLE, replacement_client_session
+from lms_desktop.school.outcomes import Outcome, outcome_message
+from lms_desktop.school.overrides import Override
+from lms_desktop.school.schema import Command
+from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.trust.item_encryption import wrap_item_key
+from lms_desktop.trust.wire import Record
+
+RESUBMISSION_TIMEOUT_S: Final = 20.0
+COMMIT_TIMEOUT_S: Final = 60.0
+_POLL_INTERVAL_S: Final = 0.2
+
+
+class NotRestorableError(ClientError):
+    """A change cannot be restored in the school's present state."""
+
+
+class NotCommittedError(ClientError):
+    """The cluster did not commit a command in time; it stays in the outbox."""
+
+
+async def restore_changes(
+    session: Session,
+    changes: Sequence[LostChange],
+    *,
+    on_progress: Callable[[int, int], None] = lambda done, total: None,
+    resubmission_s: float = RESUBMISSION_TIMEOUT_S,
+) -> dict[int, str]:
+    """Restore the confirmed changes in their original order. Safe to cancel and to repeat.
+
+    Args:
+        session: The session of the changes' author.
+        changes: Those that have a `manual_reason`, or were resolved meanwhile, are skipped.
+        on_progress: Called with the processed and total numbers of changes.
+        resubmission_s: How long to wait, per assignment, for students' machines to resubmit their work.
+
+    Returns:
+        An error message for each change that failed, keyed by its reference.
+
+    Raises:
+        NotCommittedError: There is no quorum.
+    """
+    lost = await load_lost_changes(session)
+    confirmed = {change.details.envelope for change in changes if not change.manual_reason}
+    todo = [
+        change for change in lost.own if change.details.envelope in confirmed and not change.manual_reason
+    ]
+    restorer = _Restorer(session, lost, resubmission_s)
+    failures: dict[int, str] = {}
+    for done, change in enumerate(todo):
+        on_progress(done, len(todo))
+        try:
+            await restorer.restore(change)
+        except (
+            NotRestorableError,
+            CommandRejectedError,
+            NodeRequestError,
+            CannotDecryptError,
+            InvalidInputError,
+        ) as error:
+            failures[change.command_id.reference] = error.message
+    return failures
+
+
+async def discard_changes(session: Session, changes: Sequence[LostChange]) -> None:
+    """Discard changes permanently, on every machine, by committing no-op replacements.
+
+    Raises:
+        NotCommittedError: There is no quorum.
+        CommandRejectedError: The cluster rejected a replacement.
+    """
+    pending = (await load_lost_changes(session)).pending
+    for change in changes:
+        if change.command_id.reference in pending:
+            await _commit(session, await _replacement_id(session, change), Void())
+
+
+class _Restorer:
+    def __init__(self, session: Session, lost: LostChanges, resubmission_s: float) -> None:
+        self._session = session
+        self._lost = lost
+        self._resubmission_s = resubmission_s
+        self._awaited: set[int] = set()
+
+    async def restore(self, change: LostChange) -> None:
+        session, original = self._session, change.command_id
+        await self._check_dependencies(change)
+        command_id, gap = await _replacement_id(session, change), range(0)
+        if isinstance(change.command, KEEPS_ID):
+            next_seq = await session.link.call(
+                ReopenClientSession(original.author, original.client_session, original.seq)
+            )
+            if next_seq <= original.seq:
+                command_id, gap = original, range(next_seq, original.seq)
+        command = await self._rebuild(change, command_id)
+        code = await session.link.call(ValidateCommand(session.sign(session.keys, command_id, command).raw))
+        if code:
+            raise NotRestorableError(outcome_message(code))
+        manifest = await self._fetch_files(command)
+        for seq in gap:
+            await _commit(session, CommandRef(command_id.author, command_id.client_session, seq), Void())
+        await _commit(session, command_id, command, manifest)
+        del self._lost.pending[original.reference]
+        self._lost.replaced[original.reference] = command_id.reference
+        if (
+            isinstance(command, DraftSave)
+            and command.schedule
+            and command.schedule.at <= await session.now_ms()
+        ):
+            await self._await_publication(command.course, command_id.reference)
+
+    async def _await_publication(self, course: int, draft: int) -> None:
+        """Wait until a storage node has published an overdue draft: later changes may refer to the result."""
+        loop = asyncio.get_running_loop()
+        deadline = loop.time() + self._resubmission_s
+        while loop.time() < deadline:
+            rows = await self._session.query(DraftRow, "list_drafts", course)
+            if not any(row.draft == draft and row.scheduled_at for row in rows):
+                return
+            await asyncio.sleep(_POLL_INTERVAL_S)
+
+    async def _check_dependencies(self, change: LostChange) -> None:
+        command = change.command
+        references = {value for value in walk_values((command, change.content)) if isinstance(value, int)}
+        if isinstance(command, KEEPS_ID):  # skipping sequence numbers would use up these commands' IDs
+            references.update(
+                earlier.command_id.reference
+                for earlier in self._lost.own
+                if earlier.command_id.client_session == change.command_id.client_session
+                and earlier.command_id.seq < change.command_id.seq
+                and isinstance(earlier.command, KEEPS_ID)
+                and not earlier.manual_reason
+            )
+        needed = [self._lost.pending[ref] for ref in references if ref in self._lost.pending]
+        if not isinstance(command, GradeRelease) and any(isinstance(other, RESTORABLE) for other in needed):
+            raise NotRestorableError(_("It depends on another change that has not been restored yet."))
+        if isinstance(command, GradeDraft | GradeCorrect):
+            await self._await_submissions(change)
+        elif isinstance(command, AssignmentClose | AssignmentArchive) and not await self._await_submissions(
+            change
+        ):
+            raise NotRestorableError(
+                _(
+                    "Some submissions have not been recovered yet. Turn on the students' computers and "
+                    "try again."
+                )
+            )
+
+    async def _await_submissions(self, change: LostChange) -> bool:
+        """Return whether the assignment's submissions have been recovered. Waits once per assignment."""
+        assignment, loop = self._remap(change.details.assignment), asyncio.get_running_loop()
+        deadline = loop.time() + (0 if assignment in self._awaited else self._resubmission_s)
+        graded = getattr(change.command, "submission", 0)
+        while graded is not None:
+            rows = await self._session.query(SubmissionRow, "list_assignment_submissions", assignment, ())
+            if graded in {row.submission for row in rows}:
+                break
+            if not graded and len(rows) >= change.details.submissions:
+                break
+            if loop.time() >= deadline:
+                self._awaited.add(assignment)
+                return False
+            await asyncio.sleep(_POLL_INTERVAL_S)
+        return True
+
+    def _remap(self, value: Any) -> Any:
+        """Rewrite references. They are 63-bit hashes, so no other integer is mistaken for one."""
+        if isinstance(value, Record):
+            return type(value)(*map(self._remap, astuple(value)))
+        if isinstance(value, tuple):
+            return tuple(map(self._remap, value))
+        return self._lost.replaced.get(value, value) if type(value) is int else value
+
+    async def _rebuild(self, change: LostChange, command_id: CommandRef) -> Command:
+        command: Command = self._remap(change.command)
+        plaintext, opener = self._remap(change.plaintext), self._session.decryptor
+        match command:
+            case CourseCreate() | GradeFile() if command_id != change.command_id or command != change.command:
+                raise NotRestorableError(
+                    _("This change can no longer be restored. Redo it if it is still needed.")
+                )
+            case GradeRelease():
+                return await self._rebuild_release(command)
+            case Override():
+                return await self._rebuild_override(command, plaintext, command_id)
+            case DraftSave():
+                return await self._rebuild_draft(change, command, plaintext, command_id)
+            case GradeDraft() | GradeCorrect():
+                course = (await get_assignment(self._session, command.assignment)).course
+                assignment, student = command.assignment, command.student
+            case CommentSave():
+                course, assignment, student = command.course, 0, 0
+            case ThreadCreate():
+                course, assignment, student = command.course, command.assignment or 0, command_id.author
+            case ThreadPost():
+                threads = await self._session.query(ThreadRow, "get_thread", command.question)
+                if not threads:
+                    raise NotRestorableError(outcome_message(Outcome.UNKNOWN_THREAD))
+                course, assignment, student = threads[0].course, threads[0].assignment, threads[0].author
+            case _:
+                return command
+        content = encrypt_item(
+            plaintext,
+            command_id.context(plaintext.TYPE, course, assignment),
+            staff=await opener.staff_recipient(course, student),
+            student=None if command.content.student is None else await opener.student_recipient(student),
+        )
+        return replace(command, content=content)
+
+    async def _rebuild_release(self, command: GradeRelease) -> Command:
+        session = self._session
+        grade_ids = {wrapped_key.grade for wrapped_key in command.grades}
+        rows = [
+            row
+            for row in await session.query(GradeRow, "list_assignment_grades", command.assignment)
+            if row.grade in grade_ids and not row.conflicting
+        ]
+        wrapped_keys = []
+        for row in rows:
+            if row.released is None:
+                reader = await session.decryptor.student_recipient(row.student)
+                key = await session.decryptor.item_key_as_staff(row, GRADE)
+                wrapped_keys.append(
+                    GradeWrappedKey(
+                        row.grade,
+                        WrappedKey(
+                            reader.key, wrap_item_key(key, reader.public, encryption_context(row, GRADE))
+                        ),
+                    )
+                )
+        release = replace(command, grades=tuple(wrapped_keys))
+        if len(rows) == len(grade_ids):
+            return release if wrapped_keys else Void()
+        if wrapped_keys:  # one missing grade must not hold back the class; the release stays on the list
+            await _commit(session, session.new_command_id(), release)
+        raise NotRestorableError(
+            _("Some of these grades are missing or have changed. Only the others were released.")
+        )
+
+    async def _rebuild_override(
+        self, command: Override, content: OverrideContent, command_id: CommandRef
+    ) -> Command:
+        reader = None
+        with contextlib.suppress(CannotDecryptError):  # the student has never signed in
+            reader = await self._session.decryptor.student_recipient(content.student)
+        row = await get_assignment(self._session, command.assignment)
+        content = replace(content, key=0 if reader is None else reader.key)
+        return (await build_override(self._session, row, content, reader))(command_id)
+
+    async def _rebuild_draft(
+        self, change: LostChange, command: DraftSave, draft: DraftContent, command_id: CommandRef
+    ) -> Command:
+        # A schedule that was changed or cancelled later may be overdue by now, and would publish at once.
+        superseded = change.command_id.reference in map(_ended_draft, self._lost.pending.values())
+        at = None if command.schedule is None or superseded else command.schedule.at
+        content, plan = await drafts.encrypt_draft(
+            self._session, command.course, self._remap(drafts.decode_content(draft)), draft, at, command_id
+        )
+        return replace(command, content=content, schedule=plan)
+
+    async def _fetch_files(self, command: Command) -> bytes | None:
+        """Download the command's blob, if it has one, and return its manifest hash."""
+        link = self._session.link
+        for value in walk_values(command):
+            if isinstance(value, FileSet | EncryptedBlob | GradeFile):
+                manifest = await get_manifest(link, value.manifest)
+                return await copy_blob(link, value.manifest, _unchanged, manifest.chunk_size)
+        return None
+
+
+def _ended_draft(command: Command) -> int | None:
+    """Return the draft that a command replaces, deletes or publishes."""
+    match command:
+        case DraftSave():
+            return command.replaces
+        case DraftDelete():
+            return command.draft
+    source: DraftReference | None = getattr(command, "draft", None)
+    return None if source is None else source.draft
+
+
+def _unchanged(_number: int, chunk: bytes, /, *, last: bool) -> bytes:
+    return chunk
+
+
+async def _replacement_id(session: Session, change: LostChange) -> CommandRef:
+    author, client_session = change.command_id.author, replacement_client_session(change.command_id.reference)
+    return CommandRef(
+        author, client_session, await session.link.call(ReopenClientSession(author, client_session, 0))
+    )
+
+
+async def _commit(
+    session: Session, command_id: CommandRef, command: Command, manifest: bytes | None = None
+) -> None:
+    label = _("Restored change")
+    item = await session.enqueue(session.sign(session.keys, command_id, command), manifest, label)
+    if not (await session.wait_for_outcome(item, label, wait_s=COMMIT_TIMEOUT_S)).state.is_settled:
+        raise NotCommittedError(
+            _("The school network cannot accept changes right now."),
+            hint=_("Nothing is lost. Try again when more of them are turned on."),
+        )

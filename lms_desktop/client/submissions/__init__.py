@@ -1,0 +1,1 @@
+"""Student submissions: selecting and submitting files, receipts and submission history."""

@@ -1,0 +1,91 @@
+"""Decryption and verification of submissions and grades, shared by the student and grading clients."""
+
+from collections.abc import Iterable
+
+from msgspec.structs import replace
+
+from lms_desktop.client.encryption import SUBMISSION, GradeContent, SubmissionContent, encryption_context
+from lms_desktop.client.errors import OutdatedKeyError
+from lms_desktop.client.files.blobs import StoredFiles, hash_mismatch_error
+from lms_desktop.client.session import Session
+from lms_desktop.school.grades import GradeRow
+from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.trust.item_encryption import FileKey
+from lms_desktop.trust.receipts import MAX_FILE_LIST_BYTES, SubmissionFiles, file_commitment
+from lms_desktop.trust.wire import WireError, decode
+
+
+class DecryptedSubmission(StoredFiles):
+    """Read access to a submission's files and to the student's comment."""
+
+    def __init__(
+        self, session: Session, version: SubmissionRow, item_key: bytes, details: SubmissionContent
+    ) -> None:
+        """Raise CannotDecryptError if the file list does not match the student's signed commitment."""
+        if not details.files or file_commitment(details.nonce, details.files) != version.file_commitment:
+            raise hash_mismatch_error()
+        key = FileKey(item_key, encryption_context(version, SUBMISSION))
+        # A modified app must not be able to put runnable programs on a grader's disk.
+        files = [replace(file, executable=False) for file in details.files]
+        super().__init__(session.link, version.manifest, key, files)
+        self.version = version
+        self.note = details.note
+
+
+async def load_file_list(
+    session: Session, version: SubmissionRow, item_key: bytes, details: SubmissionContent
+) -> SubmissionContent:
+    """Return the details with their `files`, fetching the list if it is in the submission's blob.
+
+    Raises:
+        CannotDecryptError: The list is malformed, or not the one that the student signed.
+        NodeRequestError: No computer that has the blob is reachable.
+    """
+    if details.file_list is None:
+        return details
+    blob = StoredFiles(
+        session.link, version.manifest, FileKey(item_key, encryption_context(version, SUBMISSION)), ()
+    )
+    size = details.file_list.size
+    raw = b"".join([chunk async for chunk in blob.read_range(version.size - size, size)])
+    try:
+        files = decode(SubmissionFiles, raw, limit=MAX_FILE_LIST_BYTES)
+    except WireError as error:
+        raise hash_mismatch_error() from error
+    if file_commitment(details.nonce, files) != version.file_commitment:
+        raise hash_mismatch_error()
+    return replace(details, files=files)
+
+
+async def decrypt_own_details(session: Session, version: SubmissionRow) -> SubmissionContent:
+    """Decrypt a submission of the signed-in student, with its file list. Raises as `load_file_list`."""
+    item_key = session.decryptor.item_key_as_student(version, SUBMISSION)
+    details = session.decryptor.decrypt_as_student(version, SubmissionContent)
+    return await load_file_list(session, version, item_key, details)
+
+
+def find_conflicting_version(versions: Iterable[SubmissionRow]) -> SubmissionRow | None:
+    """Return the student's latest version of an assignment if it lost a conflict, otherwise None.
+
+    That happens when a version submitted earlier from another computer reached the cluster first.
+    """
+    rows = [row for row in versions if row.withdrawn is None]
+    current = next((row for row in rows if row.is_current), None)
+    latest = max(rows, key=lambda row: row.queued_at, default=None)
+    is_later = latest is not None and current is not None and latest.queued_at > current.queued_at
+    return latest if latest is not None and latest.conflicting and is_later else None
+
+
+def decrypt_own_grade(session: Session, row: GradeRow) -> GradeContent:
+    """Decrypt a grade that was released to the signed-in student.
+
+    If it was encrypted to the student's previous keys, the result has no points and its feedback explains
+    why.
+
+    Raises:
+        CannotDecryptError: Decryption failed for another reason.
+    """
+    try:
+        return session.decryptor.decrypt_as_student(row, GradeContent)
+    except OutdatedKeyError as error:
+        return GradeContent(feedback=str(error))

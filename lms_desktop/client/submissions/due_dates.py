@@ -1,0 +1,115 @@
+"""A student's due date for an assignment, and the messages that explain it."""
+
+from dataclasses import dataclass
+
+from lms_desktop.i18n import _
+from lms_desktop.school import deadlines
+from lms_desktop.school.deadlines import format_interval, format_time_with_zone
+from lms_desktop.school.submission_status import SubmissionStatusRow
+
+
+@dataclass(frozen=True, slots=True)
+class StudentDeadline:
+    """One student's deadline for one assignment. Times are Unix milliseconds.
+
+    Attributes:
+        default_due: The due date for students without an extension.
+        zone: The school's IANA time zone.
+    """
+
+    status: SubmissionStatusRow
+    default_due: int
+    now: int
+    zone: str
+
+    @property
+    def accepts_submissions(self) -> bool:
+        """Whether the student can submit now."""
+        return self.status.accepts_submissions(self.now)
+
+    @property
+    def is_overdue(self) -> bool:
+        """Whether a submission made now would be late."""
+        return deadlines.has_passed(self.status.due, self.now)
+
+    @property
+    def can_unsubmit(self) -> bool:
+        """Whether the current submission can still be withdrawn."""
+        status = self.status
+        is_graded = status.released is not None and status.graded_submission == status.submission
+        return (
+            status.submission is not None
+            and self.accepts_submissions
+            and not is_graded
+            and not self.is_overdue
+        )
+
+    @property
+    def due_text(self) -> str:
+        """The due date, formatted for display."""
+        return format_time_with_zone(self.status.due, self.zone)
+
+    @property
+    def summary(self) -> str:
+        """A short status, such as "submitted" or the time remaining."""
+        if self.status.exempt:
+            return _("exempt")
+        if self.status.submission is not None:
+            return _("submitted")
+        if not self.accepts_submissions:
+            return _("closed")
+        return deadlines.format_time_left(self.status.due, self.now, self.zone)
+
+    def late_policy_text(self) -> str:
+        """Explain whether a submission made now would be on time, late or rejected."""
+        if self.status.is_inactive:
+            return _("You can no longer submit: the assignment is archived, or you are no longer enrolled.")
+        if self.status.exempt:
+            return _("You are exempt from this assignment. It will not be marked missing or late.")
+        if not self.accepts_submissions:
+            return _("This assignment is closed. Ask your instructor for an extension.")
+        if not self.is_overdue:
+            return _("Due {due}. Work received after that is accepted and marked late.").format(
+                due=self.due_text
+            )
+        return _("This assignment was due {due} ({span} ago). New submissions will be marked late.").format(
+            due=self.due_text, span=format_interval(self.status.due, self.now, self.zone)
+        )
+
+    def extension_text(self) -> str:
+        """Describe the student's extension, or return an empty string if there is none."""
+        if self.status.reason is not deadlines.DeadlineSource.EXTENSION:
+            return ""
+        return _("You have an extension until {due}. The original due date is {original}.").format(
+            due=self.due_text, original=format_time_with_zone(self.default_due, self.zone)
+        )
+
+    def resubmit_text(self, number: int) -> str:
+        """Explain that resubmitting replaces version `number`, and whether it would be late."""
+        replacement = _("This replaces version {number}, which stays in your submission history.").format(
+            number=number
+        )
+        if not self.is_overdue:
+            timing = _("The new version is on time if it is received by {due}.").format(due=self.due_text)
+        else:
+            timing = _("The new version will be marked late (due {due}).").format(due=self.due_text)
+        return f"{replacement} {timing}"
+
+    def conflict_text(self, number: int, current_number: int) -> str:
+        """Explain that the latest version, `number`, lost a conflict with version `current_number`."""
+        explanation = _(
+            "Version {number} is your latest, but version {current} will be graded because they were "
+            "submitted from different computers that had not synced."
+        ).format(number=number, current=current_number)
+        return f"{explanation} " + (
+            _("To have your latest version graded, resubmit it.")
+            if self.accepts_submissions
+            else _("To have your latest version graded, contact your instructor.")
+        )
+
+    def unsubmit_text(self, number: int) -> str:
+        """Explain the consequences of withdrawing version `number`."""
+        return _(
+            "The assignment will be marked as not submitted. Version {number} and its receipt stay in the "
+            "submission history, visible to you and your instructor. Resubmit by {due} to be on time."
+        ).format(number=number, due=self.due_text)

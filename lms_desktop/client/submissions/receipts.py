@@ -1,0 +1,212 @@
+"""Submission receipts: fetch the voter's signed statement, add the file list and export a PDF."""
+
+import asyncio
+import time
+from collections.abc import AsyncIterator
+from dataclasses import dataclass
+
+from lms_desktop.client.encryption import SubmissionContent
+from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
+from lms_desktop.client.files import printouts
+from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.decryption import decrypt_own_details
+from lms_desktop.i18n import _, format_integer
+from lms_desktop.protocol.local import GetReceipt, ItemState, ListEarlierReceipts
+from lms_desktop.school import deadlines
+from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.encrypted_items import EncryptedRow
+from lms_desktop.school.machines import MachineRow
+from lms_desktop.school.submissions import Submission, SubmissionRow
+from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.receipts import FileReceipt, Receipt, StorageAttestation, required_attestations
+from lms_desktop.trust.wire import decode, encode
+
+MAX_PRINTED_FILES = 100
+_POLL_INTERVAL_S = 0.1
+_UNKNOWN_NONCE = bytes(32)
+
+
+@dataclass(frozen=True, slots=True)
+class ReceiptDetails:
+    """A signed receipt prepared for display. `raw` is the encoding that `lms-desktop verify` checks."""
+
+    raw: bytes
+    short_code: str
+    state: ItemState  # Accepted or durable.
+    stored_on: tuple[str, ...]
+    signed_by: str
+    version: SubmissionRow
+    details: SubmissionContent
+    can_become_durable: bool = True  # False with fewer than three storage nodes
+
+
+async def load_receipt(
+    session: Session,
+    *,
+    version: SubmissionRow,
+    wait_until_durable: bool = False,
+    timeout_s: float | None = None,
+) -> ReceiptDetails:
+    """Load the receipt for one of the signed-in student's submissions.
+
+    Args:
+        wait_until_durable: Wait for enough replicas. On timeout, a non-durable receipt is returned.
+        timeout_s: Maximum wait; defaults to the connection's receipt timeout.
+
+    Raises:
+        NodeRequestError: No receipt has been issued yet.
+        CannotDecryptError: The submission cannot be decrypted.
+    """
+    is_durable, raw, details = await fetch_raw_receipt(
+        session, version, wait_until_durable=wait_until_durable, timeout_s=timeout_s
+    )
+    file_receipt = FileReceipt.parse(raw)
+    parsed = file_receipt.signed
+    if details.file_list is not None:
+        details = await decrypt_own_details(session, version)
+        raw = encode(FileReceipt(file_receipt.receipt, details.nonce, details.files))
+    machines = await session.query(MachineRow, "list_machines")
+    names = {machine.machine: machine.name for machine in machines}
+    members = [machine for machine in machines if machine.active and not machine.is_guest]
+    replicas = _replica_machines(parsed)
+    return ReceiptDetails(
+        raw,
+        parsed.code,
+        ItemState.DURABLE if is_durable else ItemState.ACCEPTED,
+        tuple(machine.name for machine in members if machine.machine in replicas),
+        names.get(parsed.signer, _("computer {number}").format(number=parsed.signer)),
+        version,
+        details,
+        can_become_durable=required_attestations(sum(machine.storage_node for machine in members)) > 0,
+    )
+
+
+async def fetch_raw_receipt(
+    session: Session, row: SubmissionRow, *, wait_until_durable: bool = False, timeout_s: float | None = None
+) -> tuple[bool, bytes, SubmissionContent]:
+    """Fetch a receipt like `load_receipt`, but without downloading a file list stored in the blob.
+
+    Returns:
+        Whether the submission is durable, the encoded `FileReceipt`, and the decrypted details.
+    """
+    details = session.decryptor.decrypt_as_student(row, SubmissionContent)
+    deadline = time.monotonic() + (session.link.timeouts.receipt_s if timeout_s is None else timeout_s)
+    while True:
+        request = GetReceipt(row.author, row.client_session, row.seq)
+        response = await session.link.call(request)
+        if (
+            response is not None and (response.durable or not wait_until_durable)
+        ) or time.monotonic() > deadline:
+            break
+        await asyncio.sleep(_POLL_INTERVAL_S)
+    if response is None:
+        raise NodeRequestError(
+            "no_receipt",
+            _("The receipt is not available yet."),
+            hint=_("Your work is saved. The receipt will be issued when enough computers are online."),
+        )
+    try:
+        file_receipt = FileReceipt(response.part, details.nonce, details.files)
+        return response.durable, encode(file_receipt), details
+    except TrustError as error:
+        raise NodeRequestError(
+            "bad_reply", str(error), hint=_("Update LMS Desktop on this computer.")
+        ) from error
+
+
+async def iter_earlier_receipts(session: Session) -> AsyncIterator[bytes]:
+    """Yield the student's encoded receipts that the local node kept from before a disaster recovery.
+
+    Receipts are skipped if their assignment was also lost.
+    """
+    start = 0
+    while parts := await session.link.call(ListEarlierReceipts(session.person.number, start)):
+        start += len(parts)
+        for part in parts:
+            raw = await _complete_earlier_receipt(session, part)
+            if raw is not None:
+                yield raw
+
+
+async def _complete_earlier_receipt(session: Session, part: bytes) -> bytes | None:
+    """Add the file list to a receipt from its own envelope, since the ledger may lack the submission."""
+    receipt = Receipt.parse(part)
+    envelope = Envelope.parse(receipt.envelope)
+    command = decode(Submission, envelope.body)
+    assignments = await session.query(AssignmentRow, "get_assignment", command.assignment)
+    if not assignments:
+        return None
+    encrypted, student_key = command.details, command.details.student
+    assert student_key is not None  # Validation requires it.
+    row = EncryptedRow(
+        assignments[0].course,
+        command.assignment,
+        envelope.author,
+        envelope.client_session,
+        envelope.seq,
+        receipt.timestamp,
+        encrypted.ciphertext,
+        encrypted.commitment,
+        encrypted.staff.key,
+        encrypted.staff.ciphertext,
+        student_key.key,
+        student_key.ciphertext,
+        encrypted.group,
+    )
+    try:
+        details = session.decryptor.decrypt_as_student(row, SubmissionContent)
+    # Encrypted to an old key: the receipt still proves the time, but not the files.
+    except CannotDecryptError:
+        return encode(FileReceipt(part, _UNKNOWN_NONCE, ()))
+    return encode(FileReceipt(part, details.nonce, details.files))
+
+
+async def render_receipt_pdf(session: Session, *, receipt: ReceiptDetails) -> bytes:
+    """Render a receipt as a PDF with the machine-readable receipt embedded."""
+    is_durable, version, details = receipt.state is ItemState.DURABLE, receipt.version, receipt.details
+    total = _("{n} in total. “lms-desktop verify” lists them all.").format(
+        n=format_integer(len(details.files))
+    )
+    text = printouts.ReceiptText(
+        heading=_("Receipt for “{assignment_title}”").format(assignment_title=version.title),
+        short_code=receipt.short_code,
+        lines=(
+            (_("School"), session.school),
+            (_("Student"), session.person.name),
+            (_("Course"), version.course_title),
+            (_("Version"), str(version.number)),
+            *((_("File"), _format_file(file)) for file in details.files[:MAX_PRINTED_FILES]),
+            *([(_("Files"), total)] if len(details.files) > MAX_PRINTED_FILES else []),
+            (_("Date received"), deadlines.format_time_with_zone(version.timestamp, session.zone)),
+            (_("Status"), _("synced") if is_durable else _("received")),
+            (_("Stored on"), ", ".join(receipt.stored_on) or receipt.signed_by),
+            (_("Signed by"), receipt.signed_by),
+        ),
+        explanation=(
+            _(
+                "Synced: this submission is protected even if the student's computer and one other "
+                "computer fail."
+            )
+            if is_durable
+            else _(
+                "Received: the school has this submission. It will be copied to more computers automatically."
+            )
+        ),
+    )
+    return await asyncio.to_thread(printouts.render_receipt, text, machine_readable=receipt.raw)
+
+
+def _format_file(file: FileEntry) -> str:
+    size = _("{size} bytes").format(size=format_integer(file.size))
+    return f"{file.name}, {size}\nSHA-256 {file.sha256.hex()}"
+
+
+def _replica_machines(receipt: Receipt) -> set[int]:
+    """Return the attesting storage nodes and the machine that the work was submitted on."""
+    origin = decode(Submission, Envelope.parse(receipt.envelope).body).machine
+    return {
+        origin,
+        *(StorageAttestation.parse(attestation).storage_node for attestation in receipt.attestations),
+    }

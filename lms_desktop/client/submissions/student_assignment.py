@@ -1,0 +1,206 @@
+"""A student's view of one assignment: due date, submissions, grade and starter files."""
+
+import asyncio
+import contextlib
+import os
+from dataclasses import dataclass
+from pathlib import Path
+
+from lms_desktop.client.courses.course import get_assignment, open_assignment
+from lms_desktop.client.courses.overrides import get_own_permit, load_overrides
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.errors import CommandRejectedError, FileWriteError, InvalidInputError
+from lms_desktop.client.files.download import save_all
+from lms_desktop.client.files.file_names import portable_name
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.client.submissions.decryption import decrypt_own_grade, find_conflicting_version
+from lms_desktop.client.submissions.due_dates import StudentDeadline
+from lms_desktop.i18n import _
+from lms_desktop.protocol.local import GetEnvelope, OutboxItem
+from lms_desktop.school import deadlines
+from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.grades import GradeRow, GradeSeen
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.submission_status import SubmissionStatusRow
+from lms_desktop.school.submissions import Submission, SubmissionRow, SubmissionWithdraw
+from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.wire import Record, decode
+
+_SUPERSEDED_GRADE_OUTCOMES = (Outcome.UNKNOWN_GRADE, Outcome.NOT_RELEASED)
+
+
+@dataclass(frozen=True, slots=True)
+class ReleasedGrade:
+    """A released grade, decrypted for its student.
+
+    Attributes:
+        content: If the grade cannot be decrypted, this has no points and its feedback explains why.
+        is_regraded: The grade replaces one that was released earlier for the same submission.
+    """
+
+    row: GradeRow
+    content: GradeContent
+    max_points: int
+    is_regraded: bool
+
+
+@dataclass(frozen=True, slots=True)
+class AssignmentDetails:
+    """The data for a student's assignment page.
+
+    Attributes:
+        versions: The student's committed submissions, newest first.
+        conflicting_version: Number of the latest version if it lost a conflict with an earlier one.
+        pending: Submissions that are still in this computer's outbox, newest first.
+    """
+
+    row: AssignmentRow
+    deadline: StudentDeadline
+    extension_reason: str
+    exemption_reason: str
+    versions: tuple[SubmissionRow, ...]
+    conflicting_version: int | None
+    pending: tuple[OutboxItem, ...]
+    grade: ReleasedGrade | None
+
+    @property
+    def current_version(self) -> SubmissionRow | None:
+        """The version that will be graded, if any."""
+        return next((version for version in self.versions if version.is_current), None)
+
+
+async def load_assignment_details(session: Session, *, assignment: int) -> AssignmentDetails:
+    """Load an assignment with the signed-in student's due date, submissions and grade.
+
+    Raises:
+        InvalidInputError: The assignment does not exist, or the student is not enrolled in its course.
+    """
+    row = await get_assignment(session, assignment)
+    student, override_set = session.person.number, await load_overrides(session)
+    statuses = await session.query(
+        SubmissionStatusRow, "get_student_status", assignment, student, override_set.accommodations
+    )
+    if not statuses:
+        raise InvalidInputError(
+            _("You are not enrolled in this assignment's course."), location=row.content.title
+        )
+    versions = await session.query(SubmissionRow, "list_submission_versions", assignment, student, override_set.accommodations)
+    conflicting = find_conflicting_version(versions)
+    override = override_set.effective.get((assignment, student))
+    committed_ids = {(version.author, version.client_session, version.seq) for version in versions}
+    return AssignmentDetails(
+        row,
+        StudentDeadline(statuses[0], row.content.due, await session.now_ms(), session.zone),
+        override.content.extension_reason if override else "",
+        override.content.exemption_reason if override else "",
+        tuple(versions),
+        None if conflicting is None else conflicting.number,
+        await _pending_submissions(session, assignment, committed_ids),
+        await load_released_grade(session, statuses[0]),
+    )
+
+
+async def mark_grade_seen(session: Session, *, assignment: int) -> None:
+    """Mark the student's released grade as read, which clears the unread badge."""
+    statuses = await session.query(
+        SubmissionStatusRow, "get_student_status", assignment, session.person.number, ()
+    )
+    if statuses and statuses[0].has_unread_grade and statuses[0].released is not None:
+        command = GradeSeen(statuses[0].released)
+        try:
+            await session.send(command, label=_("Viewed grade for “{title}”").format(title=statuses[0].title))
+        except CommandRejectedError as error:  # If it was regraded concurrently, the new grade stays unread.
+            if error.code not in _SUPERSEDED_GRADE_OUTCOMES:
+                raise
+
+
+async def unsubmit(session: Session, *, version: SubmissionRow) -> WriteResult:
+    """Withdraw the current submission. It stays in the submission history.
+
+    Raises:
+        CommandRejectedError: The due date has passed, or a grade for the submission has been released.
+    """
+    row = await get_assignment(session, version.assignment)
+    needs_permit = row.closed or deadlines.has_passed(row.content.due, await session.now_ms())
+    permit = await get_own_permit(session, row.assignment) if needs_permit else None
+    command = SubmissionWithdraw(version.submission, permit)
+    return await session.send(command, label=_("Unsubmit “{title}”").format(title=version.title))
+
+
+async def load_released_grade(session: Session, status: SubmissionStatusRow) -> ReleasedGrade | None:
+    """Decrypt the signed-in student's grade for an assignment, or return None if none is released.
+
+    Raises:
+        CannotDecryptError: The grade cannot be decrypted.
+    """
+    if status.released is None:
+        return None
+    history = await session.query(GradeRow, "list_released_grade_history", status.assignment, session.person.number)
+    for position, row in enumerate(history):
+        if row.grade == status.released:
+            has_earlier_grade = any(grade.submission == row.submission for grade in history[position + 1 :])
+            return ReleasedGrade(
+                row, decrypt_own_grade(session, row), status.points, row.correction or has_earlier_grade
+            )
+    return None
+
+
+async def _pending_submissions(
+    session: Session, assignment: int, committed_ids: set[tuple[int, bytes, int]]
+) -> tuple[OutboxItem, ...]:
+    """Return the assignment's uncommitted submissions in the outbox, newest first."""
+    pending = []
+    for item in reversed(await session.pending()):
+        is_new = item.kind == Submission.KIND and item.key not in committed_ids
+        if is_new and await get_outbox_assignment(session, item) == assignment:
+            pending.append(item)
+    return tuple(pending)
+
+
+async def get_outbox_assignment(session: Session, item: OutboxItem) -> int | None:
+    """Return the assignment ID of a queued submission, or None if it has left the outbox."""
+    raw = await session.link.call(GetEnvelope(*item.key))
+    return decode(Submission, Envelope.parse(raw).body).assignment if raw else None
+
+
+class WorkFolder(Record):
+    """The local folder in which a student works on an assignment, encoded with `os.fsencode`."""
+
+    path: bytes
+
+
+async def download_starter_files(session: Session, *, assignment: int, parent: Path) -> Path:
+    """Save an assignment's files in a new folder named after it. Earlier downloads are left intact.
+
+    Returns:
+        The new folder, inside `parent`.
+
+    Raises:
+        CannotDecryptError: The files fail verification.
+        NodeRequestError: No computer that stores the files is reachable.
+        FileWriteError: The folder cannot be written.
+    """
+    title = (await get_assignment(session, assignment)).content.title
+    files = await open_assignment(session, assignment=assignment)
+    folder = await save_all(files, parent / portable_name(title))
+    with contextlib.suppress(FileWriteError):  # Remembering the folder is best effort.
+        record = WorkFolder(os.fsencode(folder))
+        await asyncio.to_thread(session.drafts.save, _work_folder_key(assignment), record)
+    return folder
+
+
+async def find_work_folder(session: Session, *, assignment: int) -> Path | None:
+    """Return the folder of the student's latest starter file download, if it still exists."""
+
+    def find() -> Path | None:
+        with contextlib.suppress(FileWriteError):
+            record = session.drafts.load(_work_folder_key(assignment), WorkFolder)
+            folder = None if record is None else Path(os.fsdecode(record.path))
+            return folder if folder is not None and folder.is_dir() else None
+        return None
+
+    return await asyncio.to_thread(find)
+
+
+def _work_folder_key(assignment: int) -> str:
+    return f"copy/{assignment}"

@@ -1,0 +1,594 @@
+"""Submitting files: validate, encrypt, queue in the outbox and track replication."""
+
+import asyncio
+import contextlib
+import dataclasses
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Annotated
+
+from msgspec import Meta
+from msgspec.structs import replace
+
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.courses.file_requirements import (
+    find_missing_files,
+    format_hints,
+    format_requirements,
+    matches_requirements,
+)
+from lms_desktop.client.courses.overrides import get_own_permit
+from lms_desktop.client.encryption import SUBMISSION, FileListRef, SubmissionContent, encrypt_item
+from lms_desktop.client.errors import (
+    CannotDecryptError,
+    FileWriteError,
+    InvalidFileError,
+    InvalidInputError,
+    NodeRequestError,
+)
+from lms_desktop.client.files.blobs import FileEntry, Progress, upload_files
+from lms_desktop.client.files.download import copy_for_upload
+from lms_desktop.client.files.file_names import fold_name
+from lms_desktop.client.files.folder_scan import Excluded
+from lms_desktop.client.files.placement import Ambiguity, Placement
+from lms_desktop.client.files.preflight import CheckedFile, check_count, check_size
+from lms_desktop.client.session import CommandRef, Session, rejection_error
+from lms_desktop.client.submissions.claims import find_claim_nonce
+from lms_desktop.client.submissions.decryption import DecryptedSubmission, decrypt_own_details
+from lms_desktop.client.submissions.file_selection import ChosenFolder, select_files
+from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
+from lms_desktop.i18n import _
+from lms_desktop.protocol.local import ItemState, OutboxItem
+from lms_desktop.school import limits
+from lms_desktop.school.assignments import Assignment, RequiredFile
+from lms_desktop.school.machines import MachineRow
+from lms_desktop.school.submissions import Submission, SubmissionRow
+from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
+from lms_desktop.trust.item_encryption import FileKey, generate_item_key
+from lms_desktop.trust.primitives import random_bytes
+from lms_desktop.trust.receipts import MAX_FILES, MAX_SUBMISSION_FILES, file_commitment, generate_file_nonce
+from lms_desktop.trust.wire import Record, encode
+
+MAX_COMMENT_CHARS = 4_000
+_UPLOAD_KEY_PREFIX = "submit/"
+
+
+@dataclass(frozen=True, slots=True)
+class ReplicaProgress:
+    """The bytes of a submission that have been copied to the named storage node."""
+
+    name: str
+    done: int
+    total: int
+    is_disk_full: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class SubmissionProgress:
+    """A submission's progress in bytes: local encryption while `item` is None, then replication."""
+
+    item: OutboxItem | None
+    done: int
+    total: int
+    replicas: tuple[ReplicaProgress, ...] = ()
+
+    @property
+    def state(self) -> ItemState | None:
+        """The item's state; None while it is being saved on this computer."""
+        return None if self.item is None else self.item.state
+
+
+@dataclass(frozen=True, slots=True)
+class PreparedSubmission:
+    """A validated set of files, ready to submit.
+
+    Attributes:
+        files: The files to submit, sorted by name.
+        rejected: An error for each file that cannot be submitted.
+        previous_files: The files of the `previous` version, if there is one.
+        required: The files that the assignment asks for.
+        max_bytes: The assignment's limit on the total size.
+        starter_files: The files provided with the assignment.
+        excluded: Generated files that the student can still include.
+        ambiguous: Paths whose location in the submission the student must confirm.
+        previous_unavailable: The previous version's files could not be listed.
+        added: Names of the files that have appeared in `folders` since the last check.
+    """
+
+    files: tuple[CheckedFile, ...]
+    rejected: tuple[InvalidFileError, ...] = ()
+    previous_files: tuple[FileEntry, ...] = ()
+    required: tuple[RequiredFile, ...] = ()
+    max_bytes: int = limits.DEFAULT_SUBMISSION_BYTES
+    starter_files: tuple[FileEntry, ...] = ()
+    excluded: tuple[Excluded, ...] = ()
+    ambiguous: tuple[Ambiguity, ...] = ()
+    previous_unavailable: bool = False
+    previous: SubmissionRow | None = None
+    folders: tuple[ChosenFolder, ...] = ()
+    added: tuple[str, ...] = ()
+
+    @property
+    def size(self) -> int:
+        """The total size in bytes."""
+        return sum(entry.file.size for entry in self.files)
+
+    @property
+    def removed(self) -> tuple[FileEntry, ...]:
+        """The previous version's files that this selection omits, matched by name."""
+        names = {fold_name(name) for entry in self.files for name in (entry.file.name, entry.replaces)}
+        return tuple(file for file in self.previous_files if fold_name(file.name) not in names)
+
+    @property
+    def changed(self) -> tuple[str, ...]:
+        """The names of the files that replace a different one in the previous version."""
+        before = {fold_name(file.name): file.sha256 for file in self.previous_files}
+        return tuple(
+            entry.file.name
+            for entry in self.files
+            if before.get(fold_name(entry.replaces or entry.file.name), entry.file.sha256)
+            != entry.file.sha256
+        )
+
+    @property
+    def missing(self) -> tuple[RequiredFile, ...]:
+        """The required files that are not selected."""
+        return find_missing_files(self.required, [entry.file for entry in self.files])
+
+    @property
+    def unmodified_starter_files(self) -> tuple[str, ...]:
+        """The names of selected files that are identical to a starter file."""
+        starter_hashes = {file.sha256 for file in self.starter_files if file.size}
+        return tuple(entry.file.name for entry in self.files if entry.file.sha256 in starter_hashes)
+
+    @property
+    def is_unchanged(self) -> bool:
+        """Whether the selection is identical to the current submission."""
+        withdrawn = self.previous is not None and self.previous.withdrawn is not None
+        return (
+            bool(self.previous_files)
+            and not withdrawn
+            and tuple(entry.file for entry in self.files) == self.previous_files
+        )
+
+
+class PendingUpload(Record):
+    """A write-ahead record of a submission that has not reached the outbox, used to resume after a crash.
+
+    Attributes:
+        queued_ms: When the student pressed Submit, in Unix milliseconds.
+        missing_file: The name of a selected file that no longer exists, or empty.
+    """
+
+    assignment: int
+    title: str
+    note: str
+    files: Annotated[tuple[CheckedFile, ...], Meta(max_length=MAX_SUBMISSION_FILES)]
+    client_session: bytes
+    queued_ms: int
+    missing_file: str = ""
+
+
+async def prepare_submission(
+    session: Session,
+    *,
+    assignment: int,
+    paths: Sequence[Path],
+    selected: Sequence[CheckedFile] = (),
+    placements: Mapping[Path, Placement] | None = None,
+    include: Sequence[Excluded] = (),
+    folders: Sequence[ChosenFolder] = (),
+) -> PreparedSubmission:
+    """Validate files and folders before they are submitted.
+
+    Args:
+        paths: Newly chosen files and folders. Each file takes the name of its older version, if it has one.
+        selected: Files chosen earlier. They are checked again, unless a new file replaces them.
+        placements: The student's answers to `PreparedSubmission.ambiguous`.
+        include: Entries of `PreparedSubmission.excluded` to submit after all.
+        folders: Folders chosen earlier. Without `paths` and `include`, their new files are added.
+
+    Raises:
+        InvalidFileError: No file can be submitted.
+        InvalidInputError: There are no files or too many, or they are too large.
+    """
+    content = (await get_assignment(session, assignment)).content
+    previous = await new_selection(session, assignment=assignment)
+    selection = await asyncio.to_thread(
+        select_files,
+        paths,
+        selected=selected,
+        submitted=[file.name for file in previous.previous_files],
+        required=content.required_files,
+        placements=placements or {},
+        include=include,
+        folders=folders,
+    )
+    results = [_check_allowed(entry, content) for entry in selection.files]
+    files = [entry for entry in results if isinstance(entry, CheckedFile)]
+    rejected = tuple(entry for entry in results if isinstance(entry, InvalidFileError))
+    prepared = dataclasses.replace(
+        previous,
+        rejected=rejected,
+        excluded=tuple(selection.excluded),
+        ambiguous=tuple(selection.ambiguous),
+        folders=tuple(selection.folders.values()),
+    )
+    if not files and (prepared.excluded or prepared.ambiguous):
+        return prepared
+    if not files and rejected:
+        raise rejected[0]
+    # Until the student has answered, a folder may be counted together with the one that it replaces.
+    return (
+        dataclasses.replace(prepared, files=tuple(files))
+        if prepared.ambiguous
+        else _with_files(files, prepared)
+    )
+
+
+async def refresh_selection(
+    session: Session, *, assignment: int, prepared: PreparedSubmission
+) -> PreparedSubmission:
+    """Rescan selected files and folders for changes. Raises the same errors as `prepare_submission`."""
+    current = await prepare_submission(
+        session, assignment=assignment, paths=(), selected=prepared.files, folders=prepared.folders
+    )
+    listed = {entry.raw_path for entry in prepared.files}
+    return dataclasses.replace(
+        current,
+        excluded=tuple(dict.fromkeys([*prepared.excluded, *current.excluded])),
+        added=tuple(entry.file.name for entry in current.files if entry.raw_path not in listed),
+    )
+
+
+async def new_selection(session: Session, *, assignment: int) -> PreparedSubmission:
+    """Return an empty selection with the assignment's limits and the last version, even if withdrawn."""
+    content = (await get_assignment(session, assignment)).content
+    starter_files = content.files.files if content.files is not None else ()
+    empty = PreparedSubmission((), (), (), content.required_files, content.max_bytes, starter_files)
+    last = await _last_version(session, assignment)
+    if last is None:
+        return empty
+    try:
+        return dataclasses.replace(
+            empty, previous_files=(await decrypt_own_details(session, last)).files, previous=last
+        )
+    except (CannotDecryptError, NodeRequestError):  # must not keep the student from submitting
+        return dataclasses.replace(empty, previous_unavailable=True)
+
+
+async def add_previous_files(
+    session: Session,
+    *,
+    version: SubmissionRow,
+    prepared: PreparedSubmission,
+    folder: Path,
+    on_progress: Progress | None = None,
+) -> PreparedSubmission:
+    """Add the files of a previous version that the selection omits.
+
+    Args:
+        folder: Receives the decrypted copies.
+
+    Raises:
+        CannotDecryptError: The version cannot be decrypted.
+        NodeRequestError: No computer that stores it is reachable.
+        FileWriteError: The copies cannot be written.
+        InvalidInputError: The result exceeds the file count or size limit.
+    """
+    previous = await open_own_submission(session, version=version)
+    copies = await copy_for_upload(previous, prepared.removed, folder, on_progress)
+    return _with_files([*prepared.files, *copies], prepared)
+
+
+def _with_files(files: Sequence[CheckedFile], base: PreparedSubmission) -> PreparedSubmission:
+    """Return `base` with `files`, sorted by name. Raises InvalidInputError if they exceed a limit."""
+    check_count(len(files), MAX_SUBMISSION_FILES)
+    prepared = dataclasses.replace(base, files=tuple(sorted(files, key=lambda entry: entry.file.name)))
+    check_size(prepared.size + len(_blob_file_list([entry.file for entry in files])), prepared.max_bytes)
+    return prepared
+
+
+def _blob_file_list(files: Sequence[FileEntry]) -> bytes:
+    """Return the encoded list to append to the blob; empty if the list fits in the command."""
+    return encode(files) if len(files) > MAX_FILES else b""
+
+
+def _check_allowed(
+    result: CheckedFile | InvalidFileError, content: Assignment
+) -> CheckedFile | InvalidFileError:
+    """Return `result`, or an error if the assignment does not allow this file."""
+    if (
+        isinstance(result, InvalidFileError)
+        or not content.required_files_only
+        or matches_requirements(content.required_files, result.file.name)
+    ):
+        return result
+    advice = _("Allowed files: {files}.").format(files=format_requirements(content.required_files))
+    return InvalidFileError(
+        _("This file is not allowed for this assignment."),
+        location=result.file.name,
+        hint=f"{advice} {format_hints(content.required_files)}".strip(),
+    )
+
+
+async def submit_files(
+    session: Session,
+    *,
+    assignment: int,
+    prepared: PreparedSubmission,
+    note: str = "",
+    on_progress: Callable[[SubmissionProgress], None] | None = None,
+) -> OutboxItem:
+    """Encrypt prepared files and write the submission to the local outbox.
+
+    Returns:
+        The outbox item. It survives a crash, but may not be committed yet; see `wait_for_submission`.
+
+    Raises:
+        InvalidFileError: A file has changed since it was validated.
+        InvalidInputError: The student's comment, `note`, is too long.
+        NodeUnreachableError: The local node is not responding.
+        NodeRequestError: The local node cannot store the submission.
+    """
+    if len(note) > MAX_COMMENT_CHARS:
+        raise InvalidInputError(
+            _("The comment is longer than {limit} characters.").format(limit=MAX_COMMENT_CHARS),
+            location="note",
+            hint=_("Shorten it and try again."),
+        )
+    record_task = asyncio.create_task(_record_upload(session, assignment, prepared, note))
+    try:
+        upload = await asyncio.shield(record_task)
+    except asyncio.CancelledError:
+        await record_task  # Finish the record, so that the upload resumes at the next sign-in.
+        raise
+    try:
+        return await _encrypt_and_queue(session, upload, on_progress)
+    except InvalidFileError:  # Cannot be resumed: the student must select the files again.
+        await discard_upload(session, upload=upload)
+        raise
+
+
+async def list_pending_uploads(session: Session) -> tuple[PendingUpload, ...]:
+    """Return interrupted submissions that have not reached the outbox, for resuming at sign-in.
+
+    An upload is discarded if the student has since submitted from any computer, because resuming it would
+    replace the newer work.
+    """
+    names = await asyncio.to_thread(lambda: list(session.drafts.names(_UPLOAD_KEY_PREFIX)))
+    saved = {item.client_session for item in await session.outbox()} if names else set()
+    uploads = []
+    for name in names:
+        upload = await asyncio.to_thread(session.drafts.load, name, PendingUpload)
+        if upload is None:
+            continue
+        if upload.client_session in saved or await _has_submitted_since(
+            session, upload.assignment, upload.queued_ms
+        ):
+            await asyncio.to_thread(session.drafts.delete, name)
+        else:
+            uploads.append(replace(upload, missing_file=await asyncio.to_thread(_first_missing_file, upload)))
+    return tuple(uploads)
+
+
+def _first_missing_file(upload: PendingUpload) -> str:
+    return next((entry.file.name for entry in upload.files if not entry.path.is_file()), "")
+
+
+async def resume_upload(
+    session: Session,
+    *,
+    upload: PendingUpload,
+    on_progress: Callable[[SubmissionProgress], None] | None = None,
+) -> OutboxItem:
+    """Resume an interrupted submission.
+
+    Reusing its client session makes this idempotent: if the node already saved the submission, the existing
+    outbox item is returned.
+
+    Raises:
+        InvalidFileError: A file is missing or has changed. The upload is discarded.
+    """
+    try:
+        return await _encrypt_and_queue(session, upload, on_progress)
+    except InvalidFileError:  # Cannot be resumed, so report it only once.
+        await discard_upload(session, upload=upload)
+        raise
+    except NodeRequestError as error:
+        if error.code != "seq_used":
+            raise
+        saved = next(
+            (item for item in await session.outbox() if item.client_session == upload.client_session), None
+        )
+        if saved is None:
+            raise
+    await discard_upload(session, upload=upload)
+    return saved
+
+
+async def list_rejected_submissions(session: Session) -> tuple[OutboxItem, ...]:
+    """Return the rejected submissions in the local outbox that no later submission supersedes."""
+    rejected = []
+    for item in await session.outbox():
+        if item.state is ItemState.REJECTED and item.kind == Submission.KIND:
+            assignment = await get_outbox_assignment(session, item)
+            if assignment is not None and not await _has_submitted_since(session, assignment, item.queued_ms):
+                rejected.append(item)
+    return tuple(rejected)
+
+
+async def discard_upload(session: Session, *, upload: PendingUpload) -> None:
+    """Delete the record of an upload, so that it is not resumed."""
+    await asyncio.to_thread(session.drafts.delete, _UPLOAD_KEY_PREFIX + upload.client_session.hex())
+
+
+async def wait_for_submission(
+    session: Session,
+    *,
+    item: OutboxItem,
+    until: ItemState = ItemState.DURABLE,
+    timeout_s: float = 300.0,
+    on_progress: Callable[[SubmissionProgress], None] | None = None,
+) -> OutboxItem:
+    """Wait until a submission reaches the state `until` or the timeout expires; return the updated item.
+
+    Raises:
+        CommandRejectedError: The cluster rejected the submission.
+    """
+    names = {row.machine: row.name for row in await session.query(MachineRow, "list_machines")}
+
+    def on_change(updated: OutboxItem) -> None:
+        if on_progress is not None:
+            on_progress(_replication_progress(updated, names))
+
+    item = await session.wait_for_state(item, until=until, timeout_s=timeout_s, on_change=on_change)
+    if item.state is ItemState.REJECTED:
+        raise rejection_error(item, item.label)
+    return item
+
+
+async def open_own_submission(session: Session, *, version: SubmissionRow) -> DecryptedSubmission:
+    """Open one of the signed-in student's submissions to read its files.
+
+    Raises:
+        CannotDecryptError: The submission cannot be decrypted or verified.
+    """
+    item_key = session.decryptor.item_key_as_student(version, SUBMISSION)
+    return DecryptedSubmission(session, version, item_key, await decrypt_own_details(session, version))
+
+
+async def cancel_submission(session: Session, *, item: OutboxItem) -> OutboxItem:
+    """Cancel an uncommitted submission by signing a no-op with the same sequence number.
+
+    Raises:
+        NodeRequestError: With code `too_late`, if the cluster already has the submission.
+    """
+    try:
+        return await session.cancel(item)
+    except NodeRequestError as error:
+        if error.code != "too_late":
+            raise
+        raise NodeRequestError(
+            error.code,
+            _("Your work has already been submitted."),
+            hint=_("Close this window to see your options on the assignment page."),
+        ) from error
+
+
+async def _record_upload(
+    session: Session, assignment: int, prepared: PreparedSubmission, note: str
+) -> PendingUpload:
+    """Write a `PendingUpload` record, replacing earlier ones for the assignment.
+
+    This is best effort: the node can store the submission even if the user's folder is full.
+    """
+    client_session, queued_ms = random_bytes(CLIENT_SESSION_BYTES), await session.now_ms()
+    title = (await get_assignment(session, assignment)).content.title
+    drafts = session.drafts
+
+    upload = PendingUpload(assignment, title, note, prepared.files, client_session, queued_ms)
+
+    def write() -> PendingUpload:
+        superseded = []
+        for name in drafts.names(_UPLOAD_KEY_PREFIX):
+            earlier = drafts.load(name, PendingUpload)
+            if earlier is not None and earlier.assignment == assignment:
+                superseded.append(name)
+        with contextlib.suppress(FileWriteError, InvalidInputError):
+            drafts.save(_UPLOAD_KEY_PREFIX + client_session.hex(), upload)
+        for name in superseded:
+            drafts.delete(name)
+        return upload
+
+    return await asyncio.to_thread(write)
+
+
+async def _encrypt_and_queue(
+    session: Session, upload: PendingUpload, on_progress: Callable[[SubmissionProgress], None] | None
+) -> OutboxItem:
+    assignment, keys, decryptor = upload.assignment, session.keys, session.decryptor
+    row = await get_assignment(session, assignment)
+    command_id = CommandRef(session.person.number, upload.client_session, 0)
+    context = command_id.context(SUBMISSION, row.course, assignment)
+    item_key = generate_item_key()
+    files = tuple(entry.file for entry in upload.files)
+    nonce = await find_claim_nonce(session, files) or generate_file_nonce()
+    staff = await decryptor.staff_recipient(row.course, session.person.number)
+    last = await _last_version(session, assignment)
+    machine = (await session.link.hello()).machine
+    if machine is None:
+        raise NodeRequestError("not_ready", _("This computer has not joined a school yet."))
+
+    def report_progress(done: int, total: int) -> None:
+        if on_progress is not None:
+            on_progress(SubmissionProgress(None, done, total))
+
+    file_list = _blob_file_list(files)
+    details = SubmissionContent(files, upload.note, nonce)
+    if file_list:
+        details = replace(details, files=(), file_list=FileListRef(len(files), len(file_list)))
+    manifest = await upload_files(
+        session.link,
+        upload.files,
+        key=FileKey(item_key, context),
+        on_progress=report_progress,
+        trailer=file_list,
+    )
+    # Disclose an extension only when necessary. An offline node may not know that the assignment has closed.
+    may_be_closed = row.closed or not (await session.status()).quorum
+    command = Submission(
+        assignment,
+        None if last is None else last.submission,
+        machine,
+        upload.queued_ms,
+        manifest,
+        sum(file.size for file in files) + len(file_list),
+        file_commitment(nonce, files),
+        encrypt_item(
+            details,
+            context,
+            staff=staff,
+            student=decryptor.own_recipient(),
+            item_key=item_key,
+        ),
+        await get_own_permit(session, assignment) if may_be_closed else None,
+    )
+    item = await session.enqueue(
+        session.sign(keys, command_id, command), manifest, _outbox_label(row.content.title)
+    )
+    await discard_upload(session, upload=upload)
+    return item
+
+
+def _outbox_label(title: str) -> str:
+    return _("Submission for “{title}”").format(title=title)
+
+
+async def _last_version(session: Session, assignment: int) -> SubmissionRow | None:
+    rows = await session.query(SubmissionRow, "list_submission_versions", assignment, session.person.number, ())
+    return next((row for row in rows if not row.conflicting), None)
+
+
+async def _has_submitted_since(session: Session, assignment: int, queued_ms: int) -> bool:
+    rows = await session.query(SubmissionRow, "list_submission_versions", assignment, session.person.number, ())
+    return any(row.queued_at >= queued_ms for row in rows)
+
+
+def _replication_progress(item: OutboxItem, names: dict[int, str]) -> SubmissionProgress:
+    replicas = tuple(
+        ReplicaProgress(
+            names.get(
+                replica.storage_node,
+                _("computer {number}").format(number=replica.storage_node),
+            ),
+            replica.done,
+            replica.total,
+            replica.full,
+        )
+        for replica in item.progress
+    )
+    best = max(replicas, key=lambda replica: replica.done, default=None)
+    done, total = (best.done, best.total) if best is not None else (0, 0)
+    return SubmissionProgress(item, done, total, replicas)

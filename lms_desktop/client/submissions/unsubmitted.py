@@ -1,0 +1,144 @@
+"""Work that a student has prepared on this computer but not submitted: chosen files and typed answers."""
+
+import asyncio
+import os
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Annotated
+
+from msgspec import Meta
+
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.drafts import run_draft_io
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.folder_scan import Excluded
+from lms_desktop.client.files.generated_files import GeneratedKind
+from lms_desktop.client.files.preflight import CheckedFile
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions import submit, working_copies
+from lms_desktop.client.submissions.file_selection import ChosenFolder
+from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
+from lms_desktop.school.submissions import Submission, SubmissionRow
+from lms_desktop.trust.wire import Record
+
+TEXT_KEY_PREFIX = "text/"
+"""Prefix of the draft that holds a typed answer; the assignment's number follows."""
+_TEXT_BASE_KEY_PREFIX = "text-base/"
+_SELECTION_KEY_PREFIX = "selection/"
+_MAX_EXCLUDED = 2_000
+_PackedExcluded = tuple[tuple[bytes, bytes, str], ...]
+
+
+class SelectionDraft(Record):
+    """The files chosen for an assignment.
+
+    Attributes:
+        files: As they were when chosen; check them again before use.
+        version: The latest submitted version at that time, or 0. A later one supersedes the selection.
+        typed: Path of the PDF that was generated from a typed answer, or empty.
+        unchecked: Paths that were still being checked when the student left the page.
+        excluded: The excluded files, from `pack_excluded`.
+        folders: The folders that the files came from.
+    """
+
+    files: Annotated[tuple[CheckedFile, ...], Meta(max_length=10_000)]
+    version: int
+    typed: bytes = b""
+    unchecked: Annotated[tuple[bytes, ...], Meta(max_length=10_000)] = ()
+    excluded: Annotated[_PackedExcluded, Meta(max_length=_MAX_EXCLUDED)] = ()
+    folders: Annotated[tuple[ChosenFolder, ...], Meta(max_length=10_000)] = ()
+
+    def unpack_excluded(self) -> tuple[Excluded, ...]:
+        """Return the excluded files."""
+        return tuple(
+            Excluded(os.fsdecode(name), Path(os.fsdecode(path)), GeneratedKind[reason])
+            for name, path, reason in self.excluded
+        )
+
+
+class _TextBase(Record):
+    """The latest submitted version when an answer was typed. A later one supersedes the answer."""
+
+    version: int
+
+
+async def mark_typed(session: Session, assignment: int, version: int) -> None:
+    """Record that the typed answer is newer than a submitted version. Raises FileWriteError."""
+    await run_draft_io(session.drafts.save, f"{_TEXT_BASE_KEY_PREFIX}{assignment}", _TextBase(version))
+
+
+def pack_excluded(excluded: Sequence[Excluded]) -> _PackedExcluded:
+    """Encode excluded files for a `SelectionDraft`. Paths need not be valid Unicode."""
+    return tuple((os.fsencode(e.name), os.fsencode(e.path), e.reason.name) for e in excluded[:_MAX_EXCLUDED])
+
+
+async def save_selection(session: Session, assignment: int, selection: SelectionDraft) -> None:
+    """Store a selection as an encrypted draft. Files that the app generated for it survive sign-out.
+
+    Raises:
+        FileWriteError: The disk cannot be written.
+    """
+    drafts = session.drafts
+
+    def write() -> None:
+        drafts.save(f"{_SELECTION_KEY_PREFIX}{assignment}", selection)
+        parents = {parent for file in selection.files for parent in file.path.parents}
+        for folder in parents.intersection(session.private_dir.glob("*")):
+            working_copies.protect(session, folder)
+
+    await run_draft_io(write)
+
+
+async def discard_selection(session: Session, assignment: int) -> None:
+    """Remove the stored selection, but not its files."""
+    await run_draft_io(session.drafts.delete, f"{_SELECTION_KEY_PREFIX}{assignment}")
+
+
+async def load_selections(session: Session) -> dict[int, SelectionDraft]:
+    """Return the stored selections by assignment, without those that are being or have been submitted."""
+    assignments = await _assignments_with_drafts(session, _SELECTION_KEY_PREFIX)
+    submitting = (
+        {item.assignment for item in await submit.list_pending_uploads(session)} if assignments else set()
+    )
+    result = {}
+    for assignment in assignments - submitting:
+        selection = await asyncio.to_thread(
+            session.drafts.load, f"{_SELECTION_KEY_PREFIX}{assignment}", SelectionDraft
+        )
+        if selection is not None and await _latest_version(session, assignment) <= selection.version:
+            result[assignment] = selection
+    return result
+
+
+async def assignment_titles(session: Session) -> dict[int, str]:
+    """Return the titles, by number, of the current assignments that have unsubmitted work here."""
+    assignments = set(await load_selections(session))
+    if typed := await _assignments_with_drafts(session, TEXT_KEY_PREFIX):
+        sending = {
+            await get_outbox_assignment(session, item)
+            for item in await session.pending()
+            if item.kind == Submission.KIND
+        }
+        for number in typed - sending:
+            base = await run_draft_io(session.drafts.load, f"{_TEXT_BASE_KEY_PREFIX}{number}", _TextBase)
+            if await _latest_version(session, number) <= (base.version if base else 0):
+                assignments.add(number)
+    result = {}
+    for assignment in sorted(assignments):
+        try:
+            row = await get_assignment(session, assignment)
+        except InvalidInputError:  # unpublished since
+            continue
+        if not row.archived:
+            result[assignment] = row.content.title
+    return result
+
+
+async def _assignments_with_drafts(session: Session, prefix: str) -> set[int]:
+    drafts = session.drafts
+    return await run_draft_io(lambda: {int(name.removeprefix(prefix)) for name in drafts.names(prefix)})
+
+
+async def _latest_version(session: Session, assignment: int) -> int:
+    rows = await session.query(SubmissionRow, "list_submission_versions", assignment, session.person.number, ())
+    return max((row.number for row in rows), default=0)

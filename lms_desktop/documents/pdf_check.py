@@ -1,0 +1,90 @@
+"""`lms-desktop pdfcheck`: validate PDFs in a subprocess, so that a malicious file cannot crash the app.
+
+Each request is a path. The JSON response has either "pages" and "placeholder" (form, portfolio or empty), or
+"problem" (missing, empty, not_pdf, truncated, encrypted, damaged or no_pages).
+"""
+
+import json
+import os
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from lms_desktop.system.pipe_server import serve_requests
+
+if TYPE_CHECKING:
+    from pypdf import PdfReader
+
+_TAIL_BYTES = 64 * 1024
+_HEADER_BYTES = 1024
+
+
+def check_pdf(path: Path) -> dict[str, object]:
+    """Validate one PDF and return the response described in the module docstring."""
+    try:
+        problem = check_header_and_trailer(path) if path.stat().st_size else "empty"
+    except OSError:
+        return {"problem": "missing"}
+    return {"problem": problem} if problem else _parse(path)
+
+
+def check_header_and_trailer(path: Path) -> str:
+    """Return "not_pdf" if the header is missing, "truncated" if the trailer is, and otherwise ""."""
+    with path.open("rb") as file:
+        head = file.read(_HEADER_BYTES)
+        file.seek(max(0, path.stat().st_size - _TAIL_BYTES))
+        tail = file.read()
+    if b"%PDF-" not in head:
+        return "not_pdf"
+    return "" if b"%%EOF" in tail and b"startxref" in tail else "truncated"
+
+
+def _parse(path: Path) -> dict[str, object]:
+    import logging
+
+    from pypdf import PdfReader
+
+    logging.getLogger("pypdf").setLevel(logging.CRITICAL)
+    try:
+        with path.open("rb") as file:
+            reader = PdfReader(file)
+            # A PDF that only restricts editing has an empty user password.
+            if reader.is_encrypted and not (reader.decrypt("") and _opens_in_pdfium(path)):
+                return {"problem": "encrypted"}
+            pages = sum(1 for page in reader.pages if page.mediabox is not None)
+            placeholder = placeholder_kind(reader)
+    except MemoryError:
+        raise
+    except Exception:  # a malformed file can raise anything
+        return {"problem": "damaged"}
+    return {"pages": pages, "placeholder": placeholder} if pages else {"problem": "no_pages"}
+
+
+def _opens_in_pdfium(path: Path) -> bool:
+    """Check with the renderer too, since pypdf also accepts an empty owner password."""
+    import pypdfium2
+
+    try:
+        pypdfium2.PdfDocument(path).close()
+    except pypdfium2.PdfiumError:
+        return False
+    return True
+
+
+def placeholder_kind(reader: "PdfReader") -> str:
+    """Detect PDFs whose pages only tell the reader to use another program.
+
+    Returns:
+        "form" for a dynamic XFA form, "portfolio" for a collection of attachments, otherwise "".
+    """
+    root = reader.root_object
+    if "/Collection" in root:
+        return "portfolio"
+    form = root.get("/AcroForm")
+    dynamic = form is not None and "/XFA" in form.get_object() and bool(root.get("/NeedsRendering"))
+    return "form" if dynamic else ""
+
+
+def main() -> int:
+    """Serve requests until stdin closes."""
+    serve_requests(lambda path: json.dumps(check_pdf(Path(os.fsdecode(path)))).encode())
+    return 0

@@ -1,0 +1,1 @@
+"""File previews. `document` is the app's side; `server` and its handlers run in a subprocess."""

@@ -1,0 +1,102 @@
+"""Renders images and multi-page scans as pages, in the preview subprocess."""
+
+from __future__ import annotations
+
+import io
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Final
+
+from PIL import ExifTags, Image
+
+from lms_desktop.documents.images import FORMATS, count_image_pages, normalize_image
+from lms_desktop.documents.preview.messages import (
+    FindRequest,
+    OpenRequest,
+    OpenResult,
+    PreviewError,
+    PreviewRequest,
+    RenderedPage,
+    RenderRequest,
+    TextRequest,
+    TextSpan,
+)
+
+if TYPE_CHECKING:
+    from lms_desktop.documents.ocr import Tesseract
+
+CACHE_PIXELS: Final = (
+    4_000_000,
+    16_000_000,
+)  # for a normal window and for the largest rendering
+MAX_PAGES: Final = 1_000
+POINTS_PER_PIXEL: Final = 0.75  # 96 dpi
+MAX_SIDE_PT: Final = 1_400.0  # larger images are scaled down
+
+
+class ImageHandler:
+    """Handles one image file. Its methods raise `PreviewError` if it has too many pixels."""
+
+    def __init__(self, request: OpenRequest) -> None:
+        self._data = request.data
+        self._rotations = request.rotations
+        self._cached: tuple[tuple[int, int], Image.Image] | None = None
+
+    def describe(self) -> OpenResult:
+        """Return the page sizes and decode the first page in advance."""
+        sizes = []
+        image = self._open()
+        for page in range(min(count_image_pages(image), MAX_PAGES)):
+            image.seek(page)
+            width, height = image.size
+            is_sideways = image.format != "TIFF" and image.getexif().get(ExifTags.Base.Orientation, 1) > 4
+            if is_sideways != (self._rotations.get(page, 0) % 2 == 1):
+                width, height = height, width
+            scale = min(POINTS_PER_PIXEL, MAX_SIDE_PT / max(width, height))
+            sizes.append((width * scale, height * scale))
+        self._decode_page(0, CACHE_PIXELS[0])
+        return OpenResult(sizes, is_image=len(sizes) == 1)
+
+    def handle(self, request: PreviewRequest) -> Any:
+        """Serve a page request. Text comes from OCR; search and selection return nothing."""
+        match request:
+            case RenderRequest(page, width, height):
+                image = self._decode_page(page, CACHE_PIXELS[width * height > CACHE_PIXELS[0]])
+                return RenderedPage(
+                    image.resize((width, height), reducing_gap=2.0).tobytes("raw", "BGRX"), []
+                )
+            case TextRequest(page):
+                return self._tesseract.read(self._decode_page(page, CACHE_PIXELS[1])) or ""
+            case FindRequest():
+                return []
+        return TextSpan()
+
+    @cached_property
+    def _tesseract(self) -> Tesseract:
+        from lms_desktop.documents.ocr import Tesseract  # imported lazily: rarely needed
+
+        return Tesseract()
+
+    def _open(self) -> Image.Image:
+        return open_image(self._data, FORMATS)
+
+    def _decode_page(self, page: int, max_pixels: int) -> Image.Image:
+        if self._cached is None or self._cached[0] != (page, max_pixels):
+            self._cached = None  # free its memory first
+            image = self._open()
+            image.seek(page)
+            self._cached = (
+                (page, max_pixels),
+                normalize_image(image, max_pixels).rotate(-90 * self._rotations.get(page, 0), expand=True),
+            )
+        return self._cached[1]
+
+
+def open_image(data: bytes, formats: tuple[str, ...]) -> Image.Image:
+    """Open an image in one of the given Pillow formats.
+
+    Raises `PreviewError` for a decompression bomb. Other Pillow errors propagate.
+    """
+    try:
+        return Image.open(io.BytesIO(data), formats=formats)
+    except Image.DecompressionBombError as error:
+        raise PreviewError("large") from error

@@ -1,0 +1,116 @@
+"""Requests and responses between the app and the preview subprocess. Pages are 0-based.
+
+This module must not import Qt or anything else that would slow down the subprocess's startup.
+"""
+
+import msgspec
+
+from lms_desktop.documents.preview.content import PreviewContent
+
+Rect = tuple[float, float, float, float]
+"""(left, top, width, height) in points, from the top left of the displayed page."""
+
+
+class OpenRequest(msgspec.Struct, tag=True):
+    """Open a file. The response is an `OpenResult`.
+
+    An empty `name` means a PDF. `rotations` gives the clockwise quarter turns of each page.
+    """
+
+    name: str
+    data: bytes
+    rotations: dict[int, int]
+
+
+class RenderRequest(msgspec.Struct, tag=True):
+    """Render a page at this size in pixels. The response is a `RenderedPage`."""
+
+    page: int
+    width: int
+    height: int
+
+
+class TextRequest(msgspec.Struct, tag=True):
+    """Get the text of a page. The response is a `str`."""
+
+    page: int
+
+
+class FindRequest(msgspec.Struct, tag=True):
+    """Search a page. The response is a `list[TextSpan]`."""
+
+    page: int
+    query: str
+
+
+class LocateRequest(msgspec.Struct, tag=True):
+    """Find a quote, or part of it, on a page. The response is a `TextSpan`, empty if there is no match."""
+
+    page: int
+    quote: str
+
+
+class SelectRequest(msgspec.Struct, tag=True):
+    """Select the text between two points on a page. The response is a `TextSpan`."""
+
+    page: int
+    first: tuple[float, float]
+    last: tuple[float, float]
+
+
+class ExtractRequest(msgspec.Struct, tag=True):
+    """Extract a ZIP member by its index. The response is an `ExtractResult`."""
+
+    number: int
+
+
+PreviewRequest = (
+    OpenRequest | RenderRequest | TextRequest | FindRequest | LocateRequest | SelectRequest | ExtractRequest
+)
+
+
+class OpenResult(msgspec.Struct):
+    """A description of an opened file.
+
+    Attributes:
+        sizes: The width and height of each page, in points.
+        is_xfa_form: The PDF is a dynamic XFA form, whose pages do not show its answers.
+        attachments: The names of the files embedded in the PDF.
+        problem: "" on success; otherwise password, security, damaged, empty, large, or other (an unsupported
+            type).
+        is_image: The file is a single image.
+        content: The decoded content of a file that has no pages.
+    """
+
+    sizes: list[tuple[float, float]] = []
+    is_xfa_form: bool = False
+    attachments: list[str] = []
+    problem: str = ""
+    is_image: bool = False
+    content: PreviewContent | None = None
+
+
+class RenderedPage(msgspec.Struct):
+    """A page's pixels (BGRX, four bytes each) and its internal links as (rectangle, target page)."""
+
+    pixels: bytes
+    links: list[tuple[Rect, int]]
+
+
+class ExtractResult(msgspec.Struct):
+    """The content of a ZIP member, or a `problem`: password, damaged or large."""
+
+    data: bytes = b""
+    problem: str = ""
+
+
+class TextSpan(msgspec.Struct):
+    """A character range in a page's text, with a rectangle for each line that it covers."""
+
+    start: int = 0
+    end: int = 0
+    lines: list[Rect] = []
+
+
+class PreviewError(Exception):
+    """Raised in the subprocess when a file cannot be opened. The message is an `OpenResult.problem` code."""

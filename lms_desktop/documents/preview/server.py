@@ -1,0 +1,80 @@
+"""The preview subprocess (`lms-desktop openfile`), which parses untrusted files on behalf of the app.
+
+It serves the requests defined in `messages`. An exception while handling a page ends the process, and the app
+reports that the page cannot be displayed.
+"""
+
+import re
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+import pypdfium2
+from pypdfium2 import raw
+
+from lms_desktop.documents.preview.messages import OpenRequest, OpenResult, PreviewError, PreviewRequest
+from lms_desktop.documents.preview.pdf_render import PdfHandler
+from lms_desktop.system.pipe_server import serve_requests
+
+if TYPE_CHECKING:
+    from lms_desktop.documents.preview.decoders import ArchiveHandler, TextHandler
+    from lms_desktop.documents.preview.image_render import ImageHandler
+
+_PROBLEMS: Final = {raw.FPDF_ERR_PASSWORD: "password", raw.FPDF_ERR_SECURITY: "security"}
+_IMAGE_SIGNATURE: Final = re.compile(
+    rb"\x89PNG\r\n|\xff\xd8\xff|GIF8|BM....\0{4}|II\*\0|MM\0\*|RIFF....WEBP|\0\0\x01\0"
+    rb"|P[1-6]\s+(#[^\n]*\n\s*)*\d+\s+\d+\s"  # not "P1 Name the planets"
+    rb"|....ftyp(hei|hev|mif1|msf1|avi[fs])",
+    re.DOTALL,
+)
+
+
+def main(preload_suffix: str = "") -> int:
+    """Serve requests until the app disconnects.
+
+    Args:
+        preload_suffix: The extension of the most likely next file. Loading its decoder in advance saves about
+            0.1 s for source code.
+    """
+    if preload_suffix not in ("", ".pdf"):
+        _open(OpenRequest(f"next{preload_suffix}", b"pass", {}))
+    handler: Any = None
+
+    def handle(request: PreviewRequest) -> Any:
+        nonlocal handler
+        if not isinstance(request, OpenRequest):
+            return handler.handle(request)
+        handler = None  # free the previous file's memory first
+        handler, result = _open(request)
+        return result
+
+    serve_requests(
+        lambda request: msgspec.msgpack.encode(handle(msgspec.msgpack.decode(request, type=PreviewRequest)))
+    )
+    return 0
+
+
+def _open(request: OpenRequest) -> tuple[Any, OpenResult]:
+    """Return the file's handler, or None if it cannot be opened, and the response."""
+    try:
+        handler = _create_handler(request)
+        return handler, handler.describe()
+    except pypdfium2.PdfiumError as error:
+        problem = _PROBLEMS.get(error.err_code, "damaged")
+    except PreviewError as error:
+        problem = str(error)
+    except Exception:  # a malicious file can make a decoder raise anything
+        problem = "damaged"
+    return None, OpenResult(problem=problem)
+
+
+def _create_handler(request: OpenRequest) -> "PdfHandler | ImageHandler | ArchiveHandler | TextHandler":
+    name = request.name.lower()
+    if not name or name.endswith(".pdf") or request.data.startswith(b"%PDF-"):
+        return PdfHandler(request)
+    if _IMAGE_SIGNATURE.match(request.data):
+        from lms_desktop.documents.preview.image_render import ImageHandler
+
+        return ImageHandler(request)
+    from lms_desktop.documents.preview.decoders import ArchiveHandler, TextHandler
+
+    return ArchiveHandler(request.data) if name.endswith(".zip") else TextHandler(request)

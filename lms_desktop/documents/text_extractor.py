@@ -1,0 +1,246 @@
+"""Subprocess that extracts text from an untrusted PDF, image or text file (`lms-desktop tutor extract`).
+
+It reads one line of JSON from stdin:
+
+    {"path", "engine": "pdfium" | "pypdf" | "tesseract", "skip": [page numbers]}
+
+and streams JSON lines to stdout:
+
+    {"count", "truncated"}        once the file is open
+    {"page", "text", "scanned"}   for each readable page
+    {"problem"}                   instead of the above, if the file cannot be opened
+
+The problem is one of missing, empty, no_text, truncated, encrypted, damaged and no_pages. "scanned" means
+that the page needs OCR or, from Tesseract, that it is illegible. Text files are split into pages of 200,000
+characters. Output written before a crash remains valid. The process exits when its stdin is closed.
+"""
+
+import json
+import logging
+import sys
+from codecs import getincrementaldecoder
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+import psutil
+
+from lms_desktop.system.subprocesses import exit_with_parent
+
+if TYPE_CHECKING:
+    from PIL import Image
+
+MEMORY_LIMIT_BYTES: Final = 1 << 30  # address space
+TIME_LIMIT_S: Final = 60
+OCR_NICENESS: Final = 10
+MAX_PAGES: Final = 5_000
+MAX_PAGE_CHARS: Final = 200_000
+
+_HEADER_SEARCH_BYTES: Final = 1024
+_TRAILER_SEARCH_BYTES: Final = 64 * 1024
+_MAX_TEXT_BYTES: Final = 20_000_000
+_MAX_STREAM_BYTES: Final = 16_000_000  # pypdf: decompressed size, 1,000 times that of a typical page
+_MAX_FORM_XOBJECTS: Final = 1_000  # pypdf: per page
+_MAX_SCANNED_PAGE_CHARS: Final = 40  # allows for a page number or a scanner's watermark
+
+PageReader = Callable[[int], tuple[str, bool]]
+"""Maps a 1-based page number to its text and whether the page is scanned."""
+PageRenderer = Callable[[int], "Image.Image"]
+
+
+class _UnreadableFileError(Exception):
+    """The file cannot be opened. The message is a problem code from the module docstring."""
+
+
+def main(_arguments: Sequence[str] = ()) -> int:
+    """Read a request from stdin and write the file's text to stdout as JSON lines."""
+    logging.disable(logging.CRITICAL)
+    request = json.loads(sys.stdin.buffer.readline())
+    if request["engine"] == "tesseract":  # the parent enforces a per-page timeout
+        _set_resource_limits(None)
+        psutil.Process().nice(getattr(psutil, "BELOW_NORMAL_PRIORITY_CLASS", OCR_NICENESS))
+    else:
+        _set_resource_limits()
+    exit_with_parent(1)  # a malicious file could otherwise keep an orphaned process busy
+    try:
+        for line in _extract(Path(request["path"]), request["engine"], frozenset(request["skip"])):
+            print(json.dumps(line), flush=True)
+    except _UnreadableFileError as problem:
+        print(json.dumps({"problem": str(problem)}), flush=True)
+    return 0
+
+
+def _extract(path: Path, engine: str, skip: frozenset[int]) -> Iterator[dict[str, Any]]:
+    is_pdf = _is_pdf(path)
+    is_truncated = is_pdf and _is_truncated(path)
+    try:
+        count, read_page = (
+            _ENGINES[engine](path) if is_pdf or engine == "tesseract" else _open_image_or_text(path)
+        )
+    except _UnreadableFileError:
+        raise
+    except Exception as error:  # a malicious file can make a parser raise anything
+        raise _UnreadableFileError("truncated" if is_truncated else "damaged") from error
+    if not count:
+        raise _UnreadableFileError("no_pages")
+    yield {"count": count, "truncated": is_truncated}
+    for number in range(1, min(count, MAX_PAGES) + 1):
+        if number not in skip:
+            try:
+                text, is_scanned = read_page(number)
+            except Exception:  # as above; later pages may still be readable
+                continue
+            yield {"page": number, "text": text[:MAX_PAGE_CHARS], "scanned": is_scanned}
+
+
+def _is_pdf(path: Path) -> bool:
+    try:
+        with path.open("rb") as file:
+            head = file.read(_HEADER_SEARCH_BYTES)
+    except OSError as error:
+        raise _UnreadableFileError("missing") from error
+    if not head:
+        raise _UnreadableFileError("empty")
+    return b"%PDF-" in head
+
+
+def _open_image_or_text(path: Path) -> tuple[int, PageReader]:
+    from PIL import UnidentifiedImageError
+
+    with suppress(UnidentifiedImageError):
+        return _open_image_renderer(path)[0], lambda number: ("", True)
+    text = _read_text_file(path)
+    pages = [text[start : start + MAX_PAGE_CHARS] for start in range(0, len(text), MAX_PAGE_CHARS)]
+    return len(pages), lambda number: (pages[number - 1], False)
+
+
+def _read_text_file(path: Path) -> str:
+    """Decode up to `_MAX_TEXT_BYTES` as UTF-8, falling back to Windows-1252."""
+    with path.open("rb") as file:
+        raw = file.read(_MAX_TEXT_BYTES)
+    if b"\0" in raw:
+        raise _UnreadableFileError("no_text")
+    try:
+        return getincrementaldecoder("utf-8-sig")().decode(raw)
+    except UnicodeDecodeError:
+        return raw.decode("cp1252", errors="replace")
+
+
+def _is_truncated(path: Path) -> bool:
+    """Return whether the PDF lacks its end-of-file marker."""
+    with path.open("rb") as file:
+        file.seek(max(0, path.stat().st_size - _TRAILER_SEARCH_BYTES))
+        return b"%%EOF" not in file.read()
+
+
+def _open_with_pdfium(path: Path) -> tuple[int, PageReader]:
+    import pypdfium2
+    from pypdfium2 import raw
+
+    try:
+        document = pypdfium2.PdfDocument(path)
+    except pypdfium2.PdfiumError as error:
+        if error.err_code == raw.FPDF_ERR_PASSWORD:
+            raise _UnreadableFileError("encrypted") from error
+        raise
+
+    def read_page(number: int) -> tuple[str, bool]:
+        page = document[number - 1]
+        try:
+            text_page = page.get_textpage()
+            try:
+                text: str = text_page.get_text_range()
+            finally:
+                text_page.close()
+            is_scanned = len(text.strip()) < _MAX_SCANNED_PAGE_CHARS and any(
+                part.type != raw.FPDF_PAGEOBJ_TEXT for part in page.get_objects()
+            )
+        finally:
+            page.close()
+        return text.replace("\ufffe", "-\n"), is_scanned  # PDFium's marker for an end-of-line hyphen
+
+    return len(document), read_page
+
+
+def _open_with_pypdf(path: Path) -> tuple[int, PageReader]:
+    import pypdf
+
+    pypdf.overwrite_configuration(
+        zlib_maximum_output_length=_MAX_STREAM_BYTES,
+        lzw_maximum_output_length=_MAX_STREAM_BYTES,
+        run_length_maximum_output_length=_MAX_STREAM_BYTES,
+        array_based_stream_maximum_output_length=_MAX_STREAM_BYTES,
+        xform_maximum_invocations_per_extraction=_MAX_FORM_XOBJECTS,
+    )
+    document = pypdf.PdfReader(path)
+    if document.is_encrypted and not document.decrypt(""):
+        raise _UnreadableFileError("encrypted")
+    return document.get_num_pages(), lambda number: (document.pages[number - 1].extract_text(), False)
+
+
+def _open_with_tesseract(path: Path) -> tuple[int, PageReader]:
+    from lms_desktop.documents.ocr import Tesseract
+
+    count, render = _open_pdf_renderer(path) if _is_pdf(path) else _open_image_renderer(path)
+    tesseract = Tesseract()
+
+    def read_page(number: int) -> tuple[str, bool]:
+        text = tesseract.read(render(number))
+        return text or "", text is None
+
+    return count, read_page
+
+
+def _open_pdf_renderer(path: Path) -> tuple[int, PageRenderer]:
+    import pypdfium2
+
+    from lms_desktop.documents.ocr import MAX_OCR_PIXELS
+
+    document = pypdfium2.PdfDocument(path)
+
+    def render(number: int) -> "Image.Image":
+        page = document[number - 1]
+        try:
+            width, height = page.get_size()
+            scale = (MAX_OCR_PIXELS / (width * height)) ** 0.5
+            image: Image.Image = page.render(scale=scale, grayscale=True).to_pil()
+        finally:
+            page.close()
+        return image
+
+    return len(document), render
+
+
+def _open_image_renderer(path: Path) -> tuple[int, PageRenderer]:
+    from PIL import Image
+
+    from lms_desktop.documents import images
+    from lms_desktop.documents.ocr import MAX_OCR_PIXELS
+
+    def render(number: int) -> Image.Image:
+        with Image.open(path, formats=images.FORMATS) as image:
+            image.seek(number - 1)
+            return images.normalize_image(image, MAX_OCR_PIXELS)
+
+    with Image.open(path, formats=images.FORMATS) as image:
+        return images.count_image_pages(image), render
+
+
+_ENGINES: Final = {"pdfium": _open_with_pdfium, "pypdf": _open_with_pypdf, "tesseract": _open_with_tesseract}
+
+
+def _set_resource_limits(seconds: int | None = TIME_LIMIT_S) -> None:
+    """Apply POSIX resource limits. The parent also monitors memory and time, on all platforms."""
+    try:
+        import resource
+    except ImportError:  # Windows
+        return
+    for kind, limit in (
+        (resource.RLIMIT_AS, MEMORY_LIMIT_BYTES),
+        (resource.RLIMIT_CPU, seconds),
+        (resource.RLIMIT_CORE, 0),
+        (resource.RLIMIT_FSIZE, 0),
+    ):
+        if limit is not None:
+            resource.setrlimit(kind, (limit, limit))

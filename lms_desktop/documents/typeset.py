@@ -1,0 +1,210 @@
+"""Typesets prose or line-numbered code in any script onto PDF pages.
+
+Text is laid out one line at a time, so layout memory does not grow with its length.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import unicodedata
+from functools import cache
+from pathlib import Path
+
+from PySide6.QtCore import QMarginsF, QPointF, QRectF, Qt
+from PySide6.QtGui import (
+    QFont,
+    QFontDatabase,
+    QFontMetricsF,
+    QGuiApplication,
+    QPageLayout,
+    QPageSize,
+    QPainter,
+    QPdfWriter,
+    QTextLayout,
+    QTextOption,
+)
+
+from lms_desktop.resources import resource
+
+MAX_PAGES = 1_000
+DPI = 300
+MARGIN_MM = 20.0
+FOOTER_MM = 8.0
+TEXT_FONT_PT, CODE_FONT_PT = 11.0, 9.0
+LEADING = 1.25  # multiple of the font height
+MAX_LAYOUT_CHARS = 4_000  # Qt's layout time is superlinear in the line length
+TEXT_FONTS = ("DejaVu Sans",)
+CODE_FONTS = ("DejaVu Sans Mono",)
+BIDI_CONTROLS = (*range(0x202A, 0x202F), *range(0x2066, 0x206A), 0x200E, 0x200F)
+_GLYPHLESS_CATEGORIES = frozenset({"Cc", "Cf", "Cs", "Zs", "Zl", "Zp", "Mn", "Me", "Mc"})
+
+
+class TooManyPagesError(Exception):
+    """The text needs more than `MAX_PAGES` pages."""
+
+
+@cache
+def init_headless_qt() -> QGuiApplication:
+    """Create the Qt application that a subprocess needs to draw text, and load the bundled fonts."""
+    if sys.platform != "win32":  # on Windows, the offscreen platform is unnecessary and has no fonts
+        os.environ["QT_QPA_PLATFORM"] = "offscreen"
+    os.environ["QT_LOGGING_RULES"] = "*=false"
+    app = QGuiApplication(["lms-desktop"])
+    for name in ("DejaVuSans", "DejaVuSansMono"):
+        QFontDatabase.addApplicationFont(str(resource("fonts", f"{name}.ttf")))
+    return app
+
+
+def create_pdf_writer(path: Path, title: str) -> QPdfWriter:
+    """Return a paint device that writes A4 portrait pages to `path`."""
+    writer = QPdfWriter(str(path))
+    writer.setResolution(DPI)
+    writer.setPageLayout(
+        QPageLayout(
+            QPageSize(QPageSize.PageSizeId.A4),
+            QPageLayout.Orientation.Portrait,
+            QMarginsF(MARGIN_MM, MARGIN_MM, MARGIN_MM, MARGIN_MM),
+            QPageLayout.Unit.Millimeter,
+        )
+    )
+    writer.setTitle(title)
+    writer.setCreator("LMS Desktop")
+    return writer
+
+
+def make_printable(text: str, *, code: bool) -> str:
+    """Normalise line endings, expand tabs and escape control characters, for example as <U+0007>.
+
+    In code, bidirectional controls are escaped too, since they can invisibly reorder it.
+    """
+    text = text.replace("\r\n", "\n").replace("\r", "\n").replace("\f", "\n")
+    escaped = {*range(0x20), 0x7F, *(BIDI_CONTROLS if code else ())} - {0x09, 0x0A}
+    return text.translate({number: f"<U+{number:04X}>" for number in escaped}).expandtabs(4 if code else 8)
+
+
+def find_missing_glyphs(text: str, *, code: bool) -> str:
+    """Return the distinct characters of a text that no installed font can render."""
+    font = document_font(code=code)
+    chars = sorted({char for char in text if unicodedata.category(char) not in _GLYPHLESS_CATEGORIES})
+    return "".join(char for char in chars if not _has_glyph(char, font))
+
+
+def _has_glyph(char: str, font: QFont) -> bool:
+    layout = QTextLayout(char, font)
+    layout.beginLayout()
+    layout.createLine()
+    layout.endLayout()
+    # If no font covers a script, Qt draws boxes with a fallback engine that has no font tables.
+    return any(
+        glyph and not run.rawFont().fontTable("head").isEmpty()
+        for run in layout.glyphRuns()
+        for glyph in run.glyphIndexes()
+    )
+
+
+class Typesetter:
+    """Flows text onto pages, each with a footer showing the name and the page number."""
+
+    def __init__(self, writer: QPdfWriter, name: str, *, code: bool) -> None:
+        self._writer = writer
+        self._name = name
+        self._code = code
+        self._painter = QPainter(writer)
+        self._font = document_font(code=code)
+        self._footer_font = QFont(document_font(code=False))
+        self._footer_font.setPointSizeF(8)
+        metrics = QFontMetricsF(self._font, writer)
+        self._line_height = metrics.height() * LEADING
+        self._gutter = metrics.horizontalAdvance("0" * 6) if code else 0.0
+        self._indent = metrics.horizontalAdvance("0" * 2) if code else 0.0
+        footer_height = FOOTER_MM / 25.4 * DPI
+        self._area = QRectF(0, 0, writer.width(), writer.height() - footer_height)
+        self._y = 0.0
+        self.pages = 1
+        self._draw_footer()
+
+    def add_text(self, text: str) -> None:
+        """Typeset the text. Raises `TooManyPagesError` at the page limit."""
+        for number, line in enumerate(text.split("\n"), 1):
+            for start in range(0, max(len(line), 1), MAX_LAYOUT_CHARS):
+                self._draw_line(line[start : start + MAX_LAYOUT_CHARS], number if start == 0 else 0)
+
+    def finish(self) -> None:
+        """Stop painting and complete the PDF."""
+        self._painter.end()
+
+    def _draw_line(self, line: str, number: int) -> None:
+        layout = QTextLayout(line, self._font, self._writer)
+        option = QTextOption()
+        option.setWrapMode(QTextOption.WrapMode.WrapAtWordBoundaryOrAnywhere)
+        if self._code:
+            option.setTextDirection(Qt.LayoutDirection.LeftToRight)
+        elif _is_right_to_left(line):
+            option.setTextDirection(Qt.LayoutDirection.RightToLeft)
+            option.setAlignment(Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignAbsolute)
+        layout.setTextOption(option)
+        width = self._area.width() - self._gutter
+        layout.beginLayout()
+        first = True
+        while (part := layout.createLine()).isValid():
+            indent = 0.0 if first else self._indent
+            part.setLineWidth(width - indent)
+            self._break_page_if_full()
+            if first and number and self._code:
+                self._draw_line_number(number)
+            rise = (self._line_height - part.height()) / 2
+            part.draw(self._painter, QPointF(self._gutter + indent, self._y + rise))
+            self._y += max(self._line_height, part.height())
+            first = False
+        if first:  # an empty line
+            self._break_page_if_full()
+            if number and self._code:
+                self._draw_line_number(number)
+            self._y += self._line_height
+        layout.endLayout()
+
+    def _draw_line_number(self, number: int) -> None:
+        self._painter.setFont(self._font)
+        self._painter.setPen(Qt.GlobalColor.gray)
+        box = QRectF(0, self._y, self._gutter - self._indent / 2, self._line_height)
+        flags = Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter
+        self._painter.drawText(box, int(flags), str(number))
+        self._painter.setPen(Qt.GlobalColor.black)
+
+    def _break_page_if_full(self) -> None:
+        if self._y + self._line_height <= self._area.bottom():
+            return
+        if self.pages == MAX_PAGES:
+            raise TooManyPagesError
+        self._writer.newPage()
+        self._y = 0.0
+        self.pages += 1
+        self._draw_footer()
+
+    def _draw_footer(self) -> None:
+        self._painter.setFont(self._footer_font)
+        self._painter.setPen(Qt.GlobalColor.darkGray)
+        box = QRectF(0, self._area.bottom(), self._area.width(), self._writer.height() - self._area.bottom())
+        metrics = QFontMetricsF(self._footer_font, self._writer)
+        name = metrics.elidedText(self._name, Qt.TextElideMode.ElideMiddle, box.width() * 0.8)
+        bottom = int(Qt.AlignmentFlag.AlignBottom | Qt.TextFlag.TextSingleLine)
+        self._painter.drawText(box, bottom | int(Qt.AlignmentFlag.AlignLeft), name)
+        self._painter.drawText(box, bottom | int(Qt.AlignmentFlag.AlignRight), str(self.pages))
+        self._painter.setPen(Qt.GlobalColor.black)
+
+
+def _is_right_to_left(line: str) -> bool:
+    kinds = (unicodedata.bidirectional(char) for char in line)
+    return next((kind for kind in kinds if kind in ("L", "R", "AL")), "L") != "L"
+
+
+def document_font(*, code: bool) -> QFont:
+    """Return the font for prose or code. Qt falls back to system fonts for missing glyphs."""
+    font = QFont()
+    font.setFamilies(list(CODE_FONTS if code else TEXT_FONTS))
+    if code:
+        font.setStyleHint(QFont.StyleHint.Monospace)
+        font.setFixedPitch(True)
+    font.setPointSizeF(CODE_FONT_PT if code else TEXT_FONT_PT)
+    return font

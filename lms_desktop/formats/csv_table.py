@@ -1,0 +1,130 @@
+"""Read CSV files exported by spreadsheets, detecting the delimiter and UTF-8 or UTF-16 encoding."""
+
+import csv
+import io
+import re
+from collections.abc import Iterator
+from typing import Any, Final
+
+from lms_desktop.i18n import _
+
+MAX_BYTES: Final = 4_000_000
+SAMPLE_CHARS: Final = 20_000  # used to detect the delimiter
+_DELIMITERS: Final = "\t;,"
+_NO_DELIMITER: Final = "\x1f"  # never occurs in text, so each line is one cell
+
+
+class CsvFormatError(ValueError):
+    """The CSV file cannot be read. The message is user-facing."""
+
+
+def read_columns(data: bytes, required: str, *optional: str) -> list[tuple[str, ...]]:
+    """Extract named columns from a CSV file with a header row.
+
+    Args:
+        data: The file's contents.
+        required: Lower-case column name. Rows where this column is empty are skipped.
+        *optional: Further lower-case column names. A missing column yields empty strings.
+
+    Returns:
+        One tuple per row, in the order of the arguments.
+
+    Raises:
+        CsvFormatError: The file is malformed or lacks the required column.
+    """
+    rows = read_rows(data)
+    _line, headings = next(rows, (1, []))
+    columns = {heading.casefold(): index for index, heading in enumerate(headings)}
+    if required not in columns:
+        raise CsvFormatError(
+            _("The column “{column}” is missing. Add it to the header row.").format(column=required)
+        )
+    records = []
+    for line, cells in rows:
+        if len(cells) > len(headings) and any(cells[len(headings) :]):
+            raise CsvFormatError(
+                _(
+                    "Line {line} has more columns than the header row. Put quotes around values that "
+                    "contain commas."
+                ).format(line=line)
+            )
+        cells += [""] * (len(headings) - len(cells))
+        if cells[columns[required]]:
+            records.append(
+                tuple(cells[columns[name]] if name in columns else "" for name in (required, *optional))
+            )
+    return records
+
+
+def read_rows(data: bytes) -> Iterator[tuple[int, list[str]]]:
+    """Yield (1-based line number, cells) for each non-blank row, including the header.
+
+    Whitespace within cells is collapsed.
+
+    Raises:
+        CsvFormatError: The file is too large, wrongly encoded or malformed.
+    """
+    reader = csv_reader(_decode(data), has_header=True)
+    start_line = 1
+    while True:
+        try:
+            row = next(reader)
+        except StopIteration:
+            return
+        except csv.Error as error:
+            raise CsvFormatError(
+                _("Line {line} cannot be read: {error}. Check its quotation marks.").format(
+                    line=start_line, error=error
+                )
+            ) from error
+        cells = [" ".join(cell.split()) for cell in row]
+        if any(cells):
+            yield start_line, cells
+        start_line = reader.line_num + 1
+
+
+def _decode(data: bytes) -> str:
+    if len(data) > MAX_BYTES:
+        raise CsvFormatError(
+            _("The file is larger than {limit} MB. Choose a smaller CSV file.").format(
+                limit=MAX_BYTES // 1000000
+            )
+        )
+    encoding = "utf-16" if data.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig"
+    try:
+        return data.decode(encoding)
+    except UnicodeDecodeError as error:
+        line = data.count(b"\n", 0, error.start) + 1
+        raise CsvFormatError(
+            _("Line {line} is not UTF-8 text. Save the spreadsheet as “CSV UTF-8” and try again.").format(
+                line=line
+            )
+        ) from error
+
+
+def csv_reader(text: str, *, has_header: bool = False) -> Any:
+    """Return a strict `csv.reader` that uses the detected delimiter.
+
+    Args:
+        text: An Excel ``sep=;`` directive on the first line sets the delimiter and is read as a blank row.
+        has_header: Treat the file as a single column if its first line has no delimiter.
+    """
+    directive = re.match(r"""\s*"?sep=([,;\t|])"?[,;\t|]*(?=\r|\n)""", text, re.IGNORECASE)
+    delimiter = directive[1] if directive else _detect_delimiter(text, has_header)
+    rest = text[directive.end() :] if directive else text
+    return csv.reader(io.StringIO(rest, newline=""), delimiter=delimiter, strict=True)
+
+
+def _detect_delimiter(text: str, has_header: bool) -> str:
+    """Return the delimiter that occurs, outside quotes, in most of the first ten lines.
+
+    The comma loses ties because it is common in values, as in `Name (Last, First);Username`.
+    """
+    unquoted = re.sub(r'"[^"]*"', "", text[:SAMPLE_CHARS])
+    lines = [line for line in unquoted.splitlines() if line.strip(" ")][:10] or [""]
+    if has_header and not any(delimiter in lines[0] for delimiter in _DELIMITERS):
+        return _NO_DELIMITER
+    return max(
+        _DELIMITERS,
+        key=lambda delimiter: (sum(delimiter in line for line in lines), lines[0].count(delimiter)),
+    )

@@ -1,0 +1,142 @@
+"""Translation with the gettext catalogues in `resources/translations`, and date and number formats.
+
+`_` translates when it is called, so mark module-level constants with `N_` and pass them to `_` at the point
+of use. A process uses English until it calls `set_language`. The node never does, so its logs are the same
+everywhere.
+
+Formats come from the Unicode CLDR through Babel, which is imported on first use to keep start-up fast.
+"""
+
+import gettext
+import os
+import re
+from dataclasses import dataclass
+from datetime import date
+from types import MappingProxyType
+
+from lms_desktop.resources import resource
+
+SOURCE_LANGUAGE = "en"
+"""The language of the message IDs, which needs no catalogue."""
+
+
+_LANGUAGES = MappingProxyType({"en": "English", "fr": "Français"})
+
+
+@dataclass(frozen=True, slots=True)
+class _ActiveLanguage:
+    tag: str
+    catalogue: gettext.NullTranslations
+
+
+_active = _ActiveLanguage(SOURCE_LANGUAGE, gettext.NullTranslations())  # replaced atomically
+
+
+def _(message: str) -> str:
+    """Translate a message into the active language, falling back to English."""
+    return _active.catalogue.gettext(message) if message else message
+
+
+def ngettext(singular: str, plural: str, n: int) -> str:
+    """Translate a message with plural forms: `ngettext("{n} day", "{n} days", n).format(n=n)`."""
+    return _active.catalogue.ngettext(singular, plural, n)
+
+
+def N_(message: str) -> str:  # noqa: N802 - gettext convention
+    """Mark a message for extraction without translating it. Call `_` on it when it is displayed."""
+    return message
+
+
+def available_languages() -> MappingProxyType[str, str]:
+    """Return the native names of the supported languages, keyed by language tag."""
+    return _LANGUAGES
+
+
+def current_language() -> str:
+    """Return the tag of the active language, such as "fr"."""
+    return _active.tag
+
+
+def decimal_separator() -> str:
+    """Return the decimal separator of the active language."""
+    from babel import numbers
+
+    return numbers.get_decimal_symbol(_active.tag)
+
+
+def format_decimal(number: float, digits: int = 1) -> str:
+    """Format a number with `digits` decimal places: "1.2" in English, "1,2" in French."""
+    from babel import numbers
+
+    return numbers.format_decimal(number, "0." + "0" * digits, _active.tag)
+
+
+def format_integer(number: int) -> str:
+    """Format an integer with the thousands separator of the active language, as in "2,000"."""
+    from babel import numbers
+
+    return numbers.format_decimal(number, locale=_active.tag)
+
+
+def format_short_date(day: date, *, year: bool = True) -> str:
+    """Format a date such as "Fri 3 Oct 2025" or "Fri 3 Oct" in the active language."""
+    # Translators: CLDR date patterns, see https://babel.pocoo.org/en/latest/dates.html#pattern-syntax
+    return _format_date(day, _("EEE d MMM y") if year else _("EEE d MMM"))
+
+
+def format_long_date(day: date, *, year: bool = True) -> str:
+    """Format a date such as "Friday, 3 October 2025" or "Friday 3 October" in the active language."""
+    # Translators: CLDR date patterns, see https://babel.pocoo.org/en/latest/dates.html#pattern-syntax
+    return _format_date(day, _("EEEE, d MMMM y") if year else _("EEEE d MMMM"))
+
+
+def _format_date(day: date, pattern: str) -> str:
+    from babel import dates
+
+    if day.day == 1:  # CLDR patterns cannot express the French "1er"
+        # Translators: the first day of a month in a date; some languages write it as "1st".
+        first = _("1")
+        pattern = re.sub(r"\bd\b", f"'{first}'", pattern)
+    return dates.format_date(day, pattern, _active.tag)
+
+
+def set_language(tag: str) -> str:
+    """Set the language of this process.
+
+    Args:
+        tag: A language tag or locale name, such as "fr", "fr-CA" or "fr_FR.UTF-8".
+
+    Returns:
+        The tag now active, which is "en" if the language is not supported.
+
+    Raises:
+        FileNotFoundError: The catalogue is missing from the installation.
+    """
+    global _active
+    primary = re.split(r"[-_.@]", tag.strip(), maxsplit=1)[0].lower()
+    chosen = primary if primary in _LANGUAGES else SOURCE_LANGUAGE
+    catalogue = gettext.NullTranslations()
+    if chosen != SOURCE_LANGUAGE:
+        with resource("translations", chosen, "LC_MESSAGES", "messages.mo").open("rb") as file:
+            catalogue = gettext.GNUTranslations(file)
+    _active = _ActiveLanguage(chosen, catalogue)
+    return chosen
+
+
+def set_language_from_environment() -> str:
+    """Set the language from the locale variables or the Windows UI language, and return its tag."""
+    for variable in ("LANGUAGE", "LC_ALL", "LC_MESSAGES", "LANG"):
+        if value := os.environ.get(variable):
+            return set_language(value.split(":", maxsplit=1)[0])
+    if os.name == "nt":
+        return set_language(_windows_ui_language())
+    return set_language(SOURCE_LANGUAGE)
+
+
+def _windows_ui_language() -> str:
+    """Return a locale name such as "fr_FR", or "" if the language is unknown to Python."""
+    import ctypes
+    from locale import windows_locale
+
+    kernel = getattr(ctypes, "windll").kernel32  # noqa: B009 - Windows only
+    return windows_locale.get(kernel.GetUserDefaultUILanguage(), "")

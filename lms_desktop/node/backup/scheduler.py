@@ -1,0 +1,249 @@
+"""Runs backups nightly at the configured hour, and on an administrator's request."""
+
+import asyncio
+import logging
+from collections.abc import Callable
+from pathlib import Path
+
+import msgspec
+
+from lms_desktop.errors import Text, as_text, translatable
+from lms_desktop.node.backup import plan as plans
+from lms_desktop.node.backup.job import BackupJob, BackupJobError
+from lms_desktop.node.backup.last_backup import LastBackupTracker
+from lms_desktop.node.backup.plan import BackupPlan
+from lms_desktop.node.errors import NodeError
+from lms_desktop.node.machine.alarms import AlarmRegistry
+from lms_desktop.node.transport.local_server import LocalServer
+from lms_desktop.protocol import local
+from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.local import BackupInfo, BackupProgress, BackupState, CompletedBackup
+
+BACKUP, CHECK, LIST = "backup", "check", "list"
+_log = logging.getLogger(__name__)
+
+
+class BackupScheduler:
+    """Schedules this machine's backups and handles apps' backup requests.
+
+    Args:
+        is_excluded: Whether this machine was removed or left behind, so that its backups would be stale.
+    """
+
+    def __init__(
+        self,
+        data_dir: Path,
+        now_ms: Callable[[], int],
+        alarms: AlarmRegistry,
+        last: LastBackupTracker,
+        is_excluded: Callable[[], bool],
+        server: LocalServer,
+    ) -> None:
+        self._data_dir = data_dir
+        self._now_ms = now_ms
+        self._alarms = alarms
+        self._last = last
+        self._is_excluded = is_excluded
+        self._job: BackupJob | None = None
+        self._task: asyncio.Task[None] | None = None
+        self._listing: tuple[str, asyncio.Task[tuple[BackupInfo, ...]]] | None = None
+        self.plan = plans.load(data_dir)
+        self.check_result: Text = ""
+        """A description of the last verification, or "" if there was none."""
+        server.register(local.GetBackupState, lambda _: self.state())
+        server.register(local.ListBackups, lambda _: self.list_backups())
+        server.register(local.ConfigureBackup, self.configure)
+        server.register(local.StartBackup, lambda _: self.start_backup())
+        server.register(local.VerifyBackup, lambda request: self.start_verification(request.name))
+        server.register(local.CancelBackup, lambda _: self.cancel())
+
+    async def close(self) -> None:
+        await self._last.close()
+        if self._job is not None:
+            self._job.cancel()
+        await self.wait_idle()
+        if self._listing is not None:
+            self._listing[1].cancel()
+            await asyncio.gather(self._listing[1], return_exceptions=True)
+
+    async def wait_idle(self) -> None:
+        """Wait for the running backup or verification to finish."""
+        if self._task is not None:
+            await self._task
+
+    def tick(self) -> None:
+        """Start a due backup and update the overdue alarm. Call this once a second."""
+        if self._is_excluded():
+            self._alarms.clear(Alarm.BACKUP_OVERDUE)
+            return
+        self._last.tick()
+        now = self._now_ms()
+        if self._job is None and self.plan.is_due(now):
+            try:
+                self.start_backup()
+            except NodeError as error:
+                self._record_failure(as_text(error))
+        if self.plan.is_overdue(now):
+            self._alarms.set(Alarm.BACKUP_OVERDUE, reason=self.plan.error)
+        else:
+            self._alarms.clear(Alarm.BACKUP_OVERDUE)
+
+    @property
+    def running(self) -> BackupProgress | None:
+        """The progress of the running job, or None when idle."""
+        return (
+            None
+            if self._job is None
+            else BackupProgress(self._job.subcommand, self._job.done, self._job.total)
+        )
+
+    def configure(self, request: local.ConfigureBackup) -> None:
+        """Change and save the backup settings.
+
+        Raises:
+            NodeError: They are invalid or cannot be saved.
+        """
+        folder, hour, keep = request.folder, request.hour, request.keep
+        if (
+            len(folder) > plans.MAX_FOLDER_LENGTH
+            or hour not in plans.VALID_HOURS
+            or keep not in plans.VALID_KEEP_COUNTS
+        ):
+            raise NodeError(
+                translatable("The backup settings are invalid"),
+                hint=(
+                    translatable(
+                        "Choose an hour from 0 to 23 and keep between 1 and {limit} backups.",
+                        limit=plans.VALID_KEEP_COUNTS[-1],
+                    )
+                ),
+            )
+        if folder and not Path(folder).is_absolute():
+            raise NodeError(
+                translatable("The backup folder must be a full path"),
+                location=folder,
+                hint=translatable("Choose the folder again."),
+            )
+        since = self.plan.since if folder == self.plan.folder else self._now_ms()
+        completed = self.plan.completed if folder == self.plan.folder else None
+        self._save_plan(BackupPlan(folder, hour, keep, request.elsewhere and not folder, since, completed))
+
+    def start_backup(self) -> None:
+        """Start a backup in the background.
+
+        Raises:
+            NodeError: No folder is set or another job is running.
+        """
+        plan = self.plan
+        if not plan.folder:
+            raise NodeError(
+                translatable("No backup folder is set"),
+                hint=translatable("Choose a folder or network share first."),
+            )
+        self._start(BACKUP, plan.folder, "--data", str(self._data_dir), "--keep", str(plan.keep))
+
+    def start_verification(self, name: str) -> None:
+        """Start verifying the backup whose index file has this name. Raises like `start_backup`."""
+        if not self.plan.folder or "/" in name or "\\" in name:
+            raise NodeError(
+                translatable("Backup not found"), hint=translatable("Choose a backup from the list.")
+            )
+        self._start(CHECK, self.plan.folder, "--list", name)
+
+    def cancel(self) -> None:
+        """Cancel the running job, if any."""
+        if self._job is not None:
+            self._job.cancel()
+
+    async def list_backups(self) -> tuple[BackupInfo, ...]:
+        """List the backups in the configured folder, most up to date first.
+
+        Any local program may ask, so concurrent calls share one subprocess.
+
+        Raises:
+            NodeError: The folder cannot be read.
+        """
+        folder = self.plan.folder
+        if not folder:
+            return ()
+        if self._listing is None or self._listing[0] != folder or self._listing[1].done():
+            self._listing = folder, asyncio.get_running_loop().create_task(self._run_listing(folder))
+        return await asyncio.shield(self._listing[1])
+
+    async def _run_listing(self, folder: str) -> tuple[BackupInfo, ...]:
+        # Start the subprocess inside the task, so that a task cancelled before it runs leaks none.
+        result = await BackupJob(LIST, [folder, "--data", str(self._data_dir)]).run()
+        return msgspec.convert(result, tuple[BackupInfo, ...])
+
+    def _start(self, subcommand: str, *arguments: str) -> None:
+        if self._job is not None:
+            raise NodeError(
+                translatable("A backup is already in progress"),
+                hint=translatable("Wait for it to finish, or cancel it."),
+            )
+        try:
+            self._job = BackupJob(subcommand, arguments)
+        except OSError as error:
+            raise NodeError(
+                translatable("Could not start the backup ({reason})", reason=error.strerror)
+            ) from error
+        self._task = asyncio.get_running_loop().create_task(self._await_job(self._job))
+
+    async def _await_job(self, job: BackupJob) -> None:
+        try:
+            result = await job.run()
+            if job.subcommand == CHECK:
+                self.check_result = msgspec.convert(result, Text)
+            else:
+                completed = msgspec.convert(result, CompletedBackup)
+                contents = completed.contents
+                _log.info(
+                    "backup completed: %d entries, %d files, %d new bytes",
+                    *(contents.entries, contents.files, completed.new_bytes),
+                )
+                self._try_save_plan(self.plan.with_success(completed))
+                self._last.reload()
+        except BackupJobError as error:
+            if job.subcommand == CHECK:
+                self.check_result = as_text(error)
+            elif error.code != "backup_cancelled":
+                _log.warning("the backup failed: %s", error.code)
+                self._record_failure(as_text(error))
+        except msgspec.ValidationError:
+            _log.exception("the backup subprocess returned an invalid result")
+        finally:
+            self._job = None
+
+    def _record_failure(self, message: Text) -> None:
+        self._try_save_plan(self.plan.with_failure(self._now_ms(), message))
+
+    def _try_save_plan(self, plan: BackupPlan) -> None:
+        """Update the plan in memory even if it cannot be saved."""
+        try:
+            self._save_plan(plan)
+        except NodeError as error:
+            _log.warning("%s", error)
+
+    def _save_plan(self, plan: BackupPlan) -> None:
+        self.plan = plan
+        try:
+            plans.save(self._data_dir, plan)
+        except OSError as error:
+            raise NodeError(
+                translatable("Could not save the settings ({reason})", reason=error.strerror),
+                location=str(self._data_dir),
+            ) from error
+
+    def state(self) -> BackupState:
+        """Return the settings, the running job and the latest results."""
+        plan = self.plan
+        return BackupState(
+            *(plan.folder, plan.hour, plan.keep, plan.elsewhere),
+            self.running,
+            plan.completed,
+            plan.failed_ms,
+            plan.error,
+            self.check_result,
+            self._last.summary(),
+            not plan.elsewhere and not plan.is_first_pending and self._last.is_overdue(),
+        )

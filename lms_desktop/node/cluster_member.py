@@ -1,0 +1,383 @@
+"""Wires together the components that a node runs once it is enrolled in a cluster."""
+
+import asyncio
+import contextlib
+import logging
+
+from msgspec.structs import replace
+
+from lms_desktop import __version__
+from lms_desktop.node.backup.last_backup import LastBackupTracker
+from lms_desktop.node.backup.scheduler import BackupScheduler
+from lms_desktop.node.blobs.store import BlobStore
+from lms_desktop.node.consensus.host import RaftHost
+from lms_desktop.node.consensus.reads import LinearizableReads
+from lms_desktop.node.errors import PeerError
+from lms_desktop.node.ledger.integrity import verify_log_tail
+from lms_desktop.node.ledger.ledger import Ledger
+from lms_desktop.node.ledger.members import MachineRecord
+from lms_desktop.node.machine.lifecycle import Lifecycle, MachineState
+from lms_desktop.node.machine.runtime import seconds_to_next_tick
+from lms_desktop.node.machine.sleep_inhibitor import SleepInhibitor
+from lms_desktop.node.membership import guest
+from lms_desktop.node.membership.address_tracker import AddressTracker
+from lms_desktop.node.membership.join import JoinServer
+from lms_desktop.node.membership.manager import MembershipManager
+from lms_desktop.node.membership.removal import RemovalMonitor
+from lms_desktop.node.options import NodeOptions
+from lms_desktop.node.outbox.outbox import Outbox
+from lms_desktop.node.outbox.service import OutboxService
+from lms_desktop.node.raft.configuration import quorum_size
+from lms_desktop.node.raft.types import RaftRole
+from lms_desktop.node.recovery.boot_monitor import BootMonitor
+from lms_desktop.node.recovery.disaster_recovery import DisasterRecovery
+from lms_desktop.node.recovery.majority_rollback import MajorityRollbackDetector
+from lms_desktop.node.recovery.notices import EpochNotifier, NoticeSender
+from lms_desktop.node.recovery.rebuild import RebuildCoordinator
+from lms_desktop.node.recovery.rollback_check import RollbackCheck, load_announcement
+from lms_desktop.node.replication.gossip import GOSSIP_INTERVAL_S, Gossip, LocalStatus, PeerObserver
+from lms_desktop.node.replication.learner import ReplicationClient, ReplicationServer
+from lms_desktop.node.replication.maintenance import LogMaintenance
+from lms_desktop.node.replication.missing_content import ContentFetcher
+from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.node.transport.cluster_file import LocalMachine
+from lms_desktop.node.transport.local_server import LocalServer
+from lms_desktop.node.transport.peer_transport import ONLINE_TIMEOUT_MS, DropMonitor, PeerTransport
+from lms_desktop.node.tutoring.service import TutorService
+from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.consensus import Server
+from lms_desktop.protocol.local import (
+    ClusterOverview,
+    MachineInfo,
+    NodeStatus,
+    QuorumShortfall,
+    StatusChanged,
+)
+from lms_desktop.protocol.peers import PeerObservation
+
+LEADERLESS_GRACE_TICKS = 5
+"""Seconds without a leader before users are notified. All online voters have been seen by then."""
+_log = logging.getLogger(__name__)
+
+
+class ClusterMember:
+    """Creates, starts, ticks and closes a member's components. Construct it on the node's event loop."""
+
+    def __init__(
+        self,
+        local_machine: LocalMachine,
+        storage: LogStorage,
+        ledger: Ledger,
+        transport: PeerTransport,
+        server: LocalServer,
+        options: NodeOptions,
+        lifecycle: Lifecycle,
+    ) -> None:
+        self._local_machine = local_machine
+        self._ledger = ledger
+        self._transport = transport
+        self._server = server
+        self._options = options
+        self._lifecycle = lifecycle
+        clock, restart = options.clock, lifecycle.restart
+        verify_log_tail(storage, ledger, storage.last_index)
+        transport.set_header(local_machine.header)
+        incarnation = local_machine.identity.incarnation
+        self.host = host = RaftHost(
+            storage,
+            ledger,
+            Server(local_machine.cluster.machine, incarnation),
+            transport,
+            clock,
+            lifecycle.fail,
+        )
+        host.on_role_change(self._publish_status)
+        LinearizableReads(host, server)
+
+        store = BlobStore(local_machine.folder / "blobs")
+        tutor = TutorService(local_machine, storage.db, store, transport, server, clock.utc_ms)
+        self._outbox_service = outbox_service = OutboxService(
+            local_machine, host, server, store, self._open_outbox(), tutor
+        )
+
+        self._gossip = gossip = Gossip(host, self._local_status)
+        self.observer = PeerObserver(transport, gossip, clock)
+        maintenance = LogMaintenance(host, restart)
+        self._replication_server = replication_server = ReplicationServer(
+            local_machine, host, load_announcement(local_machine.folder)
+        )
+        replication_client = ReplicationClient(
+            local_machine, host, gossip, replication_server, maintenance.fetch_segments
+        )
+        content_fetcher = ContentFetcher(host, gossip)
+
+        notices = NoticeSender(local_machine, transport)
+        self._majority_rollback = majority_rollback = MajorityRollbackDetector(
+            local_machine, host, gossip, replication_server
+        )
+        boot_monitor = BootMonitor(local_machine, host, majority_rollback, restart)
+        rollback_check = RollbackCheck(local_machine, host, replication_server, restart)
+        epoch_notifier = EpochNotifier(local_machine, host, notices, lifecycle)
+        DisasterRecovery(
+            local_machine, host, gossip, majority_rollback, server, outbox_service.unsynced_count, restart
+        )
+        rebuilder = RebuildCoordinator(local_machine, host, gossip, server, restart)
+
+        self._membership = membership = MembershipManager(
+            local_machine, host, gossip, outbox_service.proposals
+        )
+        removal = RemovalMonitor(local_machine, host, notices, lifecycle)
+        JoinServer(host, outbox_service.proposals)
+        use_mdns = options.is_discovery_enabled(local_machine.cluster.discovery)
+        address_tracker = AddressTracker(
+            local_machine, host, membership, options.advertised_host, use_mdns=use_mdns
+        )
+
+        last_backup = LastBackupTracker(
+            local_machine.folder, host.machine, storage.db, transport, clock.utc_ms
+        )
+        backups = BackupScheduler(
+            local_machine.folder,
+            clock.utc_ms,
+            host.alarms,
+            last_backup,
+            lambda: lifecycle.state.is_excluded,
+            server,
+        )
+
+        self._sleep_inhibitor = SleepInhibitor()
+        self._ticker: asyncio.TimerHandle | None = None
+        self._published_status: NodeStatus | None = None
+        self._leaderless_ticks = 0
+        to_start = (
+            outbox_service,
+            host,
+            replication_client,
+            tutor,
+            epoch_notifier,
+            removal,
+            maintenance,
+            boot_monitor,
+            rollback_check,
+        )
+        self._start_callbacks = tuple(component.start for component in to_start)
+        # The rebuilder saves its evidence first, because gossip may clear the alarm.
+        to_tick = (
+            rebuilder,
+            gossip,
+            majority_rollback,
+            replication_server,
+            membership,
+            address_tracker,
+            content_fetcher,
+            backups,
+        )
+        drop_monitor = DropMonitor(transport.dropped, host.alarms, self._name_of)
+        self._tick_callbacks = (
+            *(component.tick for component in to_tick),
+            outbox_service.scheduled_publisher.tick,
+            drop_monitor.tick,
+        )
+        to_close = (
+            boot_monitor,
+            rollback_check,
+            epoch_notifier,
+            removal,
+            maintenance,
+            content_fetcher,
+            backups,
+            tutor,
+            address_tracker,
+        )
+        close_last = replication_client.close, replication_server.close, host.step_down, outbox_service.close
+        self._close_callbacks = *(component.close for component in to_close), *close_last
+
+    def _open_outbox(self) -> Outbox:
+        options = self._options
+        outbox = Outbox.open(self._local_machine.folder, now_ms=options.clock.utc_ms, trace=options.trace)
+        if outbox.quarantined is not None:
+            self.host.alarms.set(Alarm.OUTBOX_CORRUPT, file=outbox.quarantined.name)
+        return outbox
+
+    def start(self) -> None:
+        """Start all components and the once-a-second tick."""
+        for start in self._start_callbacks:
+            start()
+        self._tick()
+
+    async def close(self) -> None:
+        """Stop all components, allowing up to 2 seconds for a leadership transfer."""
+        if self._ticker is not None:
+            self._ticker.cancel()
+        self._sleep_inhibitor.close()
+        for close in self._close_callbacks:
+            await close()
+        self.host.close()
+
+    def status(self) -> NodeStatus:
+        """Return the status that is published to apps."""
+        ledger, host = self._ledger, self.host
+        return NodeStatus(
+            self._role,
+            host.leader,
+            host.raft.term,
+            ledger.applied,
+            host.raft.commit_index,
+            ledger.head,
+            ledger.digest,
+            ledger.timestamp,
+            host.leader is not None,
+            tuple(host.alarms),
+            self._outbox_service.unsynced_count(),
+            self._lifecycle.state is MachineState.GUEST,
+            self._quorum_shortfall(),
+            host.health.clock.cluster_offset_ms,
+            self._majority_rollback.report(),
+        )
+
+    def _quorum_shortfall(self) -> QuorumShortfall | None:
+        """Return the offline voters and how many are needed for a quorum, if there has been no leader."""
+        host = self.host
+        has_leader = host.leader is not None or self._leaderless_ticks < LEADERLESS_GRACE_TICKS
+        if has_leader or self._lifecycle.state is MachineState.REMOVED:
+            return None
+        voters = host.raft.configuration.voters
+        online = {host.machine, *filter(self._transport.is_rolled_back, host.voters)}
+        online.update(filter(self._transport.is_online, host.voters))
+        offline = [voter.machine for voter in voters if voter.machine not in online]
+        available = sum(
+            record.number in online and self._is_voter(record) for record in self._ledger.machines()
+        )
+        count = min(quorum_size(len(voters)) - available, len(offline))
+        return (
+            QuorumShortfall(count, tuple(sorted(map(self._name_of, offline))))
+            if count > 0
+            else QuorumShortfall(0, ())
+        )
+
+    def _is_voter(self, record: MachineRecord) -> bool:
+        """Return whether the machine's current incarnation is a voter."""
+        server = Server(record.number, self._membership.incarnation(record))
+        return server in self.host.raft.configuration.voters
+
+    async def cluster_overview(self) -> ClusterOverview:
+        """Return the status of every machine and the recently rejected connections.
+
+        Leaders and learners receive little gossip, so they merge in another voter's observations.
+        """
+        observations = self.observer.merge(await self._voter_observations())
+        records = self._ledger.machines()
+        names = {record.curve_public: record.name for record in records}
+        return ClusterOverview(
+            tuple(
+                self._machine_info(record, observations.get(record.number))
+                for record in records
+                if record.active or record.guest_token is None  # Guests leave a retired record every day.
+            ),
+            tuple(
+                replace(attempt, address=f"{names[attempt.key]} ({attempt.address})")
+                if attempt.key in names
+                else attempt
+                for attempt in self._gossip.rejected_attempts()
+            ),
+        )
+
+    def _name_of(self, machine: int) -> str:
+        record = self._ledger.machine(machine)
+        return record.name if record is not None else str(machine)
+
+    async def _voter_observations(self) -> tuple[PeerObservation, ...]:
+        """Fetch another voter's observations, unless this node is a non-leader voter. Empty on failure."""
+        if self.host.is_voter and not self.host.is_leader:
+            return ()
+        for voter in sorted(self.host.voters, key=lambda machine: machine == self.host.leader):
+            if voter != self.host.machine and self._transport.is_online(voter):
+                with contextlib.suppress(PeerError):
+                    return await self.observer.request_from(voter)
+        return ()
+
+    def _machine_info(self, record: MachineRecord, observation: PeerObservation | None) -> MachineInfo:
+        number = record.number
+        report = self._gossip.reports[number] if self._gossip.has_recent_report(number) else None
+        now, is_local = self._options.clock.utc_ms(), number == self.host.machine
+        if not record.active:
+            observation = None
+        elif is_local:
+            diverged_at = self._gossip.suspects.get(number, 0)
+            observation = PeerObservation(
+                number,
+                0,
+                self._ledger.applied,
+                self._outbox_service.unsynced_count(),
+                __version__,
+                0,
+                diverged_at,
+            )
+        silent_ms = observation.silent_ms if observation is not None else None
+        role = "leader" if number == self.host.leader else "voter" if self._is_voter(record) else "learner"
+        address = report.address if report else (record.host, record.port, record.files_port)
+        return MachineInfo(
+            number,
+            record.name,
+            silent_ms is not None and silent_ms <= ONLINE_TIMEOUT_MS,
+            None if silent_ms is None else now - silent_ms,
+            role if record.active else "removed",
+            observation.applied if observation is not None else 0,
+            observation.diverged_at if observation is not None else 0,
+            observation.version if observation is not None else "",
+            *address,
+            record.storage_node,
+            observation.unsynced if observation is not None else 0,
+            observation.ahead_ms if observation is not None else 0,
+            is_local,
+            record.gpu_host,
+            record.guest_token is not None,
+            record.rules_version,
+            self._transport.is_rolled_back(number),
+        )
+
+    @property
+    def _role(self) -> str:
+        if self._lifecycle.state is MachineState.REMOVED:
+            return "removed"
+        if self.host.raft.role is RaftRole.LEADER:
+            return "leader"
+        return "voter" if self.host.is_voter else "learner"
+
+    def _local_status(self) -> LocalStatus:
+        blobs_complete_index = self._outbox_service.reconciler.complete_index(self._ledger.applied)
+        latest = self._replication_server.latest
+        announcement = latest.raw if latest is not None else None
+        return LocalStatus(
+            self._role,
+            blobs_complete_index,
+            self._outbox_service.unsynced_count(),
+            announcement,
+            self._majority_rollback.survivor,
+        )
+
+    def _tick(self) -> None:
+        self._ticker = asyncio.get_running_loop().call_later(
+            seconds_to_next_tick(GOSSIP_INTERVAL_S), self._tick
+        )
+        for tick in self._tick_callbacks:
+            tick()
+        self._leaderless_ticks = self._leaderless_ticks + 1 if self.host.leader is None else 0
+        self.host.health.check_for_fork(self._options.clock.utc_ms())
+        self._sleep_inhibitor.set_inhibited(self._outbox_service.unsynced_count() > 0)
+        self._transport.versions.update_alarm(self.host.alarms)
+        if self._outbox_service.store_full_reason:
+            self.host.alarms.set(Alarm.BLOB_STORE_FULL, reason=self._outbox_service.store_full_reason)
+        else:
+            self.host.alarms.clear(Alarm.BLOB_STORE_FULL)
+        self._publish_status()
+        if self._lifecycle.state is MachineState.GUEST and self._membership.must_rejoin:
+            _log.info("guest enrolment expired; rejoining")
+            guest.clear_identity(self._local_machine.folder)  # The provisioning file is kept.
+            self._lifecycle.restart()
+
+    def _publish_status(self) -> None:
+        status = self.status()
+        if status != self._published_status:
+            self._published_status = status
+            self._server.publish(StatusChanged(status))

@@ -1,0 +1,246 @@
+"""Erases purged commands from the log, and gives the rules read access to earlier entries.
+
+A purged command is replaced by its erased form (`trust.envelope.ErasedPayload`). Unless it was rejected or a
+duplicate, that includes a tombstone with enough data to replay it.
+
+Other local copies of the command differ between machines, so they are tracked outside the replicated tables
+and deleted by `PurgeCleaner`:
+
+    erasures    (idx, manifest): entries erased from the log whose copies may remain.
+                `manifest` is the command's blob; NULL if none, or if it arrived erased.
+
+An erased entry has no signature. A node therefore applies it only once a later committed purge in its log
+names the same command (`PurgeLookahead`). Until then it waits for either the purge or a peer's copy of the
+full entry.
+"""
+
+import sqlite3
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from typing import Final, Protocol
+
+from lms_desktop.node.ledger.client_sessions import ClientSessions, CommandKey
+from lms_desktop.node.ledger.signatures import attested_times
+from lms_desktop.protocol.consensus import Entry, EntryType
+from lms_desktop.school.assignments import AssignmentEdit, AssignmentPublish
+from lms_desktop.school.audit import Purge
+from lms_desktop.school.drafts import DraftSave, EncryptedBlob
+from lms_desktop.school.grades import GradeFile
+from lms_desktop.school.materials import MaterialEdit, MaterialPublish
+from lms_desktop.school.rules import COMMAND_SPECS, is_erasable
+from lms_desktop.school.schema import without_content
+from lms_desktop.school.submissions import Submission
+from lms_desktop.trust.envelope import (
+    Envelope,
+    ErasedPayload,
+    Tombstone,
+    decode_payload,
+    envelope_hash,
+    erase_payload,
+)
+from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.item_encryption import encrypted_size
+from lms_desktop.trust.primitives import domain_tag, tagged_hash
+from lms_desktop.trust.wire import WireError, decode, encode
+
+ERASURES_SCHEMA: Final = "CREATE TABLE IF NOT EXISTS erasures (idx INTEGER PRIMARY KEY, manifest BLOB) STRICT"
+MAX_SCAN_ENTRIES: Final = 4096
+"""Limits one scan for purges to a few tens of milliseconds."""
+_READ_BYTES: Final = 1 << 20
+_ERASED_FORM_TAG: Final = domain_tag("remains")
+
+
+class ErasableLog(Protocol):
+    """The part of `LogStorage` that the ledger needs to read and erase entries."""
+
+    @property
+    def commit_index(self) -> int:
+        """The index of the last committed entry."""
+
+    @property
+    def last_index(self) -> int:
+        """The last entry's index."""
+
+    def entry(self, index: int) -> Entry | None:
+        """Return the entry at `index`, or None if there is none."""
+
+    def entries(self, lo: int, hi: int, max_bytes: int) -> Sequence[Entry]:
+        """Return entries [lo, hi), limited to about `max_bytes` of payload but at least one if any exist."""
+
+    def head_at(self, index: int) -> bytes:
+        """Return the head of the entry at `index`, which must exist."""
+
+    def erase(self, index: int, payload: bytes) -> None:
+        """Replace an entry's payload with its erased form."""
+
+
+class LogHistory:
+    """Implements `rules.LogView` for a ledger, and erases entries once a purge is accepted."""
+
+    def __init__(
+        self,
+        db: sqlite3.Connection,
+        log: ErasableLog,
+        client_sessions: ClientSessions,
+        cluster_id: bytes,
+        voters_since: Callable[[int], Sequence[Collection[int]]],
+    ) -> None:
+        self._db = db
+        self._log = log
+        self._client_sessions = client_sessions
+        self._cluster_id = cluster_id
+        self.voters_since = voters_since
+        self._erased_payloads: dict[int, bytes] = {}
+        self._manifests: dict[int, bytes] = {}
+        self._unerased: set[int] = set()
+
+    def head_at(self, index: int) -> bytes | None:
+        return self._log.head_at(index) if 0 < index <= self._log.last_index else None
+
+    def erased_forms(self, entries: Collection[int]) -> Mapping[int, tuple[int, bytes]]:
+        self._erased_payloads, self._manifests, self._unerased = {}, {}, set()
+        digests: dict[int, tuple[int, bytes]] = {}
+        for index in self._client_sessions.with_duplicates(entries):
+            erased = self._erased_form(index)
+            if erased is not None:
+                self._erased_payloads[index] = encode(erased)
+                digests[index] = erased.kind, tagged_hash(_ERASED_FORM_TAG, self._erased_payloads[index])
+        return digests
+
+    def erase_entries(self, entries: Iterable[int]) -> None:
+        """Erase entries from the log and queue their other local copies for deletion.
+
+        The entries must be among those that the latest `erased_forms` call prepared.
+        """
+        for index in entries:
+            if index in self._unerased:
+                self._log.erase(index, self._erased_payloads[index])
+            self._db.execute(
+                "INSERT OR IGNORE INTO erasures VALUES (?, ?)", (index, self._manifests.get(index))
+            )
+
+    def _erased_form(self, index: int) -> ErasedPayload | None:
+        entry = self._log.entry(index)
+        if entry is None or entry.type != EntryType.COMMAND:
+            return None
+        erased = ErasedPayload.parse(entry.payload)
+        if erased is not None:
+            return erased
+        try:
+            raw, attestations = decode_payload(entry.payload)
+            envelope = Envelope.parse(raw)
+        except WireError:
+            return None
+        self._unerased.add(index)
+        blob = attached_blob(envelope)
+        if blob is not None:
+            self._manifests[index] = blob[0]
+        recorded = self._client_sessions.outcome_at(index)
+        tombstone = None
+        if (
+            is_erasable(envelope.kind)
+            and not recorded.code
+            and self._client_sessions.is_original(envelope, index)
+        ):
+            times = attested_times(self._db, self._cluster_id, recorded.envelope_hash, attestations)
+            body = without_content(decode(COMMAND_SPECS[envelope.kind].command, envelope.body)).body()
+            tombstone = Tombstone(body, times)
+        return erase_payload(entry.payload, recorded.code, recorded.effects, tombstone)
+
+
+def erasure_flags(db: sqlite3.Connection, lo: int, hi: int) -> dict[int, bool]:
+    """Map each applied index in [lo, hi) to whether it was erased. Empty if there is no ledger."""
+    if not db.execute("SELECT 1 FROM sqlite_master WHERE name = 'ledger_state'").fetchone():
+        return {}
+    (applied,) = db.execute("SELECT applied FROM ledger_state").fetchone()
+    rows = db.execute("SELECT position FROM school_erased WHERE position >= ? AND position < ?", (lo, hi))
+    erased = {position for (position,) in rows}
+    return {index: index in erased for index in range(lo, min(hi, applied + 1))}
+
+
+def erased_command_ids(db: sqlite3.Connection) -> set[CommandKey]:
+    """Return (author, client session, sequence number) of every erased command."""
+    rows = db.execute(
+        "SELECT l.author, l.client_session, v.seq FROM ledger_outcomes v"
+        " JOIN ledger_client_sessions l ON l.number = v.client_session"
+        " WHERE v.idx IN (SELECT position FROM school_erased)"
+    )
+    return {(author, bytes(client_session), seq) for author, client_session, seq in rows}
+
+
+def attached_blob(envelope: Envelope) -> tuple[bytes, int] | None:
+    """Return (manifest hash, maximum size in bytes) of a command's blob, or None if it has none."""
+    try:
+        command = decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
+    except (KeyError, TrustError):
+        return None
+    match command:
+        case Submission() | GradeFile():
+            return command.manifest, encrypted_size(command.size)
+        case DraftSave(files=EncryptedBlob(manifest, size)):
+            return manifest, encrypted_size(size)
+        case MaterialPublish() | MaterialEdit() | AssignmentPublish() | AssignmentEdit():
+            files = command.content.files
+            return None if files is None else (files.manifest, files.size)
+    return None
+
+
+class PurgeLookahead:
+    """Incrementally scans committed entries for the purge that justifies an erased entry.
+
+    `may_purge` is only a plausibility check of a purge's author. Permission and signature are verified when
+    the purge itself is applied.
+    """
+
+    def __init__(self, log: ErasableLog, may_purge: Callable[[Envelope], bool]) -> None:
+        self._log = log
+        self._may_purge = may_purge
+        self._purge_indexes: dict[bytes, int] = {}
+        self._scan_start = self._scan_end = 0
+
+    @property
+    def has_unscanned(self) -> bool:
+        """Whether committed entries remain to be scanned, so that a retry may succeed."""
+        return self._scan_end < self._log.commit_index
+
+    def is_purged(self, index: int, hash_of_envelope: bytes) -> bool:
+        """Return whether a committed purge after `index` names the command with this hash."""
+        if not self._scan_start <= index <= self._scan_end:
+            self._purge_indexes.clear()
+            self._scan_start = self._scan_end = index
+        if self._purge_indexes.get(hash_of_envelope, 0) <= index:
+            self._scan()
+        return self._purge_indexes.get(hash_of_envelope, 0) > index
+
+    def _scan(self) -> None:
+        stop = min(self._log.commit_index, self._scan_end + MAX_SCAN_ENTRIES)
+        while self._scan_end < stop:
+            entries = self._log.entries(self._scan_end + 1, stop + 1, _READ_BYTES)
+            if not entries:
+                return
+            for entry in entries:
+                for purged_hash in self._purged_by(entry):
+                    self._purge_indexes[purged_hash] = entry.index
+            self._scan_end = entries[-1].index
+
+    def _purged_by(self, entry: Entry) -> Sequence[bytes]:
+        """Return the envelope hashes that the entry erases, if it is a purge."""
+        if entry.type != EntryType.COMMAND:
+            return ()
+        try:
+            envelope = Envelope.parse(decode_payload(entry.payload)[0])
+            if envelope.kind != Purge.KIND or not self._may_purge(envelope):
+                return ()
+            indexes = decode(Purge, envelope.body).entries
+        except WireError:
+            return ()
+        return [self._envelope_hash_at(index) for index in indexes if index < entry.index]
+
+    def _envelope_hash_at(self, index: int) -> bytes:
+        entry = self._log.entry(index)
+        erased = ErasedPayload.parse(entry.payload) if entry is not None else None
+        if erased is not None:
+            return erased.envelope_hash
+        try:
+            return envelope_hash(decode_payload(entry.payload)[0]) if entry is not None else b""
+        except WireError:
+            return b""

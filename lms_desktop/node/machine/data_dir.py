@@ -1,0 +1,218 @@
+"""The node's data directory: location checks, exclusive locking and atomic file writes."""
+
+import contextlib
+import itertools
+import logging
+import os
+import sqlite3
+import stat
+import time
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Protocol
+
+import psutil
+
+from lms_desktop.config import PROVISIONING_FILE
+from lms_desktop.errors import translatable
+from lms_desktop.node.errors import DirectoryLockedError, NetworkDirectoryError, RoamingProfileError
+from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
+from lms_desktop.system import filesystem
+
+LOCK_FILE = "lock.db"
+_log = logging.getLogger(__name__)
+NETWORK_FILE_SYSTEMS = frozenset(
+    {
+        "9p",
+        "afpfs",
+        "afs",
+        "beegfs",
+        "ceph",
+        "cifs",
+        "davfs",
+        "fuse.glusterfs",
+        "fuse.sshfs",
+        "glusterfs",
+        "gpfs",
+    }
+    | {"lustre", "ncpfs", "nfs", "nfs4", "prl_fs", "smb2", "smb3", "smbfs", "vboxsf", "webdav"}
+)
+
+
+class Partition(Protocol):
+    """The fields of psutil's `sdiskpart` that describe a mounted file system."""
+
+    @property
+    def mountpoint(self) -> str: ...
+    @property
+    def fstype(self) -> str: ...
+    @property
+    def opts(self) -> str: ...
+
+
+class DataDirectory:
+    """A data directory that is exclusively locked until `close` is called or the process exits."""
+
+    def __init__(self, path: Path, lock: sqlite3.Connection) -> None:
+        self.path = path
+        self._lock = lock
+
+    @classmethod
+    def open(cls, path: Path, partitions: Iterable[Partition] | None = None) -> "DataDirectory":
+        """Create the directory if necessary and lock it.
+
+        Args:
+            path: The data directory.
+            partitions: The mounted file systems. Defaults to those reported by psutil.
+
+        Raises:
+            NetworkDirectoryError: The path is on a network file system.
+            RoamingProfileError: The path is in a Windows roaming profile.
+            DirectoryLockedError: Another node holds the lock.
+            OSError: The directory cannot be created or written.
+        """
+        path = path.resolve()
+        reject_network_path(path, psutil.disk_partitions(all=True) if partitions is None else partitions)
+        reject_roaming_path(path, os.environ.get("APPDATA"))
+        path.mkdir(mode=0o755, parents=True, exist_ok=True)
+        return cls(path, _acquire_lock(path))
+
+    def close(self) -> None:
+        self._lock.close()
+
+
+def restrict_permissions(path: Path) -> None:
+    """Make a data directory writable only by its owner. Other accounts can still read `link.json`."""
+    if os.name == "posix":
+        path.chmod(0o755)
+        return
+    from lms_desktop.system.windows import acl
+
+    if writers := acl.find_untrusted_accounts(path, acl.WRITE):
+        _log.warning("%s was writable by %s; restricting access", path, ", ".join(writers))
+        acl.restrict_folder(path)
+
+
+def clear_data_dir(path: Path) -> None:
+    """Delete everything in a data directory except the provisioning file. No node may be using it."""
+    for child in path.iterdir():
+        if child.name == PROVISIONING_FILE:
+            continue
+        if child.is_dir() and not child.is_symlink():
+            filesystem.remove_folder(child)
+        else:
+            filesystem.remove(child)
+
+
+def find_partition(path: Path, partitions: Iterable[Partition]) -> Partition | None:
+    """Return the file system that contains `path`, without accessing it (a network mount can hang)."""
+    best: Partition | None = None
+    for partition in partitions:
+        mount = Path(partition.mountpoint)
+        if (path == mount or mount in path.parents) and (
+            best is None or len(mount.parts) >= len(Path(best.mountpoint).parts)
+        ):
+            best = partition
+    return best
+
+
+def reject_network_path(path: Path, partitions: Iterable[Partition]) -> None:
+    """Raise `NetworkDirectoryError` for a network path, where SQLite locking and fsync are unreliable."""
+    partition = find_partition(path, partitions)
+    is_unc = str(path).startswith("\\\\")
+    is_network_mount = partition is not None and (
+        partition.fstype.lower() in NETWORK_FILE_SYSTEMS or "remote" in partition.opts.split(",")
+    )
+    if is_unc or is_network_mount:
+        kind = partition.fstype if partition is not None and is_network_mount else "network share"
+        raise NetworkDirectoryError(
+            translatable(
+                "The data folder is on a network file system ({type}), which could corrupt the database",
+                type=kind,
+            ),
+            location=str(path),
+            hint=translatable("Choose a folder on a local disk (--data DIR)."),
+        )
+
+
+def reject_roaming_path(path: Path, roaming_dir: str | None) -> None:
+    """Raise `RoamingProfileError` for a path under Windows' APPDATA, which would copy keys between machines."""
+    if roaming_dir and path.is_relative_to(Path(roaming_dir).resolve()):
+        raise RoamingProfileError(
+            translatable("The data folder is in a roaming profile, which Windows copies to other computers"),
+            location=str(path),
+            hint=translatable("Choose a folder outside the roaming profile (--data DIR)."),
+        )
+
+
+def _acquire_lock(path: Path) -> sqlite3.Connection:
+    """Take an exclusive SQLite lock on `lock.db`. It is portable and is released on process exit."""
+    lock = sqlite3.connect(path / LOCK_FILE, timeout=0, isolation_level=None)
+    try:
+        lock.execute("PRAGMA journal_mode=DELETE")
+        lock.execute("BEGIN EXCLUSIVE")
+    except sqlite3.OperationalError as error:
+        lock.close()
+        if error.sqlite_errorcode & 0xFF not in (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED):
+            raise OSError(f"cannot write to {path}: {error}") from error
+        raise DirectoryLockedError(
+            translatable("Another background service is already using this data folder"),
+            location=str(path),
+            hint=translatable(
+                "Use the running service, stop it first, or choose a different folder (--data DIR)."
+            ),
+        ) from error
+    return lock
+
+
+def write_atomically(path: Path, data: bytes, mode: int) -> None:
+    """Durably replace a small file. After a crash it has either the old or the new contents.
+
+    Args:
+        path: The file to create or replace.
+        data: The new contents.
+        mode: POSIX permission bits. On Windows, a world-readable mode grants everyone read access.
+    """
+    temp_path = path.with_name(path.name + ".new")
+    filesystem.remove(temp_path, missing_ok=True)
+    descriptor = os.open(temp_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | getattr(os, "O_BINARY", 0), mode)
+    with os.fdopen(descriptor, "wb") as file:
+        file.write(data)
+        file.flush()
+        os.fsync(file.fileno())
+    temp_path.chmod(mode)  # The umask may have cleared some of the bits.
+    if os.name == "nt" and mode & stat.S_IROTH:
+        from lms_desktop.system.windows import acl
+
+        acl.grant_read_to_users(temp_path)
+    filesystem.replace(temp_path, path)
+    fsync_directory(path.parent)
+
+
+def quarantine_file(path: Path, clock: Clock = SYSTEM_CLOCK) -> Path:
+    """Rename a corrupt file and any SQLite `-wal` and `-shm` files with it. Return the new path."""
+    target = unique_timestamped_path(path.with_name(path.name + ".damaged"), clock)
+    for suffix in ("", "-wal", "-shm"):
+        source = path.with_name(path.name + suffix)
+        if source.exists():
+            filesystem.replace(source, target.with_name(target.name + suffix))
+    return target
+
+
+def unique_timestamped_path(path: Path, clock: Clock = SYSTEM_CLOCK) -> Path:
+    """Return an unused path made by appending the UTC time, and if necessary a counter, to `path`."""
+    timestamped = path.with_name(
+        path.name + time.strftime("-%Y%m%d-%H%M%S", time.gmtime(clock.utc_ms() // 1000))
+    )
+    numbered = (timestamped.with_name(f"{timestamped.name}-{count}") for count in itertools.count(2))
+    return next(candidate for candidate in itertools.chain([timestamped], numbered) if not candidate.exists())
+
+
+def fsync_directory(path: Path) -> None:
+    """Make renames in a directory durable. Does nothing on Windows, which cannot open directories."""
+    with contextlib.suppress(PermissionError):
+        descriptor = os.open(path, os.O_RDONLY)
+        try:
+            os.fsync(descriptor)
+        finally:
+            os.close(descriptor)

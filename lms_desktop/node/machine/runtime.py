@@ -1,0 +1,48 @@
+"""Event loop utilities for node components: clocks, aligned timers, task cancellation and listeners."""
+
+import asyncio
+import logging
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+_log = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class Clock:
+    """Injectable time sources: `monotonic_ms` for deadlines and `utc_ms` (Unix time) for timestamps."""
+
+    monotonic_ms: Callable[[], int]
+    utc_ms: Callable[[], int]
+
+
+def seconds_to_next_tick(period_s: float) -> float:
+    """Return the delay until the next multiple of `period_s` that is at least half a period away.
+
+    Aligning periodic tasks in this way coalesces their wake-ups on an idle computer.
+    """
+    return 1.5 * period_s - (time.monotonic() + period_s / 2) % period_s
+
+
+SYSTEM_CLOCK = Clock(lambda: time.monotonic_ns() // 1_000_000, lambda: time.time_ns() // 1_000_000)
+
+
+async def cancel_and_wait(task: asyncio.Task[Any] | None) -> None:
+    """Cancel `task`, if given, and wait for it to finish. Any exception it raises is discarded."""
+    if task is not None:
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)
+
+
+class Listeners(list[Callable[..., object]]):
+    """A list of callbacks, invoked in registration order."""
+
+    def notify(self, *args: object) -> None:
+        """Call every listener with `args`. Exceptions are logged and not propagated."""
+        for listener in self:
+            try:
+                listener(*args)
+            except Exception:
+                _log.exception("listener raised an exception")

@@ -1,0 +1,513 @@
+"""Replicates the blobs of outbox items to storage nodes and collects their attestations.
+
+A storage node validates the command, downloads the chunks from the requester and other storage nodes, and
+signs an attestation once all of them are fsynced. The requester collects as many attestations as the ledger
+requires, and waits up to five seconds for one more, which makes the submission durable. Chunks and
+attestations are on disk, so replication resumes after a restart.
+
+With fewer than three voters nothing can become durable. An accepted item then finishes once every storage
+node has it, and is resumed when the cluster grows. Accepted items wait for changes instead of polling, so the
+work of an idle node does not depend on their number.
+"""
+
+import asyncio
+import contextlib
+import logging
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from functools import partial
+
+from lms_desktop.errors import as_text
+from lms_desktop.node.blobs.store import BlobStore
+from lms_desktop.node.blobs.swarm import Swarm
+from lms_desktop.node.consensus.host import RaftHost
+from lms_desktop.node.errors import DiskFullError, NodeError, PeerError
+from lms_desktop.node.ledger.client_sessions import CommandKey
+from lms_desktop.node.ledger.erasure import attached_blob
+from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
+from lms_desktop.node.outbox.outbox import Outbox
+from lms_desktop.node.outbox.outbox_db import Item
+from lms_desktop.node.outbox.receipts import ReceiptService
+from lms_desktop.node.transport.cluster_file import LocalMachine
+from lms_desktop.node.transport.peer_transport import Sender
+from lms_desktop.protocol.local import ItemState, StorageSpace, UploadProgress
+from lms_desktop.protocol.peers import FetchProgress, GetFreeSpace, StoreBlob
+from lms_desktop.school import rules
+from lms_desktop.school.assignments import AssignmentEdit, AssignmentPublish
+from lms_desktop.school.materials import MaterialEdit, MaterialPublish
+from lms_desktop.school.outcomes import Outcome, outcome_text
+from lms_desktop.school.receipts import parse_submission
+from lms_desktop.school.submissions import Submission
+from lms_desktop.trust.envelope import MAX_ATTESTATIONS, Envelope, envelope_hash
+from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.manifest import Manifest, manifest_hash
+from lms_desktop.trust.receipts import (
+    Receipt,
+    StorageAttestation,
+    is_durably_replicated,
+    required_attestations,
+)
+
+REJECTED = "rejected"
+POLL_INTERVAL_S = 0.25
+REQUEST_TIMEOUT_S = 5.0
+RETRY_DELAYS_S = (0.2, 0.5, 1.0, 2.0, 5.0)
+REJECTED_RETRY_DELAY_S = 30.0
+MAX_CONCURRENT_UPLOADS = 32
+MAX_CONCURRENT_BACKFILLS = 4
+"""Concurrent requests to one storage node for items that are already accepted."""
+WATCH_INTERVAL_S = 1.0
+COURSE_FILE_KINDS = frozenset(
+    command.KIND for command in (MaterialPublish, MaterialEdit, AssignmentPublish, AssignmentEdit)
+)
+"""Committed without waiting for their files. They stay in the outbox only until those are replicated."""
+_log = logging.getLogger(__name__)
+
+
+class BlobReplicator:
+    """Replicates this node's outbox blobs and, on a storage node, stores those of its peers.
+
+    Args:
+        on_change: Called with an item whenever its progress or state changes.
+    """
+
+    def __init__(
+        self,
+        me: LocalMachine,
+        host: RaftHost,
+        store: BlobStore,
+        swarm: Swarm,
+        outbox: Outbox,
+        receipts: ReceiptService,
+        on_change: Callable[[Item], None],
+    ) -> None:
+        self._machine = host.machine
+        self._key = me.identity.signing
+        self._host = host
+        self._ledger = host.ledger
+        self._transport = host.transport
+        self._store = store
+        self._swarm = swarm
+        self._outbox = outbox
+        self._receipts = receipts
+        self._on_change = on_change
+        self._jobs: dict[Item, _ReplicationJob] = {}
+        self._receiving: set[bytes] = set()
+        self._backfill: defaultdict[int, asyncio.Semaphore] = defaultdict(
+            partial(asyncio.Semaphore, MAX_CONCURRENT_BACKFILLS)
+        )
+        self._is_blocked: Callable[[Envelope], bool] = lambda envelope: False
+        self._watcher: asyncio.Task[None] | None = None
+        host.transport.on_request(StoreBlob, self._handle_store_blob)
+        host.transport.on_request(GetFreeSpace, lambda *_: asyncio.to_thread(store.free_bytes))
+
+    def start(self, is_blocked: Callable[[Envelope], bool]) -> None:
+        """Start watching the cluster for changes that let accepted items progress.
+
+        An item is not proposed while `is_blocked` holds for its command.
+        """
+        self._is_blocked = is_blocked
+        self._watcher = asyncio.create_task(self._watch())
+
+    async def close(self) -> None:
+        """Cancel all replication jobs. Their progress stays on disk."""
+        await cancel_and_wait(self._watcher)
+        tasks = [job.task for job in self._jobs.values()]
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+    # --- Requesting node ---
+
+    def replicate(self, item: Item, on_ready: Callable[[Item], None]) -> None:
+        """Start replicating an item's blob and, later, obtaining its receipt. Idempotent.
+
+        Args:
+            on_ready: Called once the item can be proposed.
+        """
+        if item not in self._jobs:
+            self._jobs[item] = _ReplicationJob(self, item, on_ready)
+
+    def cancel(self, item: Item) -> None:
+        """Stop replicating an item's blob."""
+        job = self._jobs.pop(item, None)
+        if job is not None:
+            job.task.cancel()
+
+    def attestations(self, item: Item) -> Sequence[bytes] | None:
+        """Return the attestations to propose the item with, or None if it is not ready."""
+        job = self._jobs.get(item)
+        if job is None or not job.ready:
+            return None
+        if item.envelope.kind != Submission.KIND:
+            return ()
+        return [attestation for _, attestation in sorted(item.attestations.items())][:MAX_ATTESTATIONS]
+
+    def on_too_few_attestations(self, item: Item) -> None:
+        """Go back to collecting attestations after the ledger found too few."""
+        job = self._jobs.get(item)
+        if job is not None:
+            job.reset()
+
+    def on_accepted(self, item: Item) -> None:
+        """Wake the item's job, which can now obtain a receipt."""
+        job = self._jobs.get(item)
+        if job is not None:
+            job.wakeup.set()
+
+    def verify_attestation(self, envelope: Envelope, storage_node: int, raw: bytes) -> bool:
+        """Return whether `raw` is that storage node's valid attestation for the command."""
+        try:
+            attestation = StorageAttestation.parse(raw)
+        except TrustError:
+            return False
+        record = rules.get_principal(self._ledger.db, storage_node)
+        return (
+            attestation.storage_node == storage_node
+            and record is not None
+            and record.public is not None
+            and attestation.verify(self._require_cluster_id() + envelope_hash(envelope.raw), record.public)
+        )
+
+    def other_storage_nodes(self) -> list[int]:
+        """Return the machine numbers of all storage nodes except this one."""
+        return [
+            storage_node for storage_node in self._ledger.storage_nodes() if storage_node != self._machine
+        ]
+
+    async def free_space(self) -> tuple[StorageSpace, ...]:
+        """Return the free space of each storage node that responds, including this one."""
+
+        async def query(storage_node: int) -> StorageSpace | None:
+            if storage_node == self._machine:
+                return StorageSpace(storage_node, await asyncio.to_thread(self._store.free_bytes))
+            with contextlib.suppress(PeerError):
+                return StorageSpace(
+                    storage_node,
+                    await self._transport.request(storage_node, GetFreeSpace(), REQUEST_TIMEOUT_S),
+                )
+            return None
+
+        results = await asyncio.gather(*map(query, self._ledger.storage_nodes()))
+        return tuple(space for space in results if space is not None)
+
+    async def receipt(self, key: CommandKey) -> tuple[bytes, bool] | None:
+        """Like `ReceiptService.receipt`, but first add attestations of storage nodes that joined later."""
+        stored = await self._receipts.receipt(key)
+        if stored is None or stored[1] or self._outbox.items.get(key) in self._jobs:
+            return stored
+        receipt = Receipt.parse(stored[0])
+        submission = parse_submission(receipt.envelope)
+        assert submission is not None
+        counted = {
+            submission.machine,
+            *(StorageAttestation.parse(attestation).storage_node for attestation in receipt.attestations),
+        }
+        missing = ({self._machine, *self._transport.online_peers()} - counted).intersection(
+            self._ledger.storage_nodes()
+        )
+        if missing:
+            with contextlib.suppress(NodeError, TimeoutError):
+                async with asyncio.timeout(REQUEST_TIMEOUT_S):
+                    manifest = await self._swarm.fetch_manifest(
+                        submission.manifest, self._transport.online_peers
+                    )
+                    request = StoreBlob(receipt.envelope, manifest)
+                    requests = (
+                        self._transport.request(storage_node, request, REQUEST_TIMEOUT_S / 2)
+                        for storage_node in missing
+                    )
+                    responses = await asyncio.gather(*requests, return_exceptions=True)
+                    attestations = [response for response in responses if isinstance(response, bytes)]
+                    await self._receipts.refresh(
+                        key, [*receipt.attestations, *attestations][:MAX_ATTESTATIONS]
+                    )
+        return await self._outbox.receipt(key)
+
+    async def _watch(self) -> None:
+        host = self._host
+        topology: object = None
+        progress: object = None
+        while True:
+            await asyncio.sleep(seconds_to_next_tick(WATCH_INTERVAL_S))
+            if topology != (topology := (self._ledger.machines_version, host.voters)):
+                self._resume_finished()
+            if progress != (progress := (topology, host.leader, host.voter_match_indexes())):
+                for job in self._jobs.values():
+                    job.wakeup.set()
+
+    def _resume_finished(self) -> None:
+        others = self.other_storage_nodes()
+        for item in self._outbox.items.values():
+            finished = item.state is ItemState.ACCEPTED and item.finished_ms is not None
+            if finished and not self._is_at_capacity(item, others):
+                item.finished_ms = None
+                self._outbox.update(item)
+                self.cancel(item)
+                self.replicate(item, self._on_change)
+
+    def _is_at_capacity(self, item: Item, others: Sequence[int]) -> bool:
+        """Return whether all other storage nodes have the item but are too few to make it durable."""
+        voters = set(self._host.voters)
+        return item.attestations.keys() >= set(others) and not is_durably_replicated(
+            len(voters), others, voters - {self._machine}
+        )
+
+    def _looks_durable(self, item: Item) -> bool:
+        """Return whether the item is durable by this node's own count."""
+        holders = set(self._host.voters_with_entry(item.index or 0)) - {self._machine}
+        return is_durably_replicated(
+            len(self._host.voters), item.attestations.keys() & set(self.other_storage_nodes()), holders
+        )
+
+    # --- Storage node ---
+
+    async def _handle_store_blob(self, sender: Sender, request: StoreBlob) -> bytes | FetchProgress:
+        digest = manifest_hash(request.manifest)
+        self._validate(Envelope.parse(request.envelope), Manifest.decode(request.manifest), digest)
+        if digest not in self._receiving and len(self._receiving) >= MAX_CONCURRENT_UPLOADS:
+            raise PeerError("busy", "Too many uploads are in progress")
+        self._receiving.add(digest)
+        try:
+            await asyncio.to_thread(self._store.put_manifest, request.manifest)
+            transfer = self._swarm.start(digest, partial(self._sources, sender.machine))
+            await asyncio.wait({transfer.task}, timeout=POLL_INTERVAL_S)
+            if not transfer.task.done():
+                return FetchProgress(transfer.done_bytes)
+            transfer.task.result()
+        except NodeError as error:
+            raise PeerError(error.code, as_text(error)) from error
+        finally:
+            self._receiving.discard(digest)
+        self._outbox.trace("store-before-attestation")
+        scope = self._require_cluster_id() + envelope_hash(request.envelope)
+        attestation = StorageAttestation(self._machine, self._host.clock.utc_ms()).sign(scope, self._key).raw
+        self._outbox.trace("store-after-attestation")
+        return attestation
+
+    def _sources(self, requester: int) -> list[int]:
+        """Return the peers that may have a blob: the requester and the online storage nodes."""
+        return [
+            requester,
+            *(set(self.other_storage_nodes()) & set(self._transport.online_peers()) - {requester}),
+        ]
+
+    def _validate(self, envelope: Envelope, manifest: Manifest, digest: bytes) -> None:
+        """Raise `PeerError` unless the command is authentic, acceptable and owns this blob."""
+        if not self._ledger.is_storage_node(self._machine):
+            raise PeerError("not_a_storage_node", "This machine is not a storage node")
+        outcome = self._ledger.outcome(envelope.author, envelope.client_session, envelope.seq)
+        # A committed command was verified then; its author's keys may have been reset since.
+        if outcome is None or outcome.envelope_hash != envelope_hash(envelope.raw):
+            author = rules.get_principal(self._ledger.db, envelope.author)
+            if author is None or author.public is None:
+                raise PeerError("unknown_author", "This storage node does not know the author yet")
+            if not envelope.verify(self._require_cluster_id(), author.public):
+                raise PeerError("bad_signature", "The signature is invalid")
+        attached, size = attached_blob(envelope) or (None, 0)
+        if attached != digest:
+            raise PeerError("wrong_file", "The blob does not belong to the command")
+        if manifest.total_size > size:
+            raise PeerError("too_large", "The blob is larger than the command declares")
+        if outcome is None:
+            if envelope.seq > self._ledger.next_seq(envelope.author, envelope.client_session):
+                raise PeerError("too_early", "An earlier command of the session is not committed yet")
+            code = self._dry_run(envelope)
+        elif outcome.envelope_hash == envelope_hash(envelope.raw):
+            code = outcome.code
+        else:
+            code = Outcome.SEQ_USED
+        if code:
+            raise PeerError(REJECTED, outcome_text(code))
+
+    def _dry_run(self, envelope: Envelope) -> int:
+        """Return the outcome code that the command would get now, ignoring attestations."""
+        context = rules.CommandContext(
+            1 << 62,
+            self._ledger.timestamp,
+            envelope.author,
+            envelope.client_session,
+            envelope.seq,
+            self._require_cluster_id(),
+        )
+        return rules.dry_run(self._ledger.db, envelope.kind, envelope.body, context)
+
+    def _require_cluster_id(self) -> bytes:
+        cluster_id = self._ledger.cluster_id
+        assert cluster_id is not None
+        return cluster_id
+
+
+class _ReplicationJob:
+    """Replicates one item's blob to every storage node and tracks the item until it finishes."""
+
+    def __init__(self, replicator: BlobReplicator, item: Item, on_ready: Callable[[Item], None]) -> None:
+        self._replicator = replicator
+        self._item = item
+        self._on_ready = on_ready
+        self._started_at = self._not_before = asyncio.get_running_loop().time()
+        self._rejected = False
+        self._receipt_attestations: set[int] | None = None  # signers in the stored receipt
+        self.wakeup = asyncio.Event()
+        self.ready = False
+        self.task = asyncio.create_task(self._run())
+
+    def reset(self) -> None:
+        """Wait for more attestations, and for longer if a storage node rejected the command."""
+        self._not_before = asyncio.get_running_loop().time() + (
+            REJECTED_RETRY_DELAY_S if self._rejected else 1.0
+        )
+        self._rejected = self.ready = False
+
+    async def _run(self) -> None:
+        uploads: dict[int, asyncio.Task[None]] = {}
+        rounds = 0  # unsuccessful rounds, for backoff
+        try:
+            while True:
+                self.wakeup.clear()
+                pause: float | None = RETRY_DELAYS_S[min(rounds, len(RETRY_DELAYS_S) - 1)]
+                try:
+                    await self._start_uploads(uploads)
+                    if not self._item.is_pending:
+                        if await self._finish():
+                            return
+                        rounds += 1
+                    elif not self.ready and self._replicator._is_blocked(self._item.envelope):
+                        pause = WATCH_INTERVAL_S
+                    elif not self.ready:
+                        await self._check_ready()
+                        pause = POLL_INTERVAL_S
+                except NodeError as error:
+                    _log.info("blob replication postponed: %s", error)
+                    rounds += 1
+                else:
+                    if (
+                        rounds > 2
+                        and not self._item.is_pending
+                        and not self._replicator._looks_durable(self._item)
+                    ):
+                        pause = None  # only an attestation or a cluster change can help
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(pause):
+                        await self.wakeup.wait()
+        except Exception:
+            _log.exception("blob replication failed")
+        finally:
+            for task in uploads.values():
+                task.cancel()
+            await asyncio.gather(*uploads.values(), return_exceptions=True)
+            if self._replicator._jobs.get(self._item) is self:
+                del self._replicator._jobs[self._item]
+
+    async def _start_uploads(self, uploads: dict[int, asyncio.Task[None]]) -> None:
+        """Ensure that an upload runs for each remaining storage node. Raises `NodeError`."""
+        others = [
+            storage_node
+            for storage_node in self._replicator.other_storage_nodes()
+            if storage_node not in self._item.attestations
+        ]
+        for storage_node in [
+            storage_node
+            for storage_node in others
+            if storage_node in uploads and uploads[storage_node].done()
+        ]:
+            _log.error(
+                "upload to storage node %d crashed",
+                storage_node,
+                exc_info=uploads.pop(storage_node).exception(),
+            )
+        new = [storage_node for storage_node in others if storage_node not in uploads]
+        if new:
+            assert self._item.manifest is not None
+            raw = await self._replicator._swarm.fetch_manifest(
+                self._item.manifest, self._replicator._transport.online_peers
+            )
+            for storage_node in new:
+                uploads[storage_node] = asyncio.create_task(self._upload(storage_node, raw))
+
+    async def _check_ready(self) -> None:
+        """Release the item if it has enough attestations, or if the ledger will reject it anyway."""
+        replicator = self._replicator
+        others = replicator.other_storage_nodes()
+        held = len(self._item.attestations.keys() & set(others))
+        needed = required_attestations(len(replicator._host.voters))
+        wanted = min(needed + 1, len(others))
+        now = asyncio.get_running_loop().time()
+        if now < self._not_before or (held < needed and not self._rejected):
+            return
+        if (
+            held >= wanted
+            or self._rejected
+            or now - self._started_at >= replicator._host.timeouts.extra_attestation_wait_s
+        ):
+            await replicator._outbox.sync(self._item)
+            self.ready = True
+            self._on_ready(self._item)
+
+    async def _finish(self) -> bool:
+        """Update an accepted item's receipt. Return whether the item is finished."""
+        replicator, item = self._replicator, self._item
+        durable = replicator._looks_durable(item)
+        attestations = dict(item.attestations)
+        if item.envelope.kind == Submission.KIND and (
+            durable or set(attestations) != self._receipt_attestations
+        ):
+            durable = await replicator._receipts.refresh(item.key, list(attestations.values()))
+            self._receipt_attestations = set(attestations)
+        if durable:
+            item.state = ItemState.DURABLE
+        elif attestations != item.attestations or not replicator._is_at_capacity(
+            item, replicator.other_storage_nodes()
+        ):
+            return False
+        if item.envelope.kind in COURSE_FILE_KINDS:
+            replicator._outbox.remove(item)
+        else:
+            replicator._outbox.finish(item)
+        replicator._on_change(item)
+        return True
+
+    def _report_progress(self, storage_node: int, done: int, total: int, *, full: bool = False) -> None:
+        self._item.progress[storage_node] = UploadProgress(storage_node, done, total, full)
+        self._replicator._on_change(self._item)
+
+    async def _upload(self, storage_node: int, raw_manifest: bytes) -> None:
+        """Poll one storage node until it returns a valid attestation."""
+        replicator, item = self._replicator, self._item
+        total, failures = Manifest.decode(raw_manifest).total_size, 0
+        request = StoreBlob(item.envelope.raw, raw_manifest)
+        while True:
+            # The slot is held during the back-off: that bounds the retries to a node that is switched off.
+            async with contextlib.nullcontext() if item.is_pending else replicator._backfill[storage_node]:
+                try:
+                    response = await replicator._transport.request(storage_node, request, REQUEST_TIMEOUT_S)
+                except PeerError as error:
+                    if not failures:
+                        _log.info("storage node %d has not accepted a blob yet: %s", storage_node, error)
+                    if error.code == DiskFullError.code:
+                        progress = item.progress.get(storage_node)
+                        self._report_progress(
+                            storage_node, progress.done if progress else 0, total, full=True
+                        )
+                    elif (
+                        error.code == REJECTED
+                        and replicator._dry_run(item.envelope)
+                        and not replicator._is_blocked(item.envelope)
+                    ):
+                        self._rejected = True
+                        self.wakeup.set()
+                    await asyncio.sleep(RETRY_DELAYS_S[min(failures, 4)])
+                    failures += 1
+                    continue
+            failures = 0
+            if isinstance(response, FetchProgress):
+                self._report_progress(storage_node, min(response.done, total), total)
+            elif replicator.verify_attestation(item.envelope, storage_node, response):
+                item.attestations[storage_node] = response
+                replicator._outbox.update(item)
+                self._report_progress(storage_node, total, total)
+                self.wakeup.set()
+                return
+            else:
+                _log.warning("storage node %d returned an invalid attestation", storage_node)
+                await asyncio.sleep(RETRY_DELAYS_S[-1])

@@ -1,0 +1,119 @@
+"""Carries the outbox over into a new epoch after a disaster recovery.
+
+The new epoch reuses the numbers of lost people, machines, tokens, invitations and log entries, so an old
+command that mentions one could act on the wrong record. User-created records are identified by hash
+(`derive_record_id`) and are never reused. A reused author number is harmless, because the signature no longer
+matches.
+"""
+
+import contextlib
+import sqlite3
+import time
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Final
+
+from lms_desktop.node.ledger.client_sessions import CommandKey
+from lms_desktop.node.outbox import outbox_db
+from lms_desktop.node.outbox.outbox_db import SELECT_ITEMS, Item
+from lms_desktop.node.storage.database import is_corruption
+from lms_desktop.protocol.local import ItemState
+from lms_desktop.school.announcements import AnnouncementSeen
+from lms_desktop.school.discussions import ReplySeen, ThreadCreate, ThreadPost
+from lms_desktop.school.grades import GradeSeen
+from lms_desktop.school.lifecycle import Void
+from lms_desktop.school.materials import MaterialRead
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.submissions import Submission, SubmissionWithdraw
+
+EPOCH_INDEPENDENT_KINDS: Final = frozenset(
+    command.KIND
+    for command in (
+        Submission,  # its machine number only excludes that machine from the replica count
+        SubmissionWithdraw,
+        MaterialRead,
+        GradeSeen,
+        ThreadCreate,
+        ThreadPost,
+        ReplySeen,
+        AnnouncementSeen,
+        Void,
+    )
+)
+"""Commands that refer to records only by hash: students' own work and read markers.
+
+This excludes commands that mention a person, machine, token or entry (a grade names its student), and staff
+actions, which may have been superseded.
+"""
+
+
+def migrate_outbox(folder: Path, archive: Path, has_outcome: Callable[[CommandKey], bool]) -> None:
+    """Prepare a closed outbox for a new epoch whose ledger may lack previously accepted commands.
+
+    Epoch-independent items are queued again; the ledger deduplicates those that it still has. Of the others,
+    pending items are rejected so that their authors are told, and accepted ones are deleted. Receipts move to
+    the earlier-epoch table. A corrupt outbox is left for `Outbox.open`.
+
+    Args:
+        archive: The folder that receives an unmodified copy.
+        has_outcome: Whether the new epoch's ledger, as far as it is available, has a command.
+
+    Raises:
+        sqlite3.Error: The disk cannot be written.
+    """
+    path = folder / outbox_db.FILE_NAME
+    if not path.exists():
+        return
+    try:
+        db = outbox_db.connect(path)
+    except sqlite3.DatabaseError as error:
+        if not is_corruption(error):
+            raise
+        return
+    with contextlib.closing(db):
+        if not (archive / outbox_db.FILE_NAME).exists():
+            db.execute("VACUUM INTO ?", (str(archive / outbox_db.FILE_NAME),))
+        db.execute("BEGIN IMMEDIATE")
+        items = list(map(Item.from_row, db.execute(SELECT_ITEMS)))
+        stale = find_stale_items(items, has_outcome)
+        for item in items:
+            if item.code == 0 and item.key in stale:
+                db.execute(
+                    "DELETE FROM outbox_items WHERE (author, client_session, seq) = (?, ?, ?)", item.key
+                )
+            elif item.key in stale:
+                rejection = (ItemState.REJECTED, Outcome.STALE_EPOCH, time.time_ns() // 1_000_000)
+                db.execute(
+                    "UPDATE outbox_items SET state = ?, code = ?, finished_ms = ?"
+                    " WHERE (author, client_session, seq) = (?, ?, ?)",
+                    (*rejection, *item.key),
+                )
+        db.execute(
+            "UPDATE outbox_items SET state = ?, code = NULL, position = NULL, timestamp = NULL,"
+            " finished_ms = NULL WHERE code = 0",
+            (ItemState.SAVED,),
+        )
+        db.execute("INSERT OR REPLACE INTO outbox_earlier_receipts SELECT * FROM outbox_receipts")
+        db.execute("DELETE FROM outbox_receipts")
+        db.execute("COMMIT")
+
+
+def find_stale_items(items: Iterable[Item], has_outcome: Callable[[CommandKey], bool]) -> set[CommandKey]:
+    """Return the IDs of pending or accepted items that cannot be carried into the new epoch.
+
+    These are epoch-dependent commands and their successors, since a session cannot have gaps. `has_outcome`
+    says whether the new epoch's ledger already has a command.
+    """
+    stale: set[CommandKey] = set()
+    carried_over: set[CommandKey] = set()
+    for item in sorted(items, key=lambda item: item.key):
+        if item.code or has_outcome(item.key):
+            continue
+        author, client_session, seq = item.key
+        previous = (author, client_session, seq - 1)
+        follows = seq == 0 or previous in carried_over or has_outcome(previous)
+        if item.envelope.kind in EPOCH_INDEPENDENT_KINDS and follows:
+            carried_over.add(item.key)
+        else:
+            stale.add(item.key)
+    return stale

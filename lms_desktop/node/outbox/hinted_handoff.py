@@ -1,0 +1,223 @@
+"""Hinted handoff: while the cluster cannot commit, peers hold encrypted copies of pending writes.
+
+A node without a leader sends each pending outbox item to up to two peers. They store it in a separate outbox
+(`handoff/outbox.db`) and download its blob. If the item has no outcome 30 s after a leader returns, the
+holder proposes it unchanged. It carries the author's signature, session and time, so it takes effect once,
+whoever proposes it. If the author cancels it, the signed void replaces it at every holder.
+
+Senders are untrusted, so a node accepts a copy only if an active person signed it, only while it has no
+leader itself, and only within per-author limits. An item that never commits, because its session has a gap,
+expires after two weeks and at least ten minutes of attempts.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable, Sequence
+from typing import Final
+
+from lms_desktop.node.blobs.swarm import Swarm
+from lms_desktop.node.consensus.host import RaftHost
+from lms_desktop.node.consensus.proposals import ProposalRouter
+from lms_desktop.node.errors import NodeError, PeerError
+from lms_desktop.node.ledger.client_sessions import CommandKey
+from lms_desktop.node.ledger.erasure import attached_blob
+from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
+from lms_desktop.node.outbox.blob_replicator import BlobReplicator
+from lms_desktop.node.outbox.dispatcher import OutboxDispatcher
+from lms_desktop.node.outbox.outbox import Outbox
+from lms_desktop.node.outbox.outbox_db import Item
+from lms_desktop.node.transport.peer_transport import Sender
+from lms_desktop.protocol.peers import StoreHandoff
+from lms_desktop.school.lifecycle import Void
+from lms_desktop.school.people import active_signing_key
+from lms_desktop.school.submissions import Submission
+from lms_desktop.trust.envelope import MAX_ATTESTATIONS, Envelope
+
+HANDOFF_COPIES: Final = 2
+REQUEST_TIMEOUT_S: Final = 5.0
+MAX_ITEMS: Final = 256
+MAX_ITEMS_PER_AUTHOR: Final = 32
+MAX_BYTES: Final = 2 << 30
+MAX_BYTES_PER_AUTHOR: Final = 1 << 30
+HANDOFF_DIR: Final = "handoff"
+_log = logging.getLogger(__name__)
+
+
+class HintedHandoff:
+    """Hands this node's pending items to peers, and holds theirs.
+
+    Args:
+        on_change: Called with a local item when another peer has stored a copy of it.
+    """
+
+    def __init__(
+        self,
+        host: RaftHost,
+        swarm: Swarm,
+        outbox: Outbox,
+        proposals: ProposalRouter,
+        replicator: BlobReplicator,
+        on_change: Callable[[Item], None],
+    ) -> None:
+        folder = outbox.folder / HANDOFF_DIR
+        folder.mkdir(mode=0o700, exist_ok=True)
+        self._held = Outbox.open(folder, now_ms=host.clock.utc_ms)
+        self._host = host
+        self._ledger = host.ledger
+        self._transport = host.transport
+        self._swarm = swarm
+        self._outbox = outbox
+        self._replicator = replicator
+        self._on_change = on_change
+        self._dispatcher = OutboxDispatcher(
+            self._held,
+            host,
+            proposals,
+            replicator,
+            lambda item: None,
+            gap_timeout_ms=host.timeouts.handoff_retention_ms,
+        )
+        self._receiving: dict[CommandKey, Envelope] = {}
+        self._seen: set[CommandKey] = set()
+        self._leader_since: float | None = None
+        self._task: asyncio.Task[None] | None = None
+        host.transport.on_request(StoreHandoff, self._handle_handoff)
+
+    def start(self) -> None:
+        """Start checking periodically whether the cluster has a leader."""
+        self._dispatcher.start()
+        self._task = asyncio.get_running_loop().create_task(self._run())
+
+    async def close(self) -> None:
+        """Stop the background task. Held items stay on disk."""
+        await cancel_and_wait(self._task)
+        self._dispatcher.close()
+        await self._held.close()
+
+    def held_manifests(self) -> set[bytes]:
+        """Return the manifest hashes of the blobs held for peers."""
+        return {item.manifest for item in self._held.items.values() if item.manifest is not None}
+
+    async def _run(self) -> None:
+        loop = asyncio.get_running_loop()
+        while True:
+            await asyncio.sleep(seconds_to_next_tick(self._host.timeouts.handoff_interval_s))
+            try:
+                if self._host.leader is None:
+                    self._leader_since = None
+                    await self._send_pending()
+                else:
+                    self._leader_since = self._leader_since or loop.time()
+                    await self._deliver_held(loop.time() - self._leader_since)
+            except NodeError as error:
+                _log.info("hinted handoff postponed: %s", error)
+            except Exception:  # disk errors may be transient
+                _log.exception("hinted handoff failed; will retry")
+
+    # --- Sending ---
+
+    async def _send_pending(self) -> None:
+        for item in [item for item in self._outbox.items.values() if item.is_pending]:
+            for machine in self._transport.online_peers():
+                if machine in item.copies or (
+                    len(item.copies) >= HANDOFF_COPIES and machine not in item.recalled
+                ):
+                    continue
+                if await self._send_to(machine, item):
+                    item.copies.add(machine)
+                    self._on_change(item)
+
+    async def _send_to(self, machine: int, item: Item) -> bool:
+        attestations = tuple(sorted(item.attestations.items())[:MAX_ATTESTATIONS])
+        request = StoreHandoff(item.envelope.raw, item.manifest, item.label, attestations)
+        try:
+            return await self._transport.request(machine, request, REQUEST_TIMEOUT_S)
+        except PeerError as error:
+            _log.info("handoff to machine %d failed: %s", machine, error)
+            return False
+
+    # --- Receiving ---
+
+    async def _handle_handoff(self, sender: Sender, request: StoreHandoff) -> bool:
+        envelope, manifest = Envelope.parse(request.envelope), request.manifest
+        if self._host.leader is not None:
+            raise PeerError("not_needed", "The cluster has a leader; propose the command instead")
+        self._validate(envelope, manifest)
+        verified = {
+            storage_node: attestation
+            for storage_node, attestation in request.attestations
+            if self._replicator.verify_attestation(envelope, storage_node, attestation)
+        }
+        item = Item(envelope, manifest, request.label, self._host.clock.utc_ms(), verified)
+        held = self._held.items.get(item.key)
+        if held is not None and held.envelope.raw != envelope.raw:
+            if envelope.kind != Void.KIND or not held.is_pending:
+                raise PeerError("seq_used", "A different command with this ID is already held")
+            await self._held.save(item, lambda: True, replaces=held)
+            self._dispatcher.cancel(held)
+            return True
+        if held is not None or self._ledger.outcome(*item.key) is not None:
+            return True
+        if item.key in self._receiving:
+            return False
+        self._check_limits(envelope)
+        self._receiving[item.key] = envelope
+        try:
+            if manifest is not None and not await self._try_fetch(manifest, sender.machine):
+                return False
+            await self._held.save(item, lambda: True)
+        finally:
+            del self._receiving[item.key]
+        _log.info(
+            "holding %d handoff items, the latest from machine %d", len(self._held.items), sender.machine
+        )
+        return True
+
+    def _validate(self, envelope: Envelope, manifest: bytes | None) -> None:
+        """Raise `PeerError` unless an active person signed the command and `manifest` is its blob."""
+        if active_signing_key(self._ledger.db, envelope.author) is None or not self._ledger.is_signed(
+            envelope
+        ):
+            raise PeerError("bad_signature", "The command is not signed by an active person")
+        attached = (attached_blob(envelope) or (None,))[0]
+        if attached != manifest and (manifest is not None or envelope.kind == Submission.KIND):
+            raise PeerError("wrong_file", "The blob does not belong to the command")
+
+    async def _try_fetch(self, manifest: bytes, source: int) -> bool:
+        """Download the blob from the sender. Return False if it is still in progress."""
+        transfer = self._swarm.start(manifest, lambda: [source])
+        await asyncio.wait({transfer.task}, timeout=REQUEST_TIMEOUT_S / 2)
+        if not transfer.task.done():
+            return False
+        transfer.task.result()
+        return True
+
+    def _check_limits(self, envelope: Envelope) -> None:
+        held = [item.envelope for item in self._held.items.values()] + list(self._receiving.values())
+        by_author = [other for other in held if other.author == envelope.author]
+        if (
+            len(held) >= MAX_ITEMS
+            or len(by_author) >= MAX_ITEMS_PER_AUTHOR
+            or _total_blob_size([*held, envelope]) > MAX_BYTES
+            or _total_blob_size([*by_author, envelope]) > MAX_BYTES_PER_AUTHOR
+        ):
+            raise PeerError("busy", "The handoff store is full")
+
+    async def _deliver_held(self, leader_known_s: float) -> None:
+        """Erase settled and expired items, which may since have been purged, and propose the rest."""
+        finished = self._seen - self._held.items.keys()  # completed by the dispatcher
+        for item in self._held.items.values():
+            settled = not item.is_pending or self._ledger.outcome(*item.key) is not None
+            expired = self._host.clock.utc_ms() - item.queued_ms > self._host.timeouts.handoff_retention_ms
+            if settled or (expired and leader_known_s >= self._host.timeouts.handoff_expiry_delay_s):
+                self._dispatcher.cancel(item)
+                finished.add(item.key)
+        if finished:
+            await self._held.erase(finished)
+        self._seen = set(self._held.items)
+        if leader_known_s >= self._host.timeouts.handoff_delay_s:
+            self._dispatcher.resume()
+
+
+def _total_blob_size(envelopes: Sequence[Envelope]) -> int:
+    return sum((attached_blob(envelope) or (b"", 0))[1] for envelope in envelopes)

@@ -1,0 +1,145 @@
+"""Reads orphaned commands from the ledgers and outboxes archived by a disaster recovery.
+
+Everything here blocks on the disk and opens its own read-only connections: call it in a worker thread.
+"""
+
+import logging
+import sqlite3
+from bisect import bisect_left
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import Final
+
+from lms_desktop.node.errors import NodeError
+from lms_desktop.node.outbox import outbox_db
+from lms_desktop.node.storage import database, segment_files, segment_format
+from lms_desktop.node.storage.segments import SegmentStore, TieredLogReader
+from lms_desktop.node.transport import cluster_file
+from lms_desktop.node.transport.cluster_file import ClusterInfo
+from lms_desktop.protocol.peers import Orphan, OrphanDetails
+from lms_desktop.school import limits
+from lms_desktop.school.audit import AuditFilter, list_audit_entries
+from lms_desktop.school.discussions import ThreadPost, get_thread
+from lms_desktop.school.orphans import STUDENT_RESTORABLE
+from lms_desktop.school.people import PersonAdd, Role
+from lms_desktop.school.rules import COMMAND_SPECS, select_int
+from lms_desktop.school.schema import derive_record_id
+from lms_desktop.trust.envelope import Envelope, decode_payload
+from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.wire import decode, encode
+
+MAX_ORPHANS: Final = 20_000
+"""The limit per archive folder or peer."""
+_SELECT_ORPHANS: Final = f"""
+SELECT v.idx FROM ledger_outcomes v JOIN ledger_client_sessions l ON l.number = v.client_session
+JOIN school_people p ON p.person = l.author LEFT JOIN school_audit a ON a.position = v.idx
+WHERE v.idx > :fork AND v.code = 0 AND p.person < :first_new_person
+    AND (p.role <> :student OR a.kind IN {tuple(command.KIND for command in STUDENT_RESTORABLE)})
+    AND v.idx NOT IN (SELECT position FROM school_erased)
+ORDER BY v.idx LIMIT :limit
+"""
+_log = logging.getLogger(__name__)
+
+
+def read_orphans(data_dir: Path, cluster: ClusterInfo) -> list[Orphan]:
+    """Return the commands of earlier epochs that the current log may lack, oldest first.
+
+    Args:
+        data_dir: The node's data folder. Its ledger must have reached the current epoch.
+        cluster: Folders of another school, or of this epoch, are skipped. Unreadable ones are logged.
+    """
+    orphans: list[Orphan] = []
+    for folder in sorted(data_dir.glob("before-*")):
+        try:
+            former = cluster_file.load_cluster_info(folder)
+            if former is None or (former.cluster_id == cluster.cluster_id and former.epoch < cluster.epoch):
+                orphans.extend(_read_folder(data_dir, folder))
+        except (NodeError, TrustError, OSError, sqlite3.Error):
+            _log.exception("orphaned commands in %s cannot be read", folder.name)
+    return orphans
+
+
+def _read_folder(data_dir: Path, folder: Path) -> Iterator[Orphan]:
+    # The machine that the school was recovered from keeps its ledger and archives only its outbox.
+    source = folder if (folder / database.LEDGER_FILE).exists() else data_dir
+    with (
+        _connect(source / database.LEDGER_FILE) as db,
+        _connect(data_dir / database.LEDGER_FILE) as current_db,
+    ):
+        log, current = _open_log(db, source), _open_log(current_db, data_dir)
+        last = min(select_int(tables, "SELECT applied FROM ledger_state") for tables in (db, current_db))
+        fork = bisect_left(range(1, last + 1), True, key=lambda i: log.head_at(i) != current.head_at(i))
+        if not fork:
+            return
+        first_new_person = select_int(
+            db,
+            "SELECT coalesce(min(person), ?) FROM school_audit WHERE position > ? AND kind = ? AND code = 0",
+            (limits.MAX_NUMBER, fork, PersonAdd.KIND),
+        )
+        values = {
+            "fork": fork,
+            "student": int(Role.STUDENT),
+            "first_new_person": first_new_person,
+            "limit": MAX_ORPHANS,
+        }
+        for (index,) in db.execute(_SELECT_ORPHANS, values).fetchall():
+            entry = log.entry(index)
+            if entry is not None:
+                envelope = Envelope.parse(decode_payload(entry.payload)[0])
+                yield _build_orphan(db, envelope, entry.timestamp, first_new_person, index=index)
+        if (folder / outbox_db.FILE_NAME).exists():
+            with _connect(folder / outbox_db.FILE_NAME) as outbox:
+                for item in map(outbox_db.Item.from_row, outbox.execute(outbox_db.SELECT_ITEMS)):
+                    if (
+                        item.is_pending
+                        and item.envelope.author < first_new_person
+                        and item.envelope.kind in COMMAND_SPECS
+                    ):
+                        yield _build_orphan(
+                            db, item.envelope, item.queued_ms, first_new_person, label=item.label
+                        )
+
+
+def _build_orphan(
+    db: sqlite3.Connection,
+    envelope: Envelope,
+    timestamp: int,
+    first_new_person: int,
+    *,
+    index: int = 0,
+    label: str = "",
+) -> Orphan:
+    key = envelope.author, envelope.client_session, envelope.seq
+    command = decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
+    assignment = getattr(command, "assignment", None) or 0
+    course = getattr(command, "course", None) or select_int(
+        db, "SELECT coalesce(max(course), 0) FROM school_assignments WHERE assignment = ?", (assignment,)
+    )
+    if isinstance(command, ThreadPost):
+        for thread in get_thread(db, command.question):
+            course, assignment = thread.course, thread.assignment
+    submissions = select_int(
+        db,
+        "SELECT count(*) FROM school_submissions WHERE assignment = ?",
+        (assignment or derive_record_id(*key),),
+    )
+    audited = next(
+        (encode(row) for row in list_audit_entries(db, AuditFilter(), index + 1, 1) if row.position == index),
+        None,
+    )
+    return Orphan(
+        *key,
+        OrphanDetails(
+            envelope.raw, timestamp, audited, label, course, assignment, submissions, first_new_person
+        ),
+    )
+
+
+def _connect(path: Path) -> closing[sqlite3.Connection]:
+    return closing(sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro", uri=True))
+
+
+def _open_log(db: sqlite3.Connection, folder: Path) -> TieredLogReader:
+    files = segment_files.SegmentDirectory(folder / segment_files.SEGMENTS_DIR)
+    return TieredLogReader(db, SegmentStore(db, files, segment_format.SEGMENT_SIZE))

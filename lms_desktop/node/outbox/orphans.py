@@ -1,0 +1,299 @@
+"""Tracks commands orphaned by a disaster recovery until their authors restore or discard them.
+
+The node never replays an orphan. It lists them for the app, which signs replacements (`school.orphans`). The
+list is rebuilt at each boot from local archived ledgers and from the storage nodes, so authors can sign in
+anywhere.
+"""
+
+import asyncio
+import logging
+from collections import defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import islice
+from typing import Final
+
+from msgspec.structs import replace
+
+from lms_desktop.errors import translatable
+from lms_desktop.node.consensus.host import RaftHost
+from lms_desktop.node.errors import PeerError, RequestRejectedError
+from lms_desktop.node.ledger.client_sessions import CommandKey, EntryOutcome
+from lms_desktop.node.ledger.erasure import attached_blob
+from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_tick
+from lms_desktop.node.outbox.orphan_reader import MAX_ORPHANS, read_orphans
+from lms_desktop.node.outbox.outbox import Outbox
+from lms_desktop.node.transport.cluster_file import LocalMachine
+from lms_desktop.node.transport.local_server import LocalServer
+from lms_desktop.protocol import local
+from lms_desktop.protocol.consensus import Entry
+from lms_desktop.protocol.peers import ORPHANS_PER_PAGE, GetOrphans, Orphan, OrphanDetails
+from lms_desktop.school import rules
+from lms_desktop.school.assignments import AssignmentArchive, AssignmentClose, AssignmentEdit
+from lms_desktop.school.audit import AuditRow, Purge
+from lms_desktop.school.courses import CourseEnrol
+from lms_desktop.school.lifecycle import Void
+from lms_desktop.school.orphans import IGNORED, KEEPS_ID, STUDENT_RESTORABLE, replacement_client_session
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.people import Role, get_person, list_signing_keys
+from lms_desktop.school.schema import Command, derive_record_id
+from lms_desktop.school.submissions import Submission
+from lms_desktop.trust.envelope import Envelope, envelope_hash
+from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.wire import decode
+
+POLL_INTERVAL_S: Final = 1.0
+REQUEST_TIMEOUT_S: Final = 5.0
+_log = logging.getLogger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class _Pending:
+    details: OrphanDetails
+    envelope: Envelope
+    command: Command
+    subject: int | None  # the person it is about
+
+
+class OrphanTracker:
+    """Collects orphaned commands and serves them to apps and peers. Idle in the first epoch."""
+
+    def __init__(self, me: LocalMachine, host: RaftHost, outbox: Outbox, server: LocalServer) -> None:
+        self._me = me
+        self._host = host
+        self._ledger = host.ledger
+        self._outbox = outbox
+        self._server = server
+        self._known: dict[int, CommandKey] = {}  # command IDs by record ID; append-only, for paging
+        self._pending: dict[int, _Pending] = {}
+        self._by_replacement_client_session: dict[bytes, int] = {}
+        self._enrolments: defaultdict[int, list[int]] = defaultdict(list)  # record IDs by student
+        self._amendments: defaultdict[int, list[int]] = defaultdict(list)  # record IDs by assignment
+        self.loaded = me.cluster.epoch <= 1
+        """Whether the local archives have been read. Until then, `pending_manifests` is incomplete."""
+        self._caught_up = asyncio.Event()
+        self._task: asyncio.Task[None] | None = None
+        host.transport.on_request(
+            GetOrphans, lambda _, request: tuple(map(_without_label, self._page(request.start)))
+        )
+        server.register(local.ListOrphans, lambda request: self._page(request.start))
+        server.register(local.CountOrphans, self._count)
+        server.register(local.ReopenClientSession, self._reopen_client_session)
+        server.register(
+            local.ValidateCommand, lambda request: self._validate(Envelope.parse(request.envelope))
+        )
+
+    def start(self) -> None:
+        """Start collecting orphans in the background, unless the school is in its first epoch."""
+        if not self.loaded:
+            self._host.on_applied(self._on_applied)
+            self._task = asyncio.create_task(self._run())
+
+    async def close(self) -> None:
+        await cancel_and_wait(self._task)
+
+    def pending_manifests(self) -> set[bytes]:
+        """Return the manifest hashes of pending orphans, which garbage collection must keep."""
+        return {file[0] for orphan in self._pending.values() if (file := attached_blob(orphan.envelope))}
+
+    def blocks(self, envelope: Envelope) -> bool:
+        """Return whether a submission must wait because it would be rejected until an orphan is restored."""
+        if self._me.cluster.epoch <= 1 or envelope.kind != Submission.KIND:
+            return False
+        if not self.loaded:
+            return True
+        submission = decode(Submission, envelope.body)
+        scheduled = "SELECT count(*) FROM school_drafts WHERE draft = ? AND scheduled_at NOT NULL"
+        if rules.select_int(self._ledger.db, scheduled, (submission.assignment,)):
+            return True  # its publication was lost, and a storage node is about to repeat it
+        needs = [
+            submission.assignment,
+            *self._amendments.get(submission.assignment, ()),
+            *self._enrolments.get(envelope.author, ()),
+        ]
+        if submission.permit is not None:
+            needs.append(submission.permit.override)
+        return not self._pending.keys().isdisjoint(needs) and self._validate(envelope) != Outcome.ACCEPTED
+
+    # --- Collecting ---
+
+    async def _run(self) -> None:
+        if self._ledger.epoch < self._me.cluster.epoch:
+            await self._caught_up.wait()
+        self._host.run_guarded(self._host.storage.commit)  # the worker thread sees committed rows only
+        try:
+            await self._add_all(await asyncio.to_thread(read_orphans, self._me.folder, self._me.cluster))
+        finally:
+            self.loaded = True
+        fetched: set[int] = set()
+        while True:
+            for storage_node in (
+                set(filter(self._host.transport.is_online, self._ledger.storage_nodes())) - fetched
+            ):
+                try:
+                    await self._fetch(storage_node)
+                    fetched.add(storage_node)
+                except (PeerError, TrustError) as error:
+                    _log.debug("machine %d did not list its orphaned commands: %s", storage_node, error)
+            await asyncio.sleep(seconds_to_next_tick(POLL_INTERVAL_S))
+
+    async def _fetch(self, storage_node: int) -> None:
+        for start in range(0, MAX_ORPHANS, ORPHANS_PER_PAGE):
+            page = await self._host.transport.request(storage_node, GetOrphans(start), REQUEST_TIMEOUT_S)
+            await self._add_all([orphan for orphan in page if self._is_authentic(orphan)])
+            if len(page) < ORPHANS_PER_PAGE:
+                return
+
+    def _is_authentic(self, orphan: Orphan) -> bool:
+        if orphan.details is None:
+            return self._replacement(orphan.author, derive_record_id(*orphan.key)) is not None
+        envelope = Envelope.parse(orphan.details.envelope)
+        return (envelope.author, envelope.client_session, envelope.seq) == orphan.key and any(
+            envelope.verify(self._me.cluster.cluster_id, key.public)
+            for key in list_signing_keys(self._ledger.db, orphan.author)
+        )
+
+    async def _add_all(self, orphans: Sequence[Orphan]) -> None:
+        before = len(self._pending)
+        for orphan in orphans:
+            self._add(orphan)
+            await asyncio.sleep(0)
+        if len(self._pending) != before:
+            self._notify()
+
+    def _add(self, orphan: Orphan) -> None:
+        ref, details = derive_record_id(*orphan.key), orphan.details
+        authors = get_person(self._ledger.db, orphan.author)
+        if ref in self._known or not authors:
+            return
+        if details is not None:
+            envelope = Envelope.parse(details.envelope)
+            kind = rules.COMMAND_SPECS.get(envelope.kind)
+            if kind is None or kind.command in IGNORED:
+                return
+            if authors[0].role is Role.STUDENT and kind.command not in STUDENT_RESTORABLE:
+                return
+            command = decode(kind.command, envelope.body)
+            subject = (
+                decode(AuditRow, details.audit).about if details.audit else getattr(command, "student", None)
+            )
+            self._pending[ref] = _Pending(details, envelope, command, subject)
+            for student in command.students if isinstance(command, CourseEnrol) else ():
+                self._enrolments[student].append(ref)
+            if isinstance(command, AssignmentEdit | AssignmentClose | AssignmentArchive):
+                self._amendments[command.assignment].append(ref)
+        self._known[ref] = orphan.key
+        self._by_replacement_client_session[replacement_client_session(ref)] = ref
+        self._drop_if_resolved(ref)
+        original = self._by_replacement_client_session.get(orphan.client_session)
+        if original is not None and self._known[original][0] == orphan.author:
+            self._pending.pop(original, None)  # a second recovery orphaned its replacement
+
+    # --- Resolving ---
+
+    def _on_applied(self, _entries: Sequence[Entry], outcomes: Sequence[object]) -> None:
+        if not self.loaded and self._ledger.epoch >= self._me.cluster.epoch:
+            self._caught_up.set()
+        before = len(self._pending)
+        for outcome in outcomes if before else ():
+            assert isinstance(outcome, EntryOutcome)
+            if outcome.changes & Changes.ERASED:
+                self._pending = {
+                    ref: orphan for ref, orphan in self._pending.items() if not self._is_erased(orphan)
+                }
+            elif outcome.final and not outcome.code:
+                self._drop_if_resolved(derive_record_id(outcome.author, outcome.client_session, outcome.seq))
+                self._drop_if_resolved(self._by_replacement_client_session.get(outcome.client_session, 0))
+        if len(self._pending) != before:
+            self._notify()
+
+    def _drop_if_resolved(self, ref: int) -> None:
+        orphan = self._pending.get(ref)
+        if orphan is not None and (
+            self._is_committed(orphan)
+            or self._replacement(orphan.envelope.author, ref) is not None
+            or self._is_erased(orphan)
+        ):
+            del self._pending[ref]
+            item = self._outbox.items.get(self._known[ref])
+            if item is not None and item.code == Outcome.STALE_EPOCH:
+                self._outbox.remove(item)
+
+    def _is_committed(self, orphan: _Pending) -> bool:
+        """Whether the ledger has the command, or its replacement, under the original ID."""
+        envelope = orphan.envelope
+        outcome = self._ledger.outcome(envelope.author, envelope.client_session, envelope.seq)
+        if outcome is None or outcome.code:
+            return False
+        return outcome.envelope_hash == envelope_hash(envelope.raw) or (
+            isinstance(orphan.command, KEEPS_ID) and self._has_kind(outcome.index, envelope.kind)
+        )
+
+    def _replacement(self, author: int, ref: int) -> int | None:
+        """Return the record ID of the orphan's replacement, 0 if it was discarded, None if neither."""
+        client_session = replacement_client_session(ref)
+        seq = self._ledger.next_seq(author, client_session) - 1
+        outcome = self._ledger.outcome(author, client_session, seq) if seq >= 0 else None
+        if outcome is None or outcome.code:
+            return None
+        return (
+            0 if self._has_kind(outcome.index, Void.KIND) else derive_record_id(author, client_session, seq)
+        )
+
+    def _has_kind(self, index: int, kind: int) -> bool:
+        sql = "SELECT count(*) FROM school_audit WHERE position = ? AND kind = ?"
+        return bool(rules.select_int(self._ledger.db, sql, (index, kind)))
+
+    def _is_erased(self, orphan: _Pending) -> bool:
+        """Whether its author or subject was erased after it was written."""
+        sql = (
+            "SELECT count(*) FROM school_audit WHERE kind = ? AND code = 0 AND person IN (?, ?)"
+            " AND timestamp >= ?"
+        )
+        values = Purge.KIND, orphan.envelope.author, orphan.subject, orphan.details.timestamp
+        return bool(rules.select_int(self._ledger.db, sql, values))
+
+    def _notify(self) -> None:
+        self._server.publish(local.Changed(int(Changes.COURSES), self._ledger.applied))
+
+    # --- Requests ---
+
+    def _page(self, start: int) -> tuple[Orphan, ...]:
+        if not self.loaded:
+            raise RequestRejectedError("busy", translatable("This computer is still syncing"))
+        if not self._pending or start >= len(self._known):
+            return ()
+        return tuple(
+            Orphan(*key, self._pending[ref].details)
+            if ref in self._pending
+            else Orphan(*key, None, self._replacement(key[0], ref) or 0)
+            for ref, key in islice(self._known.items(), start, start + ORPHANS_PER_PAGE)
+        )
+
+    def _count(self, request: local.CountOrphans) -> int:
+        return sum(orphan.envelope.author == request.author for orphan in self._pending.values())
+
+    def _reopen_client_session(self, request: local.ReopenClientSession) -> int:
+        if derive_record_id(*request.key) in self._pending:
+            for item in list(self._outbox.items.values()):
+                if item.key[:2] == request.key[:2] and item.code == Outcome.STALE_EPOCH:
+                    self._outbox.remove(item)
+        return self._ledger.next_seq(request.author, request.client_session)
+
+    def _validate(self, envelope: Envelope) -> int:
+        if not self._ledger.is_signed(envelope):
+            return int(Outcome.BAD_SIGNATURE)
+        context = rules.CommandContext(
+            1 << 62,
+            self._ledger.timestamp,
+            envelope.author,
+            envelope.client_session,
+            envelope.seq,
+            self._me.cluster.cluster_id,
+        )
+        return int(rules.dry_run(self._ledger.db, envelope.kind, envelope.body, context))
+
+
+def _without_label(orphan: Orphan) -> Orphan:
+    """Strip the outbox label, which can quote encrypted content such as a draft's title."""
+    return orphan if orphan.details is None else replace(orphan, details=replace(orphan.details, label=""))

@@ -1,0 +1,177 @@
+"""The schema and row format of `outbox.db`, and queries that work without a running node."""
+
+import contextlib
+import sqlite3
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from lms_desktop.node.ledger.client_sessions import CommandKey
+from lms_desktop.node.storage.database import corruption_error, is_corruption
+from lms_desktop.protocol.local import ItemState, OutboxItem, UploadProgress
+from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.wire import decode, encode
+
+Row = tuple[object, ...]
+
+COLUMNS = """
+    author INTEGER NOT NULL, client_session BLOB NOT NULL, seq INTEGER NOT NULL,
+    envelope BLOB NOT NULL, manifest BLOB, label TEXT NOT NULL, queued_ms INTEGER NOT NULL,
+    attestations BLOB NOT NULL, state TEXT NOT NULL,
+    code INTEGER, position INTEGER, timestamp INTEGER, finished_ms INTEGER
+"""
+"""The columns that `Item.to_row` produces."""
+
+SELECT_ITEMS = (
+    "SELECT envelope, manifest, label, queued_ms, attestations, state,"
+    " code, position, timestamp, finished_ms "
+    "FROM outbox_items ORDER BY queued_ms, author, client_session, seq"
+)
+"""Selects the rows that `Item.from_row` expects."""
+
+FILE_NAME = "outbox.db"
+_SCHEMA = f"""
+CREATE TABLE IF NOT EXISTS outbox_items ({COLUMNS},
+    PRIMARY KEY (author, client_session, seq)
+) STRICT, WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS outbox_receipts (
+    author INTEGER NOT NULL, client_session BLOB NOT NULL, seq INTEGER NOT NULL,
+    receipt BLOB NOT NULL, durable INTEGER NOT NULL,
+    PRIMARY KEY (author, client_session, seq)
+) STRICT, WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS outbox_earlier_receipts (
+    author INTEGER NOT NULL, client_session BLOB NOT NULL, seq INTEGER NOT NULL,
+    receipt BLOB NOT NULL, durable INTEGER NOT NULL,
+    PRIMARY KEY (author, client_session, seq)
+) STRICT, WITHOUT ROWID;
+"""
+
+
+@dataclass(slots=True, eq=False)
+class Item:
+    """A command in the outbox. Times are UTC milliseconds.
+
+    `code`, `index` and `timestamp` are None until the ledger has an outcome.
+
+    Attributes:
+        attestations: Signed attestations, keyed by storage node like `progress`.
+        finished_ms: When the outbox had nothing left to do for the item.
+        copies: The machines that hold a hinted-handoff copy.
+        recalled: For a void, the machines that hold the command that it cancels.
+    """
+
+    envelope: Envelope
+    manifest: bytes | None
+    label: str
+    queued_ms: int
+    attestations: dict[int, bytes] = field(default_factory=dict)
+    state: ItemState = ItemState.SAVED
+    code: int | None = None
+    index: int | None = None
+    timestamp: int | None = None
+    finished_ms: int | None = None
+    progress: dict[int, UploadProgress] = field(default_factory=dict)
+    copies: set[int] = field(default_factory=set)
+    recalled: frozenset[int] = frozenset()
+
+    @property
+    def key(self) -> CommandKey:
+        """The command ID: (author, client session, sequence number)."""
+        return self.envelope.author, self.envelope.client_session, self.envelope.seq
+
+    @property
+    def is_pending(self) -> bool:
+        """Whether the command still lacks an outcome."""
+        return self.code is None
+
+    def as_record(self) -> OutboxItem:
+        """Convert the item to the record that is sent to apps."""
+        return OutboxItem(
+            *self.key,
+            self.envelope.kind,
+            self.label,
+            self.state,
+            self.queued_ms,
+            self.code,
+            self.index,
+            self.timestamp,
+            tuple(progress for _storage_node, progress in sorted(self.progress.items())),
+            holders=tuple(sorted(self.attestations)),
+            manifest=self.manifest,
+            copies=tuple(sorted(self.copies)),
+            finished=self.finished_ms is not None,
+        )
+
+    def to_row(self) -> Row:
+        """Convert the item to an `outbox_items` row."""
+        return (
+            *self.key,
+            self.envelope.raw,
+            self.manifest,
+            self.label,
+            self.queued_ms,
+            encode(sorted(self.attestations.items())),
+            str(self.state),
+            self.code,
+            self.index,
+            self.timestamp,
+            self.finished_ms,
+        )
+
+    @classmethod
+    def from_row(cls, row: tuple[Any, ...]) -> "Item":
+        """Build an item from a row of `SELECT_ITEMS`."""
+        envelope, manifest, label, queued_ms, attestations, state, code, index, timestamp, finished_ms = row
+        return cls(
+            Envelope.parse(envelope),
+            manifest,
+            label,
+            queued_ms,
+            dict(decode(tuple[tuple[int, bytes], ...], attestations)),
+            ItemState(state),
+            code,
+            index,
+            timestamp,
+            finished_ms,
+        )
+
+
+def connect(path: Path) -> sqlite3.Connection:
+    """Open or create the outbox database.
+
+    Raises:
+        sqlite3.DatabaseError: It is corrupt.
+    """
+    db = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
+    try:
+        db.execute("PRAGMA journal_mode=WAL")
+        db.execute("PRAGMA synchronous=FULL")
+        db.execute("PRAGMA secure_delete=ON")
+        if db.execute("PRAGMA quick_check(1)").fetchone() != ("ok",):
+            raise corruption_error("quick_check found damage")
+        db.executescript(_SCHEMA)
+    except BaseException:
+        db.close()
+        raise
+    return db
+
+
+def count_unsynced(folder: Path) -> int:
+    """Count the items of a closed outbox that are unfinished or have no other copy.
+
+    A missing or corrupt outbox counts as empty. Other SQLite errors propagate.
+    """
+    if not (folder / FILE_NAME).exists():
+        return 0
+    try:
+        with contextlib.closing(connect(folder / FILE_NAME)) as db:
+            (count,) = db.execute(
+                "SELECT count(*) FROM outbox_items"
+                " WHERE finished_ms IS NULL OR (state = ? AND attestations = ?)",
+                (str(ItemState.ACCEPTED), encode([])),
+            ).fetchone()
+    except sqlite3.DatabaseError as error:
+        if not is_corruption(error):
+            raise
+        return 0
+    return int(count)

@@ -1,0 +1,1 @@
+"""Replication outside Raft: learner replication, gossip, segment transfer and log maintenance."""

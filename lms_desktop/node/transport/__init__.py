@@ -1,0 +1,1 @@
+"""ZeroMQ networking: authentication, connections between peers, and the local API for the app."""

@@ -1,0 +1,852 @@
+"""The peer transport (`protocol.peers`): messages on the consensus port and RPCs on the files port.
+
+Each node binds a ROUTER on both ports and connects to a peer with one DEALER per port, so that file transfers
+never delay heartbeats. A message has two frames: a header, which is constant for a given boot and protocol
+version, and a body.
+
+Senders are identified by their authenticated CURVE key, never by routing ID, and a message whose header names
+a different machine is dropped. `PeerTransport.dropped` counts dropped messages by reason, and
+`PeerTransport.usage` tracks each peer's resource use.
+"""
+
+import asyncio
+import logging
+import time
+from collections import Counter, defaultdict
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final, TypeVar, cast
+
+import zmq
+from msgspec import Raw
+from msgspec.structs import replace
+
+from lms_desktop.errors import as_text, translatable
+from lms_desktop.i18n import N_
+from lms_desktop.node.errors import PeerError, RequestRejectedError
+from lms_desktop.node.machine.alarms import AlarmRegistry
+from lms_desktop.node.machine.boots import BootRecord, BootRegistry, BootStatus
+from lms_desktop.node.machine.identity import MachineIdentity
+from lms_desktop.node.machine.runtime import Listeners
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
+from lms_desktop.node.transport.authenticator import FILES_DOMAIN, PEER_DOMAIN, Authenticator
+from lms_desktop.node.transport.connections import IncomingConnections
+from lms_desktop.node.transport.sockets import (
+    Context,
+    DisconnectMonitor,
+    RouterSocket,
+    connect_dealer,
+    try_send,
+)
+from lms_desktop.node.transport.usage import UsageTracker
+from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.peers import (
+    PROTOCOLS,
+    Admit,
+    GetKnownBoot,
+    GetRollbackEvidence,
+    GetSponsor,
+    Header,
+    Message,
+    NotifyNewEpoch,
+    NotifyRemoved,
+    Peer,
+)
+from lms_desktop.protocol.rpc import (
+    MAX_MESSAGE_BYTES,
+    Call,
+    HandlerRegistry,
+    Reply,
+    Request,
+    ResponseT,
+    UnknownRequestError,
+    decode_response,
+    encode_call,
+    encode_error_reply,
+    encode_reply,
+)
+from lms_desktop.system.zmq_loop import SocketReader, socket_events
+from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.primitives import CurveKeys
+from lms_desktop.trust.wire import WireError, decode, encode
+
+NOTICE_REQUESTS: Final = (NotifyNewEpoch, NotifyRemoved)
+"""The only requests allowed with the notice key (see `recovery.notices`)."""
+NOTICE_TOKEN_ID = -1
+"""The reserved join token ID of the notice key."""
+JOIN_REQUESTS: Final = (GetSponsor, Admit)
+"""The only requests allowed with a join token's key."""
+SUPERSEDED_BOOT_REQUESTS: Final = (*JOIN_REQUESTS, GetKnownBoot, GetRollbackEvidence)
+"""The only requests allowed from a superseded boot (see `machine.boots`)."""
+
+CONSENSUS, FILES = "consensus", "files"
+"""The names of the two ports."""
+CONSENSUS_HIGH_WATER = 64
+FILES_HIGH_WATER = 8
+MAX_INBOUND_REQUESTS_PER_PEER = 16
+MAX_OUTBOUND_REQUESTS_PER_PEER = 64
+MIN_RECONNECT_INTERVAL_S = 1.0
+ONLINE_TIMEOUT_MS: Final = 5_000
+"""A peer is online if a message from it arrived within this time."""
+Address = tuple[str, int, int]
+"""(host, consensus port, files port)."""
+MALFORMED = "malformed"
+UNKNOWN_VERSION = "unknown version"
+WRONG_CLUSTER = "wrong cluster"
+WRONG_EPOCH = "wrong epoch"
+SPOOFED_SENDER = "spoofed sender"
+TOKEN_MISUSE = "join token misuse"
+UNTERMINATED = "unterminated"
+INELIGIBLE_LEADER = "ineligible leader"
+IMPLAUSIBLE_TERM = "implausible term"
+SUPERSEDED = "superseded boot"
+FORGED_ENTRIES = "forged entries"
+RATE_LIMITED = "rate limit exceeded"
+"""The drop reasons counted in `PeerTransport.dropped`."""
+SUSPICIOUS_REASONS: Final = (
+    MALFORMED,
+    UNTERMINATED,
+    UNKNOWN_VERSION,
+    WRONG_CLUSTER,
+    SPOOFED_SENDER,
+    WRONG_EPOCH,
+    INELIGIBLE_LEADER,
+    IMPLAUSIBLE_TERM,
+    TOKEN_MISUSE,
+    FORGED_ENTRIES,
+    RATE_LIMITED,
+)
+"""Drop reasons that a healthy peer never causes."""
+DROP_ALARM_DURATION_S: Final = 600.0
+BAD_RESPONSE = "bad_answer"
+"""The error code for a response that does not match its request's response type."""
+_log = logging.getLogger(__name__)
+M = TypeVar("M", bound=Message)
+
+
+@dataclass(frozen=True, slots=True)
+class Sender:
+    """The authenticated sender of a message.
+
+    Attributes:
+        machine: Its machine ID, or 0 if it used a join token.
+        token: The join token's ID, or 0 for an enrolled machine.
+        is_superseded: The message is not from the machine's latest boot.
+        version: The message's protocol version.
+    """
+
+    machine: int
+    token: int
+    header: Header
+    is_superseded: bool = False
+    version: int = PROTOCOLS[0]
+
+
+class DropCounter(Counter[str]):
+    """Counts of dropped messages by reason. `senders` has the known machine IDs for each reason."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.senders: defaultdict[str, set[int]] = defaultdict(set)
+
+    def record(self, reason: str, sender: int | None) -> None:
+        """Count one dropped message."""
+        self[reason] += 1
+        if sender:
+            self.senders[reason].add(sender)
+
+
+class DropMonitor:
+    """Raises an alarm for ten minutes after a suspicious message is dropped.
+
+    `name_of` maps a machine ID to its display name.
+    """
+
+    def __init__(self, dropped: DropCounter, alarms: AlarmRegistry, name_of: Callable[[int], str]) -> None:
+        self._dropped = dropped
+        self._alarms = alarms
+        self._name_of = name_of
+        self._last_counts: Mapping[str, int] = {}
+        self._changed_at = 0.0
+
+    def tick(self) -> None:
+        """Update the alarm from the drop counters. Call once a second."""
+        now = time.monotonic()
+        suspicious = {
+            reason: self._dropped[reason] for reason in SUSPICIOUS_REASONS if self._dropped.get(reason)
+        }
+        if suspicious != self._last_counts:
+            self._last_counts, self._changed_at = suspicious, now
+            counts = ", ".join(
+                f"{count} {reason}{self._format_senders(reason)}"
+                for reason, count in sorted(suspicious.items())
+            )
+            self._alarms.set(Alarm.MESSAGES_DROPPED, counts=counts)
+        elif now - self._changed_at > DROP_ALARM_DURATION_S:
+            self._alarms.clear(Alarm.MESSAGES_DROPPED)
+
+    def _format_senders(self, reason: str) -> str:
+        names = sorted(map(self._name_of, self._dropped.senders[reason]))
+        return f" ({', '.join(names)})" if names else ""
+
+
+class VersionNegotiator:
+    """Chooses a protocol version for each peer from the inclusive (lowest, highest) ranges of both."""
+
+    def __init__(self, local_range: tuple[int, int] = PROTOCOLS) -> None:
+        self.local_range = local_range
+        self._peer_ranges: dict[int, tuple[int, int]] = {}
+        self._incompatible: dict[int, tuple[int, int]] = {}
+
+    @property
+    def incompatible(self) -> Mapping[int, tuple[int, int]]:
+        """The version ranges of peers that have no version in common with this node, by machine ID."""
+        return self._incompatible
+
+    def update_alarm(self, alarms: AlarmRegistry) -> None:
+        """Raise or clear the alarm that lists incompatible peers."""
+        if self._incompatible:
+            alarms.set(Alarm.INCOMPATIBLE_VERSIONS, machines=", ".join(map(str, sorted(self._incompatible))))
+        else:
+            alarms.clear(Alarm.INCOMPATIBLE_VERSIONS)
+
+    def supports(self, version: int) -> bool:
+        """Return whether this node supports a protocol version."""
+        return self.local_range[0] <= version <= self.local_range[1]
+
+    def record_peer_range(self, machine: int, peer_range: tuple[int, int]) -> None:
+        """Record the versions that a peer supports, and log an error if it is incompatible."""
+        if self._peer_ranges.get(machine) == peer_range:
+            return
+        self._peer_ranges[machine] = peer_range
+        if max(self.local_range[0], peer_range[0]) > min(self.local_range[1], peer_range[1]):
+            self._incompatible[machine] = peer_range
+            _log.error("%s", describe_version_mismatch(machine, peer_range, self.local_range))
+        else:
+            self._incompatible.pop(machine, None)
+
+    def version_for(self, machine: int) -> int | None:
+        """Return the highest common version, our lowest for an unknown peer, or None if incompatible."""
+        if machine in self._incompatible:
+            return None
+        lowest, highest = self.local_range
+        peer_range = self._peer_ranges.get(machine)
+        return lowest if peer_range is None else min(highest, peer_range[1])
+
+
+def describe_version_mismatch(machine: int, peer_range: tuple[int, int], local_range: tuple[int, int]) -> str:
+    """Return an error message that says which of two incompatible machines needs updating."""
+    outdated = "this computer" if peer_range[0] > local_range[1] else f"computer {machine}"
+    return (
+        f"Computer {machine} supports protocol versions {peer_range[0]} to {peer_range[1]}, but this "
+        f"computer supports {local_range[0]} to {local_range[1]}. Update LMS Desktop on {outdated}."
+    )
+
+
+class RpcClient:
+    """Sends RPCs to one address over a DEALER. Requests wait until the connection is established."""
+
+    def __init__(
+        self,
+        context: Context,
+        loop: asyncio.AbstractEventLoop,
+        keys: CurveKeys,
+        server_key: bytes,
+        address: str,
+    ) -> None:
+        self._loop = loop
+        self._address = address
+        self._socket = connect_dealer(
+            context, keys, server_key, address, high_water=FILES_HIGH_WATER, probe=True
+        )
+        self._reader = SocketReader(loop, self._socket, self._receive)
+        self._monitor = self._socket.get_monitor_socket(zmq.EVENT_DISCONNECTED)
+        self._monitor_reader = SocketReader(loop, self._monitor, self._on_disconnect)
+        self._pending: dict[int, asyncio.Future[Raw]] = {}
+        self._sent: set[int] = set()
+        self._last_call_id = 0
+
+    async def request(self, header: bytes, request: Request[ResponseT], timeout_s: float) -> ResponseT:
+        """Send a request and wait for its response.
+
+        Args:
+            header: This node's encoded header frame.
+            request: The request, whose type determines the response type.
+            timeout_s: Covers both connecting and waiting for the response.
+
+        Raises:
+            PeerError: The request was rejected or timed out, or the connection closed.
+        """
+        if len(self._pending) >= MAX_OUTBOUND_REQUESTS_PER_PEER:
+            raise PeerError(
+                "busy", "Too many requests to the other computer are pending", location=self._address
+            )
+        self._last_call_id += 1
+        call_id = self._last_call_id
+        body = encode_call(call_id, request)
+        future: asyncio.Future[Raw] = self._loop.create_future()
+        self._pending[call_id] = future
+        sent = False
+        try:
+            async with asyncio.timeout(timeout_s):
+                while not (sent := try_send(self._socket, (header, body))):
+                    await asyncio.sleep(0.01)
+                    if future.done():
+                        break
+                self._sent.add(call_id)
+                self._reader.recheck()
+                return decode_response(request, await future)
+        except TimeoutError:
+            code, problem = (
+                ("timeout", N_("The other computer did not respond within {seconds} s"))
+                if sent
+                else ("unreachable", N_("The other computer could not be reached within {seconds} s"))
+            )
+            raise PeerError(
+                code,
+                translatable(problem, seconds=f"{timeout_s:g}"),
+                location=self._address,
+                hint=translatable("Check that it is switched on and connected to the network."),
+            ) from None
+        except WireError as error:
+            raise PeerError(
+                BAD_RESPONSE,
+                translatable("The other computer sent an invalid response"),
+                location=self._address,
+            ) from error
+        finally:
+            del self._pending[call_id]
+            self._sent.discard(call_id)
+
+    def reconnect_now(self) -> None:
+        """If disconnected, reconnect without waiting for the backoff to expire."""
+        if not socket_events(self._socket) & zmq.POLLOUT:
+            self._socket.disconnect(self._address)
+            self._socket.connect(self._address)
+        self._reader.recheck()
+
+    def close(self) -> None:
+        self._socket.disable_monitor()
+        self._monitor_reader.close()
+        self._reader.close()
+        self._fail(self._pending, "The connection was closed")
+
+    def _on_disconnect(self) -> None:
+        self._monitor.recv_multipart(zmq.NOBLOCK)
+        self._fail(self._sent, "The connection to the other computer was lost")
+
+    def _fail(self, call_ids: Iterable[int], message: str) -> None:
+        for future in [self._pending[call_id] for call_id in call_ids]:
+            if not future.done():
+                future.set_exception(PeerError("unreachable", message, location=self._address))
+
+    def _receive(self) -> None:
+        frames = self._socket.recv_multipart(zmq.NOBLOCK)
+        try:
+            reply = decode(Reply, frames[-1], limit=MAX_MESSAGE_BYTES)
+        except WireError:
+            return  # Ignore a malformed reply and let the request time out.
+        future = self._pending.get(reply.number)
+        if future is None or future.done():
+            return  # The request has already timed out.
+        if reply.error is None:
+            future.set_result(reply.response)
+        else:
+            error = reply.error
+            future.set_exception(PeerError(error.code, error.message, location=self._address))
+
+
+class PeerTransport:
+    """A node's connections to its peers on both ports. Use it only from the node's event loop."""
+
+    def __init__(
+        self,
+        context: Context,
+        authenticator: Authenticator,
+        identity: MachineIdentity,
+        now_ms: Callable[[], int],
+        boots: BootRegistry | None = None,
+        protocols: tuple[int, int] = PROTOCOLS,
+        timeouts: Timeouts = DEFAULT_TIMEOUTS,
+    ) -> None:
+        self.timeouts = timeouts
+        self.versions = VersionNegotiator(protocols)
+        self.boots = boots or BootRegistry()
+        """The latest known boot of each peer."""
+        self.context = context
+        self._loop = asyncio.get_running_loop()
+        self.authenticator = authenticator
+        self._identity = identity
+        self._now_ms = now_ms
+        self._header: Header | None = None
+        self._header_frames: dict[int, bytes] = {}
+        self._listeners: dict[str, RouterSocket] = {}
+        self._addresses: dict[str, str] = {}
+        self._incoming: dict[str, IncomingConnections] = {}
+        self._rebinds: dict[str, asyncio.Task[None]] = {}
+        self._peers: dict[int, Peer] = {}
+        self._dealers: dict[int, zmq.Socket[bytes]] = {}
+        self._last_connect_at: dict[int, float] = {}
+        self._reconnect_timers: dict[int, asyncio.TimerHandle] = {}
+        self._persistent_peers: tuple[int, ...] = ()
+        self._rpc_clients: dict[int, RpcClient] = {}
+        self._message_handlers: dict[type, Callable[[Sender, Any], None]] = {}
+        self._last_encoded: tuple[Message | None, bytes] = (None, b"")
+        self._request_handlers = HandlerRegistry()
+        self._header_cache: dict[bytes, tuple[bytes, Header]] = {}
+        self._last_seen: dict[int, tuple[Header, float]] = {}
+        self._superseded_at: dict[int, float] = {}
+        self._active_requests: Counter[bytes] = Counter()
+        self._tasks: set[asyncio.Task[None]] = set()
+        self.dropped = DropCounter()
+        self.usage = UsageTracker()
+        self._on_disconnect = Listeners()
+        self._disconnect_monitor = DisconnectMonitor(self._loop, self._on_disconnect.notify)
+        self.address: Address = ("", 0, 0)
+        """The address that this node advertises to peers."""
+        authenticator.on_authenticated(self._reconnect_now)
+
+    # --- Setup ---
+
+    def listen(self, consensus: str, files: str, host: str = "127.0.0.1") -> tuple[int, int]:
+        """Bind both ports.
+
+        Args:
+            consensus: The consensus endpoint, as `tcp://host:port`. A port of `*` picks a free one.
+            files: The files endpoint, in the same form.
+            host: The host to advertise to peers.
+
+        Returns:
+            The consensus and files port numbers.
+
+        Raises:
+            PortInUseError: An endpoint cannot be bound.
+        """
+        for name, domain, address, high_water, receive in (
+            (CONSENSUS, PEER_DOMAIN, consensus, CONSENSUS_HIGH_WATER, self._receive_message),
+            (FILES, FILES_DOMAIN, files, FILES_HIGH_WATER, self._receive_request),
+        ):
+            keys = self._identity.curve
+            listener = RouterSocket(self.context, self._loop, keys, domain, address, high_water, receive)
+            self._listeners[name] = listener
+            self._addresses[name] = listener.address
+        ports = [int(address.rpartition(":")[2]) for address in self._addresses.values()]
+        self._incoming = dict(zip(self._addresses, map(IncomingConnections, ports), strict=True))
+        self.address = host, ports[0], ports[1]
+        return ports[0], ports[1]
+
+    def set_header(self, header: Header) -> None:
+        """Set the header that identifies this node. Nothing is sent or accepted until it is set."""
+        lowest, highest = self.versions.local_range
+        self._header = header = replace(header, lowest=lowest, highest=highest)
+        self._header_frames = {version: header.frame(version) for version in range(lowest, highest + 1)}
+        self._header_cache.clear()
+
+    def on_message(self, message_type: type[M], handler: Callable[[Sender, M], None]) -> None:
+        """Register the handler for a one-way message type. It raises `TrustError` on malformed input."""
+        self._message_handlers[message_type] = handler
+
+    def on_request(
+        self,
+        request_type: type[Request[ResponseT]],
+        handler: Callable[[Sender, Any], ResponseT | Awaitable[ResponseT]],
+    ) -> None:
+        """Register the handler for an RPC type. It may be async, and raises `PeerError` to reject."""
+        self._request_handlers.register(request_type, handler)
+
+    def on_disconnect(self, listener: Callable[[int], None]) -> None:
+        """Register a listener that gets the machine ID when a `keep_connected` peer disconnects."""
+        self._on_disconnect.append(listener)
+
+    def set_peers(self, peers: Mapping[int, Peer]) -> None:
+        """Replace the peer table, closing connections to peers that were removed or have moved."""
+        for machine, peer in list(self._peers.items()):
+            if peers.get(machine) != peer:
+                self._close_outgoing(machine)
+        self._peers = dict(peers)
+        self.keep_connected(self._persistent_peers)
+        for machine in {*self._dealers, *self._rpc_clients}:
+            self._reconnect_now(machine)
+
+    def keep_connected(self, machines: Sequence[int]) -> None:
+        """Keep consensus connections open to these machines, normally the voters.
+
+        Other connections are opened on demand, which loses the first message.
+        """
+        self._persistent_peers = tuple(machines)
+        for machine in self._persistent_peers:
+            socket = self._get_dealer(machine)
+            if socket is not None:
+                self._disconnect_monitor.add(machine, socket)
+
+    def _connect_persistent_peers(self) -> None:
+        self.keep_connected(self._persistent_peers)
+
+    async def rebind(self, *ports: str) -> None:
+        """Drop all incoming connections on the named ports, or on both by default."""
+        for name in ports or (CONSENSUS, FILES):
+            await self._listeners[name].rebind()
+
+    def disconnect(self, key: bytes, *, may_rebind: bool = True) -> None:
+        """Close a peer's incoming connections.
+
+        Args:
+            key: The peer's CURVE public key.
+            may_rebind: Windows can close a connection only by rebinding its port, after which the other
+                peers reconnect. If False, the connection stays open there until its next message.
+        """
+        self._header_cache.pop(key, None)
+        for port, connections in self._incoming.items():
+            if connections.close(key) or not may_rebind:
+                continue
+            if port not in self._rebinds or self._rebinds[port].done():
+                task = self._rebinds[port] = self._loop.create_task(self.rebind(port))
+                self._tasks.add(task)
+                task.add_done_callback(self._tasks.discard)
+
+    def charge(self, machine: int, *, commands: int = 0, cpu_s: float = 0.0) -> None:
+        """Add forwarded commands, or CPU seconds spent outside a message handler, to a peer's usage."""
+        peer = self._peers.get(machine)
+        if peer is not None:
+            self.usage.charge(peer.curve_public, commands, cpu_s)
+
+    def ban(self, key: bytes) -> None:
+        """Disconnect the owner of this CURVE key and ban it temporarily."""
+        machine = self.authenticator.machine_for_key(key)
+        self.dropped.record(RATE_LIMITED, machine)
+        self.authenticator.ban(key, self.timeouts.peer_ban_s)
+        if machine is not None:
+            self._close_outgoing(machine)
+            self._reconnect_timers[machine] = self._loop.call_later(
+                self.timeouts.peer_ban_s, self._connect_persistent_peers
+            )
+        self.disconnect(key)
+
+    async def reset_connections(self) -> None:
+        """Drop all incoming and outgoing connections, then reconnect."""
+        for machine in self._peers:
+            self._close_outgoing(machine)
+        self.keep_connected(self._persistent_peers)
+        await self.rebind()
+
+    @property
+    def peers(self) -> Mapping[int, Peer]:
+        return self._peers
+
+    def last_header(self, machine: int) -> Header | None:
+        """Return the last header accepted from a machine since this node started, if any."""
+        cached = self._last_seen.get(machine)
+        return cached[0] if cached else None
+
+    def check_boot(self, sender: Sender) -> BootRecord:
+        """Return the sender's latest known boot, recording a rollback if its own boot is superseded."""
+        if sender.is_superseded:
+            self.boots.record_rollback(sender.machine, sender.header.nonce)
+        boot = self.boots.get(sender.machine)
+        assert boot is not None, "the boot was recorded when this message was received"
+        return boot
+
+    def last_seen_ms(self, machine: int) -> int | None:
+        """Return when a machine's last message arrived, in UTC ms by the current clock, or None."""
+        cached = self._last_seen.get(machine)
+        return self._now_ms() - int((self._loop.time() - cached[1]) * 1000) if cached else None
+
+    def seen_within(self, machine: int, seconds: float) -> bool:
+        """Return whether a message from the machine arrived in the last `seconds` of monotonic time."""
+        cached = self._last_seen.get(machine)
+        return cached is not None and self._loop.time() - cached[1] <= seconds
+
+    def is_rolled_back(self, machine: int) -> bool:
+        """Return whether the machine recently sent a message from a superseded boot."""
+        seen_at = self._superseded_at.get(machine)
+        return seen_at is not None and self._loop.time() - seen_at <= ONLINE_TIMEOUT_MS / 1000
+
+    def is_online(self, machine: int) -> bool:
+        """Return whether a message from the machine arrived within `ONLINE_TIMEOUT_MS`."""
+        return self.seen_within(machine, ONLINE_TIMEOUT_MS / 1000)
+
+    def online_peers(self) -> Sequence[int]:
+        """Return the IDs of the peers that are online."""
+        return [machine for machine in self._peers if self.is_online(machine)]
+
+    async def close(self) -> None:
+        """Cancel running request handlers and close all sockets."""
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+        for machine in list(self._peers):
+            self._close_outgoing(machine)
+        for listener in self._listeners.values():
+            listener.close()
+
+    # --- Sending ---
+
+    def send(self, machine: int, message: Message) -> bool:
+        """Send a one-way message without blocking. Consecutive sends of one object encode it once.
+
+        Returns:
+            False if it was dropped because the peer is unknown, disconnected or incompatible, or its queue is
+            full.
+        """
+        if message is not self._last_encoded[0]:
+            self._last_encoded = message, encode(message)
+        socket = self._dealers.get(machine) or self._get_dealer(machine)
+        if socket is None:
+            return False
+        version = self.versions.version_for(machine)
+        if version is None:  # Send only the header, so that the peer also detects the mismatch.
+            frames = self._header_frames[self.versions.local_range[0]], b""
+        else:
+            frames = self._header_frames[version], self._last_encoded[1]
+        if not try_send(socket, frames) or version is None:
+            self.dropped["not sent"] += 1
+            return False
+        return True
+
+    def _get_dealer(self, machine: int) -> zmq.Socket[bytes] | None:
+        """Return the consensus socket for a peer, connecting if needed. None if unknown or banned."""
+        socket = self._dealers.get(machine)
+        peer = self._peers.get(machine)
+        if peer is None or self.authenticator.is_banned(peer.curve_public):
+            return None
+        if socket is None and self._header is not None:
+            try:
+                socket = connect_dealer(
+                    self.context,
+                    self._identity.curve,
+                    peer.curve_public,
+                    f"tcp://{peer.host}:{peer.port}",
+                    high_water=CONSENSUS_HIGH_WATER,
+                    probe=True,
+                )
+            except PeerError:
+                self.dropped["no address"] += 1
+                return None
+            self._dealers[machine] = socket
+            self._last_connect_at[machine] = self._loop.time()
+        return socket
+
+    async def request(self, machine: int, request: Request[ResponseT], timeout_s: float) -> ResponseT:
+        """Send an RPC to a machine's files port and wait for the response.
+
+        A request addressed to this machine calls the handler directly, without a timeout.
+
+        Raises:
+            PeerError: With code `unreachable`, `timeout`, `busy` or `no_common_protocol`, or the code
+                returned by the peer.
+        """
+        if self._header is not None and machine == self._header.machine:
+            response = self._request_handlers.handler_for(request)(Sender(machine, 0, self._header), request)
+            return await response if isinstance(response, Awaitable) else response
+        client = self._rpc_clients.get(machine)
+        if client is None:
+            peer = self._peers.get(machine)
+            if peer is None or self._header is None:
+                raise PeerError("unreachable", f"Computer {machine} is unknown")
+            if self.authenticator.is_banned(peer.curve_public):
+                raise PeerError("unreachable", f"Computer {machine} is temporarily banned")
+            client = RpcClient(
+                self.context,
+                self._loop,
+                self._identity.curve,
+                peer.curve_public,
+                f"tcp://{peer.host}:{peer.files_port}",
+            )
+            self._rpc_clients[machine] = client
+        version = self.versions.version_for(machine)
+        if version is None:
+            message = describe_version_mismatch(
+                machine, self.versions.incompatible[machine], self.versions.local_range
+            )
+            raise PeerError("no_common_protocol", message)
+        return await client.request(self._header_frames[version], request, timeout_s)
+
+    def _reconnect_now(self, machine: int) -> None:
+        """Reconnect to a disconnected peer that has just contacted us or may now accept our key.
+
+        libzmq does not retry after an authentication failure. Attempts are limited to one per second, because
+        two peers that trigger each other's reconnects would otherwise never finish a handshake.
+        """
+        peer = self._peers.get(machine)
+        pending = self._reconnect_timers.pop(machine, None)
+        if pending is not None:
+            pending.cancel()
+        if peer is None:
+            return
+        now = self._loop.time()
+        due = self._last_connect_at.get(machine, 0.0) + MIN_RECONNECT_INTERVAL_S
+        if now < due:
+            self._reconnect_timers[machine] = self._loop.call_at(due, self._reconnect_now, machine)
+            return
+        self._last_connect_at[machine] = now
+        socket = self._dealers.get(machine)
+        if socket is not None and not socket_events(socket) & zmq.POLLOUT:
+            socket.disconnect(f"tcp://{peer.host}:{peer.port}")
+            socket.connect(f"tcp://{peer.host}:{peer.port}")
+        client = self._rpc_clients.get(machine)
+        if client is not None:
+            client.reconnect_now()
+
+    def _close_outgoing(self, machine: int) -> None:
+        pending = self._reconnect_timers.pop(machine, None)
+        if pending is not None:
+            pending.cancel()
+        self._disconnect_monitor.remove(machine)
+        socket = self._dealers.pop(machine, None)
+        if socket is not None:
+            socket.close(linger=0)
+        client = self._rpc_clients.pop(machine, None)
+        if client is not None:
+            client.close()
+
+    # --- Receiving ---
+
+    def _receive_message(self, listener: RouterSocket) -> None:
+        frames = listener.receive()
+        started_at, key = time.thread_time(), _authenticated_key(frames)
+        try:
+            self._dispatch_message(key, frames)
+        except TrustError:
+            self.dropped.record(MALFORMED, self.authenticator.machine_for_key(key))
+        except Exception:
+            self.dropped["failed"] += 1
+            _log.exception("failed to handle peer message")
+        self.usage.record_message(key, sum(map(len, frames)), time.thread_time() - started_at)
+
+    def _dispatch_message(self, key: bytes, frames: list[zmq.Frame]) -> None:
+        """Decode a message and call its handler. Raises `TrustError` if it is malformed."""
+        sender = self._identify_sender(CONSENSUS, key, frames)
+        if sender is None:
+            return
+        if sender.token:
+            self.dropped[TOKEN_MISUSE] += 1
+            return
+        if sender.is_superseded:
+            self.dropped[SUPERSEDED] += 1
+            return
+        message: Message = decode(Message, frames[2].bytes, limit=MAX_MESSAGE_BYTES)
+        handler = self._message_handlers.get(type(message))
+        if handler is None:
+            self.dropped["not expected"] += 1
+        else:
+            handler(sender, message)
+
+    def _receive_request(self, listener: RouterSocket) -> None:
+        frames = listener.receive()
+        started_at, key = time.thread_time(), _authenticated_key(frames)
+        try:
+            sender = self._identify_sender(FILES, key, frames)
+            rpc = decode(Call, frames[2].bytes, limit=MAX_MESSAGE_BYTES) if sender is not None else None
+        except TrustError:
+            self.dropped.record(MALFORMED, self.authenticator.machine_for_key(key))
+            sender = rpc = None
+        self.usage.record_message(key, sum(map(len, frames)), time.thread_time() - started_at)
+        if sender is None or rpc is None:
+            return
+        if self._active_requests[key] >= MAX_INBOUND_REQUESTS_PER_PEER:
+            self.dropped["too many requests"] += 1
+            return
+        self._active_requests[key] += 1
+        serve = partial(self._serve_request, listener, frames[0].bytes, key, sender, rpc)
+        task = self._loop.create_task(self.usage.run_metered(key, serve))
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    def _identify_sender(self, port: str, key: bytes, frames: list[zmq.Frame]) -> Sender | None:
+        """Return the sender, or None to drop the message. Raises `WireError` for a malformed header."""
+        self._incoming[port].record(key, frames)
+        machine = self.authenticator.machine_for_key(key) or 0
+        token = 0 if machine else self.authenticator.token_for_key(key) or 0
+        if not (machine or token) or self.authenticator.is_banned(key):
+            self.dropped["not a member"] += 1
+            self.disconnect(key)
+            return None
+        if len(frames) == 2 and not len(frames[1]):  # Connection probe.
+            return None
+        if len(frames) != 3 or self._header is None:
+            raise WireError("A message must have a header and a body.")
+        frame = frames[1].bytes
+        cached = self._header_cache.get(key)
+        if cached is not None and cached[0] == frame:
+            header = cached[1]
+        else:
+            header = decode(Header, frame[1:], limit=256)
+            if machine and header.machine == machine and header.cluster_id == self._header.cluster_id:
+                self.versions.record_peer_range(machine, (header.lowest, header.highest))
+            if not self.versions.supports(frame[0]):
+                self.dropped.record(UNKNOWN_VERSION, machine)
+                return None
+            self._header_cache[key] = frame, header  # At most one entry per authenticated key.
+        if header.cluster_id != self._header.cluster_id:
+            self.dropped.record(WRONG_CLUSTER, machine)
+        elif header.machine != machine:
+            self.dropped.record(SPOOFED_SENDER, machine)
+        elif (header.epoch, header.epoch_id) != (self._header.epoch, self._header.epoch_id) and not token:
+            self.dropped.record(WRONG_EPOCH, machine)
+        else:
+            is_superseded = bool(machine) and not self._observe_boot(machine, header)
+            return Sender(machine, token, header, is_superseded, frame[0])
+        return None
+
+    def _observe_boot(self, machine: int, header: Header) -> bool:
+        """Record the sender's boot and contact time. Return False if the boot is superseded."""
+        previous = self._last_seen.get(machine)
+        if previous is None or previous[0] is not header:
+            boot = BootRecord(header.incarnation, header.boot, header.nonce, header.confirmed)
+            if self.boots.observe(machine, boot) is BootStatus.SUPERSEDED:
+                self._superseded_at[machine] = self._loop.time()
+                return False
+            if previous is None or previous[0].nonce != header.nonce:
+                self._last_seen[machine] = header, self._loop.time()
+                if previous is not None:
+                    self._close_outgoing(machine)  # The peer restarted, so in-flight requests are lost.
+                    self.keep_connected(self._persistent_peers)
+        self._last_seen[machine] = header, self._loop.time()
+        return True
+
+    async def _serve_request(
+        self, listener: RouterSocket, route: bytes, key: bytes, sender: Sender, rpc: Call
+    ) -> None:
+        call_id = rpc.number
+        try:
+            response = encode_reply(call_id, await self._dispatch_request(sender, rpc.request))
+        except RequestRejectedError as error:
+            response = encode_error_reply(call_id, error.code, as_text(error))
+        except UnknownRequestError as error:
+            response = encode_error_reply(call_id, "unknown_request", as_text(error))
+        except (TrustError, ValueError) as error:
+            self.dropped.record(MALFORMED, sender.machine)
+            response = encode_error_reply(call_id, "malformed", as_text(error))
+        except Exception:
+            self.dropped["failed"] += 1
+            _log.exception("failed to handle peer request")
+            response = encode_error_reply(
+                call_id,
+                "failed",
+                translatable("The other computer ran into an error. See its log for details"),
+            )
+        finally:
+            self._active_requests[key] -= 1
+            if not self._active_requests[key]:
+                del self._active_requests[key]
+        if not await listener.send((route, self._header_frames[sender.version], response)):
+            self.dropped["not sent"] += 1
+
+    async def _dispatch_request(self, sender: Sender, raw: Raw) -> Any:
+        """Authorise a request and return its handler's response. Raises `PeerError` if not allowed."""
+        request, handler = self._request_handlers.parse(raw)
+        if sender.token and not isinstance(
+            request, NOTICE_REQUESTS if sender.token == NOTICE_TOKEN_ID else JOIN_REQUESTS
+        ):
+            self.dropped[TOKEN_MISUSE] += 1
+            raise PeerError("not_allowed", "This request is not allowed with this key")
+        if sender.is_superseded and not isinstance(request, SUPERSEDED_BOOT_REQUESTS):
+            raise PeerError("superseded", "The sender's boot has been superseded by a later one")
+        response = handler(sender, request)
+        return await response if isinstance(response, Awaitable) else response
+
+
+def _authenticated_key(frames: list[zmq.Frame]) -> bytes:
+    """Return the CURVE public key that libzmq authenticated for this message."""
+    return bytes.fromhex(cast(str, frames[-1].get("User-Id")))

@@ -1,0 +1,120 @@
+"""Authorises tutor questions: signature, age, enrolment, course settings and rate limit.
+
+A rejection is a `PeerError` whose code reaches the app unchanged: `not_allowed`, `stale`, `tutor_off` (with
+the instructor's reason as its message) or `tutor_limit`.
+"""
+
+import sqlite3
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from lms_desktop.errors import translatable
+from lms_desktop.node.errors import PeerError
+from lms_desktop.protocol.tutor import SAMPLE_COURSE
+from lms_desktop.school.courses import is_enrolled, is_staff
+from lms_desktop.school.people import Role, active_signing_key, role_of
+from lms_desktop.school.tutor import (
+    TutorMode,
+    TutorPolicyRow,
+    embargoed_solutions,
+    get_tutor_policy,
+    tutor_disabled_assignments,
+)
+from lms_desktop.trust.tutor_messages import TutorQuestion
+
+MAX_QUESTION_AGE_MS = 10 * 60_000
+HOUR_S = 3_600.0
+MAX_RATE_LIMIT_KEYS = 10_000
+
+
+@dataclass(frozen=True, slots=True)
+class TutorPermit:
+    """An authorised question and the limits on its answer, as described in `AuthorisedQuestion`."""
+
+    request: TutorQuestion
+    hints_only: bool
+    steps: int
+    closed: frozenset[int]
+    solutions: frozenset[int]
+
+
+class QuestionAuthoriser:
+    """Checks questions against the local ledger, and rate-limits students (not staff) per course."""
+
+    def __init__(self, db: sqlite3.Connection, cluster_id: bytes, now_ms: Callable[[], int]) -> None:
+        self._db = db
+        self._cluster_id = cluster_id
+        self._now_ms = now_ms
+        self._recent: dict[tuple[int, int], dict[bytes, float]] = {}  # (author, course) -> digest -> time
+
+    def authorise(self, raw: bytes) -> TutorPermit:
+        """Verify a signed question and count it against its author's hourly limit.
+
+        Raises:
+            PeerError: It is not allowed.
+            WireError: It is malformed.
+        """
+        request = TutorQuestion.parse(raw)
+        key = active_signing_key(self._db, request.author)
+        if key is None or not request.verify(self._cluster_id, key):
+            raise PeerError("not_allowed", translatable("The question's signature is invalid"))
+        now = self._now_ms()
+        if abs(now - request.time_ms) > MAX_QUESTION_AGE_MS:
+            raise PeerError(
+                "stale",
+                translatable("The question has expired, or a computer's clock is wrong"),
+                hint=translatable("Try again. If the problem persists, check this computer's clock."),
+            )
+        if request.course == SAMPLE_COURSE and role_of(self._db, request.author) is Role.ADMINISTRATOR:
+            return TutorPermit(request, False, 1, frozenset(), frozenset())
+        teaches = is_staff(self._db, request.course, request.author)
+        if not (teaches or is_enrolled(self._db, request.course, request.author)):
+            raise PeerError(
+                "not_allowed", translatable("You must be enrolled in this course to use its tutor")
+            )
+        if not self._is_open(request):
+            raise PeerError(
+                "not_allowed", translatable("The course or assignment does not exist or has been archived")
+            )
+        setting = get_tutor_policy(self._db, request.course, request.assignment, now)[0]
+        if setting.mode == TutorMode.OFF:
+            reason = setting.reason.rstrip(".") or translatable("Your instructor has turned off the tutor")
+            raise PeerError("tutor_off", reason)
+        if not teaches:
+            self._check_rate_limit(request, setting)
+        closed = tutor_disabled_assignments(self._db, request.course, now)
+        solutions = embargoed_solutions(self._db, request.course)
+        return TutorPermit(request, setting.mode == TutorMode.HINTS, setting.steps, closed, solutions)
+
+    def _is_open(self, request: TutorQuestion) -> bool:
+        row = self._db.execute(
+            "SELECT 1 FROM school_courses WHERE course = ?1 AND NOT archived AND (?2 = 0 OR EXISTS ("
+            "SELECT 1 FROM school_assignments WHERE assignment = ?2 AND course = ?1 AND NOT archived))",
+            (request.course, request.assignment),
+        ).fetchone()
+        return row is not None
+
+    def _check_rate_limit(self, request: TutorQuestion, setting: TutorPolicyRow) -> None:
+        """Count each question once, even if it returns after rebalancing."""
+        now, key, digest = (
+            time.monotonic(),
+            (request.author, request.course),
+            request.digest(self._cluster_id),
+        )
+        recent = {
+            seen: asked_at for seen, asked_at in self._recent.pop(key, {}).items() if now - asked_at <= HOUR_S
+        }
+        self._recent[key] = recent  # reinserted for LRU eviction
+        if len(self._recent) > MAX_RATE_LIMIT_KEYS:
+            del self._recent[next(iter(self._recent))]
+        if digest not in recent and len(recent) >= setting.per_hour:
+            minutes = int((HOUR_S - (now - min(recent.values()))) // 60) + 1
+            raise PeerError(
+                "tutor_limit",
+                translatable(
+                    "You have reached the limit of {limit} questions per hour", limit=setting.per_hour
+                ),
+                hint=translatable("Try again in {minutes} min, or ask your instructor.", minutes=minutes),
+            )
+        recent.setdefault(digest, now)

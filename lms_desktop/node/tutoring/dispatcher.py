@@ -1,0 +1,388 @@
+"""Tracks the questions that the local worker answers, from authorisation to their terminal update.
+
+After a worker crash, queued questions go to the next worker. Those in progress are retried once, one at a
+time, so that a poison question cannot take others down; after a second crash it is quarantined. Questions and
+answers exist only in their in-memory streams.
+"""
+
+import hashlib
+import time
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from lms_desktop.errors import Text, translatable
+from lms_desktop.node.errors import PeerError
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
+from lms_desktop.node.tutoring.authorisation import QuestionAuthoriser, TutorPermit
+from lms_desktop.node.tutoring.streams import AnswerStream, StreamRegistry
+from lms_desktop.protocol.tutor import (
+    SAMPLE_COURSE,
+    AnswerFailed,
+    AnswerFinished,
+    AnswerRestarted,
+    AnswerSigned,
+    AuthorisedQuestion,
+    Cancel,
+    QuestionQueued,
+    QuestionUpdate,
+    RelevanceChecked,
+    SourcesRetrieved,
+    TextDelta,
+    WorkerBusy,
+    WorkerCommand,
+)
+from lms_desktop.trust import wire
+from lms_desktop.trust.primitives import SigningKey
+from lms_desktop.trust.tutor_messages import (
+    MAX_REASON_LENGTH,
+    MAX_UNSUPPORTED_SPANS,
+    AnswerStatus,
+    QuotedPassage,
+    TutorAnswer,
+    TutorQuestion,
+)
+
+DEADLINE_GRACE_S = 5.0
+MAX_QUESTIONS_PER_STUDENT = 3
+MAX_OPEN_QUESTIONS = 160
+MAX_QUARANTINED = 256
+MAX_REBALANCED_IDS = 256
+
+
+@dataclass(slots=True)
+class OpenQuestion:
+    """A question that has no terminal update yet.
+
+    Attributes:
+        deadline: In monotonic seconds.
+        sent: The current worker has it.
+        started: The worker has begun to answer it.
+        position: Its place in the model's queue, or 0 if it is not queued.
+        rebalancing: It is being cancelled here so that it can move to another host.
+        crashes: The number of workers that died while answering it.
+    """
+
+    permit: TutorPermit
+    stream: AnswerStream
+    deadline: float
+    sent: bool = False
+    started: bool = False
+    position: int = 0
+    rebalancing: bool = False
+    crashes: int = 0
+    streamed: bool = False
+    relevance: RelevanceChecked | None = None
+    sources: tuple[QuotedPassage, ...] = field(default=())
+
+    @property
+    def request(self) -> TutorQuestion:
+        return self.permit.request
+
+
+class QuestionDispatcher:
+    """Authorises questions, passes them to the local worker, and signs the answers.
+
+    Drive it with `on_update`, `on_worker_exit` and `tick`.
+
+    Args:
+        send: Sends a command to the worker, and returns False if it cannot.
+    """
+
+    def __init__(
+        self,
+        machine: int,
+        key: SigningKey,
+        cluster_id: bytes,
+        authoriser: QuestionAuthoriser,
+        send: Callable[[WorkerCommand], bool],
+        now_ms: Callable[[], int],
+        timeouts: Timeouts = DEFAULT_TIMEOUTS,
+    ) -> None:
+        self._timeouts = timeouts
+        self._machine = machine
+        self._key = key
+        self._cluster_id = cluster_id
+        self._authoriser = authoriser
+        self._send = send
+        self._now_ms = now_ms
+        self._questions: dict[bytes, OpenQuestion] = {}
+        self._digests: dict[bytes, bytes] = {}
+        self._quarantine: dict[bytes, None] = {}
+        self._rebalanced_ids: deque[bytes] = deque(maxlen=MAX_REBALANCED_IDS)
+        self._rebalance_after = 0.0
+        self.streams = StreamRegistry()
+        self.paused = False
+        """Stops dispatching while the worker is about to be replaced."""
+
+    @property
+    def open_count(self) -> int:
+        """The number of unfinished questions."""
+        return len(self._questions)
+
+    @property
+    def in_flight_count(self) -> int:
+        """The number of unfinished questions that the worker has."""
+        return sum(question.sent for question in self._questions.values())
+
+    # --- Requests ---
+
+    def submit(self, raw: bytes, owner: int) -> None:
+        """Accept a signed question relayed by machine `owner`. Idempotent.
+
+        Raises:
+            PeerError: It is not authorised, or too many questions are open.
+            WireError: It is malformed.
+        """
+        request = TutorQuestion.parse(raw)
+        digest = request.digest(self._cluster_id)
+        if request.question_id in self._digests:
+            if (
+                self._digests[request.question_id] != digest
+                or self.streams.get(request.question_id, owner) is None
+            ):
+                raise PeerError("not_allowed", translatable("Another question already has this ID"))
+            return
+        if (
+            sum(other.request.author == request.author for other in self._questions.values())
+            >= MAX_QUESTIONS_PER_STUDENT
+        ):
+            raise PeerError("busy", translatable("Your earlier questions are still being answered"))
+        if len(self._questions) >= MAX_OPEN_QUESTIONS:
+            raise PeerError(
+                "busy",
+                translatable("The tutor is busy with other questions"),
+                hint=translatable("Try again in a moment."),
+            )
+        permit = self._authoriser.authorise(raw)
+        stream = self.streams.open(request.question_id, owner)
+        self._digests[request.question_id] = digest
+        question = OpenQuestion(permit, stream, time.monotonic() + self._timeouts.answer_deadline_s)
+        self._questions[request.question_id] = question
+        if _fingerprint(request) in self._quarantine:
+            self._fail(
+                question,
+                "crashed",
+                translatable("The tutor crashed twice on this question and will not try it again."),
+                False,
+            )
+        else:
+            stream.add(QuestionQueued(self.open_count - 1, 0))
+            self.dispatch()
+
+    def cancel(self, question_id: bytes, owner: int) -> None:
+        """Cancel a question if machine `owner` relayed it."""
+        question = self._questions.get(question_id)
+        if question is not None and question.stream.owner == owner:
+            self._cancel(question)
+
+    def _cancel(self, question: OpenQuestion) -> None:
+        self._fail(question, "cancelled", translatable("The question was cancelled."), True)
+
+    # --- Worker ---
+
+    def dispatch(self) -> None:
+        """Send waiting questions to the worker. Those involved in a crash go one at a time."""
+        if self.paused:
+            return
+        suspect = any(other.sent and other.crashes for other in self._questions.values())
+        for question in list(self._questions.values()):
+            if question.sent or (question.crashes and suspect):
+                continue
+            request = question.request
+            question.sent = self._send(
+                AuthorisedQuestion(
+                    request.question_id,
+                    request.author,
+                    request.course,
+                    request.assignment,
+                    request.text,
+                    request.history,
+                    question.permit.hints_only,
+                    request.confirmed,
+                    tuple(sorted(question.permit.closed)),
+                    max(1, int((question.deadline - time.monotonic()) * 1000)),
+                    question.permit.steps,
+                    tuple(sorted(question.permit.solutions)),
+                    request.attached_text,
+                )
+            )
+            if not question.sent:
+                return
+            suspect = suspect or bool(question.crashes)
+
+    def on_update(self, report: QuestionUpdate) -> None:
+        """Handle an update from the worker, ignoring any for a finished question."""
+        question = self._questions.get(report.id)
+        if question is None or not question.sent:
+            return
+        update = report.update
+        match update:
+            case AnswerFinished():
+                question.sent = False
+                self._sign_answer(question, update)
+                return
+            case AnswerFailed(code="cancelled") if question.rebalancing:
+                self._rebalanced_ids.append(report.id)
+                self._rebalance_after = time.monotonic() + self._timeouts.rebalance_cooldown_s
+                self._discard(question)
+                return
+            case AnswerFailed() | WorkerBusy():
+                question.sent = False
+                self._finish(question, update)
+                return
+            case QuestionQueued(position=position):
+                question.started = question.started or position == 0
+                question.position = position
+            case RelevanceChecked():
+                if question.relevance == update:  # repeated by a replacement worker
+                    return
+                question.relevance = update
+            case SourcesRetrieved(sources=sources):
+                if question.sources == sources:
+                    return
+                question.sources = sources
+            case TextDelta():
+                question.streamed = True
+        question.stream.add(update)
+
+    def on_worker_exit(self, crashed: bool) -> None:
+        """Requeue the worker's questions, and fail those that have now seen two crashes."""
+        for question in list(self._questions.values()):
+            started = question.sent and question.started
+            question.sent = question.started = question.rebalancing = False
+            question.position = 0
+            if not started or not crashed:
+                continue
+            question.crashes += 1
+            if question.crashes > 1:
+                self._quarantine[_fingerprint(question.request)] = None
+                if len(self._quarantine) > MAX_QUARANTINED:
+                    del self._quarantine[next(iter(self._quarantine))]
+                self._fail(
+                    question,
+                    "crashed",
+                    translatable(
+                        "The tutor crashed twice while answering this question. Ask your instructor instead."
+                    ),
+                    False,
+                )
+            elif question.streamed:
+                question.streamed = False
+                question.stream.add(
+                    AnswerRestarted(
+                        translatable("The tutor was interrupted and is starting the answer again.")
+                    )
+                )
+
+    def fail_all(self, message: Text) -> None:
+        """Fail every open question with a retryable error."""
+        for question in list(self._questions.values()):
+            self._fail(question, "interrupted", message, True)
+
+    def release_all(self) -> None:
+        """Discard every open question, so that its relay resends it to another host."""
+        for question in list(self._questions.values()):
+            if question.sent:
+                self._send(Cancel(question.request.question_id))
+            self._discard(question)
+
+    def rebalance(self, load: int) -> None:
+        """Release questions from the back of the queue to even out with a host that has `load` questions.
+
+        Each is discarded once the worker confirms its cancellation, and its relay then resends it.
+        """
+        questions = self._questions.values()
+        if time.monotonic() < self._rebalance_after or any(other.rebalancing for other in questions):
+            return
+        waiting = sorted(filter(self._can_rebalance, questions), key=lambda other: -other.position)
+        for question in waiting[: max(0, self.open_count - load) // 2]:
+            question.rebalancing = self._send(Cancel(question.request.question_id))
+
+    def _can_rebalance(self, question: OpenQuestion) -> bool:
+        """Exclude questions that were already released, saw a crash, or test this particular host."""
+        request = question.request
+        is_pinned = (
+            request.question_id in self._rebalanced_ids or question.crashes or request.course == SAMPLE_COURSE
+        )
+        return question.position > 0 and not is_pinned
+
+    def _discard(self, question: OpenQuestion) -> None:
+        question_id = question.request.question_id
+        del self._questions[question_id], self._digests[question_id]
+        self.streams.remove(question_id)
+
+    def tick(self) -> None:
+        """Expire overdue and abandoned questions and old streams. Call this once a second."""
+        now = time.monotonic()
+        for question in list(self._questions.values()):
+            if now > question.deadline + (DEADLINE_GRACE_S if question.sent else 0):
+                self._fail(
+                    question,
+                    "deadline",
+                    translatable("The tutor took too long to answer. Try again later."),
+                    True,
+                )
+            elif now - question.stream.polled_at > self._timeouts.answer_abandoned_after_s:
+                self._cancel(question)
+        self.streams.sweep()
+        for question_id in [known_id for known_id in self._digests if known_id not in self.streams]:
+            del self._digests[question_id]
+        self.dispatch()
+
+    # --- Completion ---
+
+    def _sign_answer(self, question: OpenQuestion, done: AnswerFinished) -> None:
+        relevance, request = question.relevance, question.request
+        if relevance is None:
+            self._fail(
+                question,
+                "interrupted",
+                translatable("The tutor could not process the question. Try again."),
+                True,
+            )
+            return
+        sources = question.sources
+        if relevance.verdict is not AnswerStatus.ANSWERED:
+            sources = () if relevance.nearest is None else (relevance.nearest,)
+        try:
+            answer = TutorAnswer(
+                machine=self._machine,
+                question_digest=request.digest(self._cluster_id),
+                time_ms=self._now_ms(),
+                status=relevance.verdict,
+                score=relevance.score,
+                reason=relevance.reason[:MAX_REASON_LENGTH],
+                engine=done.engine,
+                text=done.text,
+                sources=sources,
+                unsupported=done.unsupported[:MAX_UNSUPPORTED_SPANS],
+            ).sign(self._cluster_id, self._key)
+        except (wire.WireError, ValueError):
+            self._fail(
+                question,
+                "too_long",
+                translatable("The answer is too long. Try asking a narrower question."),
+                True,
+            )
+            return
+        self._finish(question, AnswerSigned(answer.raw))
+
+    def _fail(self, question: OpenQuestion, code: str, message: Text, retryable: bool) -> None:
+        self._finish(question, AnswerFailed(code, message, retryable))
+
+    def _finish(self, question: OpenQuestion, update: AnswerSigned | AnswerFailed | WorkerBusy) -> None:
+        question_id = question.request.question_id
+        del self._questions[question_id]
+        question.stream.add(update)
+        if question.sent:
+            self._send(Cancel(question_id))
+        self.dispatch()
+
+
+def _fingerprint(request: TutorQuestion) -> bytes:
+    """Hash a question's content, independently of its author."""
+    content = wire.encode(
+        (request.course, request.assignment, request.text, request.history, request.attached_text)
+    )
+    return hashlib.blake2b(content, digest_size=16).digest()

@@ -1,0 +1,150 @@
+"""Keeps the worker's course indexes in step with the ledger."""
+
+import asyncio
+import logging
+import time
+from collections.abc import Callable, Sequence
+
+from msgspec.structs import replace
+
+from lms_desktop.errors import Text, join_texts
+from lms_desktop.node.machine.runtime import cancel_and_wait
+from lms_desktop.node.tutoring.library import CourseLibrary, CourseSnapshot
+from lms_desktop.protocol.tutor import IndexProgress, WorkerCommand
+
+DEBOUNCE_S = 2.0
+WORKER_START_DELAY_S = 60.0
+"""The quiet period before a worker is started just to index, since course set-up makes many changes."""
+MISSING_FILE_RETRY_S = 10.0
+_log = logging.getLogger(__name__)
+
+
+class IndexSync:
+    """Sends changed courses to the worker and tracks its indexing progress."""
+
+    def __init__(self, library: CourseLibrary, send: Callable[[WorkerCommand], bool]) -> None:
+        self._library = library
+        self._send = send
+        self._stale: dict[int, float] = {}  # course -> when to send it (monotonic seconds)
+        self._sent: dict[int, CourseSnapshot] = {}  # to the current worker
+        self._revision = 0  # the latest sent, across all courses
+        self._revisions: dict[int, int] = {}  # per course, as sent to the current worker
+        self._indexed: dict[int, IndexProgress] = {}
+        self._unsaved: set[int] = set()
+        self._has_worker = False
+        self._behind: bool | None = None
+        self._check_after = 0.0
+        self._task: asyncio.Task[None] | None = None
+
+    @property
+    def courses(self) -> Sequence[IndexProgress]:
+        """The current worker's indexing progress for each course."""
+        return tuple(self._indexed.values())
+
+    def notes(self, course: int) -> list[Text]:
+        """Return warnings about a course's documents, such as damaged files."""
+        snapshot, indexed = self._sent.get(course), self._indexed.get(course)
+        if snapshot is None or indexed is None:
+            return []
+        titles = {item.document: item.title for part in snapshot.messages for item in part.documents}
+        return [
+            join_texts(f"{titles[document]}:", note) if document in titles else note
+            for document, note in indexed.notes
+        ]
+
+    @property
+    def is_indexing(self) -> bool:
+        """Whether the current worker still has courses to index."""
+        courses = self._sent.keys() | self._stale.keys()
+        return any(
+            course not in self._indexed or self._indexed[course].state != "ready" for course in courses
+        )
+
+    def is_behind(self) -> bool:
+        """Return whether any course has content that no local worker has indexed."""
+        if self._has_worker:
+            return self.is_indexing
+        if self._behind is None and time.monotonic() > self._check_after:
+            self._behind = any(not self._library.is_indexed(course) for course in self._library.courses())
+        return bool(self._behind)
+
+    def on_documents_changed(self) -> None:
+        """Schedule every course to be sent again after a short debounce."""
+        now = time.monotonic()
+        self._behind, self._check_after = None, now + WORKER_START_DELAY_S
+        self._stale.update(dict.fromkeys(self._library.courses(), now + DEBOUNCE_S))
+
+    async def reset(self) -> None:
+        """Mark everything for reindexing after the worker's index was deleted."""
+        await asyncio.to_thread(self._library.reset)
+        self.on_documents_changed()
+
+    def on_worker_ready(self) -> None:
+        """Send every course to a new worker."""
+        if not self._has_worker:
+            self._has_worker = True
+            self._stale = dict.fromkeys(self._library.courses(), 0.0)
+            self.tick()
+
+    def on_worker_exit(self) -> None:
+        """Discard the state of the worker that exited."""
+        self._has_worker = False
+        self._behind = None
+        self._sent.clear()
+        self._revisions.clear()
+        self._indexed.clear()
+        self._unsaved.clear()
+
+    def on_progress(self, report: IndexProgress) -> None:
+        """Record indexing progress, ignoring reports about superseded revisions."""
+        if report.revision != self._revisions.get(report.course):
+            return
+        self._indexed[report.course] = report
+        if report.state == "ready":
+            self._unsaved.add(report.course)
+            self.tick()
+
+    def tick(self) -> None:
+        """Send due courses and record finished ones. Call this once a second."""
+        if self._task is None and self._has_worker and (self._due() or self._unsaved):
+            self._task = asyncio.create_task(self._sync())
+            self._task.add_done_callback(self._on_sync_done)
+
+    async def close(self) -> None:
+        """Cancel any sync in progress."""
+        await cancel_and_wait(self._task)
+
+    def _due(self) -> list[int]:
+        now = time.monotonic()
+        return [course for course, due in self._stale.items() if due <= now]
+
+    def _on_sync_done(self, task: "asyncio.Task[None]") -> None:
+        self._task = None
+        if not task.cancelled() and (error := task.exception()) is not None:
+            _log.error("could not send courses to the tutor worker; will retry", exc_info=error)
+
+    async def _sync(self) -> None:
+        for course in self._due():
+            await self._send_course(course)
+        for course in list(self._unsaved):
+            self._unsaved.discard(course)
+            if course in self._sent:
+                await self._library.mark_indexed(course, self._sent[course])
+        if not self.is_indexing and not self._due():
+            await asyncio.to_thread(self._library.delete_assembled_files)
+
+    async def _send_course(self, course: int) -> None:
+        del self._stale[course]
+        snapshot = await self._library.snapshot(course)
+        if snapshot.has_missing_files:
+            self._stale.setdefault(course, time.monotonic() + MISSING_FILE_RETRY_S)
+        if self._sent.get(course) == snapshot:
+            return
+        self._revision += 1
+        if all(self._send(replace(message, revision=self._revision)) for message in snapshot.messages):
+            self._sent[course] = snapshot
+            self._revisions[course] = self._revision
+            self._unsaved.discard(course)
+            self._indexed.pop(course, None)
+        elif self._has_worker:
+            self._stale[course] = time.monotonic() + DEBOUNCE_S

@@ -1,0 +1,140 @@
+"""The tutor worker subprocess and its socket.
+
+The worker receives the port and its own key pair on stdin. It exits when stdin closes, so it never outlives
+the node.
+"""
+
+import asyncio
+import contextlib
+import subprocess
+import threading
+import time
+from collections import deque
+from collections.abc import Callable
+from pathlib import Path
+
+import msgspec
+import zmq
+
+from lms_desktop.node.transport.authenticator import WORKER_DOMAIN, Authenticator
+from lms_desktop.node.transport.sockets import Context, bind_router, receive_two_frames, try_send
+from lms_desktop.protocol.tutor import MAX_FRAME_BYTES, WorkerCommand, WorkerConfig, WorkerReport
+from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
+from lms_desktop.system.zmq_loop import SocketReader
+from lms_desktop.trust.primitives import CurveKeys
+from lms_desktop.trust.wire import WireError, decode, encode
+
+HIGH_WATER_MARK = 4_096
+SINGLE_THREAD_BLAS_ENV = {"OPENBLAS_NUM_THREADS": "1"}
+"""BLAS threads spin-wait, making a question 20 times slower on a busy computer.
+
+The encoder has its own threads.
+"""
+STDERR_TAIL_LINES = 20
+"""The tail is logged in full only if start-up fails, because later output could quote questions."""
+
+
+class WorkerProcess:
+    """A worker subprocess, started on construction.
+
+    Attributes:
+        last_message_at: When it last sent a message, in monotonic seconds.
+    """
+
+    def __init__(
+        self,
+        context: Context,
+        loop: asyncio.AbstractEventLoop,
+        authenticator: Authenticator,
+        folder: Path,
+        *,
+        light: bool,
+        on_report: Callable[[WorkerReport], None],
+    ) -> None:
+        self._on_report = on_report
+        self._route: bytes | None = None
+        self._authenticator = authenticator
+        self._keys = CurveKeys.generate()
+        server_keys = CurveKeys.generate()
+        self._socket = bind_router(
+            context, server_keys, WORKER_DOMAIN, "tcp://127.0.0.1:*", high_water=HIGH_WATER_MARK
+        )
+        endpoint = self._socket.getsockopt(zmq.LAST_ENDPOINT)
+        assert isinstance(endpoint, bytes)
+        config = WorkerConfig(
+            int(endpoint.rstrip(b"\0").rpartition(b":")[2]),
+            server_keys.public,
+            self._keys.public,
+            self._keys.seed,
+            str(folder),
+            light,
+        )
+        try:
+            self._process = subprocess.Popen(
+                subprocess_command("tutor", "worker"),
+                stdin=subprocess.PIPE,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.PIPE,
+                env={**subprocess_environment(), **SINGLE_THREAD_BLAS_ENV},
+                creationflags=NO_WINDOW,
+            )
+        except OSError:
+            self._socket.close(linger=0)
+            raise
+        self.light = light
+        self.started_at = self.last_message_at = time.monotonic()
+        authenticator.worker_keys.add(self._keys.public)
+        self._reader = SocketReader(loop, self._socket, self._receive)
+        self.stderr_tail: deque[str] = deque(maxlen=STDERR_TAIL_LINES)
+        assert self._process.stdin is not None
+        threading.Thread(target=_drain_stderr, args=(self._process, self.stderr_tail), daemon=True).start()
+        with contextlib.suppress(BrokenPipeError):  # it exited at once; see `exit_code`
+            self._process.stdin.write(msgspec.json.encode(config) + b"\n")
+            self._process.stdin.flush()
+
+    @property
+    def pid(self) -> int:
+        return self._process.pid
+
+    @property
+    def exit_code(self) -> int | None:
+        return self._process.poll()
+
+    def send(self, command: WorkerCommand) -> bool:
+        """Send a command. Return False if the worker has not connected yet or its queue is full."""
+        if self._route is None:
+            return False
+        sent = try_send(self._socket, (self._route, encode(command)))
+        self._reader.recheck()
+        return sent
+
+    async def kill(self) -> None:
+        """Kill the process and wait for it to exit."""
+        self._reader.close()
+        self._authenticator.worker_keys.discard(self._keys.public)
+        self._process.kill()
+        assert self._process.stdin is not None
+        with contextlib.suppress(OSError):
+            self._process.stdin.close()
+        await asyncio.to_thread(self._process.wait)
+
+    def _receive(self) -> None:
+        message = receive_two_frames(self._socket)
+        if message is None:
+            return
+        self._route, frame = message
+        self.last_message_at = time.monotonic()
+        try:
+            report = decode(WorkerReport, frame, limit=MAX_FRAME_BYTES)
+        except WireError:
+            return  # the heartbeat timeout catches a broken worker
+        self._on_report(report)
+
+
+def _drain_stderr(process: "subprocess.Popen[bytes]", stderr_tail: "deque[str]") -> None:
+    """Read stderr until it closes, then reap the process."""
+    assert process.stderr is not None
+    with process.stderr:
+        for line in process.stderr:
+            stderr_tail.append(line.decode("utf-8", "replace").rstrip()[:500])
+    process.wait()

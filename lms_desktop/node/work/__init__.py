@@ -1,1 +1,0 @@
-"""People's work on its way into the ledger: the outbox, its files and holders, receipts."""

@@ -1,0 +1,1 @@
+"""Operating system support: files, logging, subprocesses and event loops."""

@@ -1,0 +1,118 @@
+"""Check that Qt can open a window before importing PySide6, which aborts the process if it cannot.
+
+`packaging/bootstrap.py` imports this module before any dependency is installed.
+"""
+
+import contextlib
+import ctypes
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from types import FrameType
+
+from lms_desktop.errors import UserFacingError
+from lms_desktop.i18n import _
+
+# System libraries that the PySide6 wheels need, with their Debian and Ubuntu packages. From ldd on PySide6
+# 6.11: QtWidgets, QtPrintSupport, QtSvg, QtPdf and the xcb and offscreen platform plugins.
+_DEBIAN_PACKAGES = {
+    "libEGL.so.1": "libegl1",
+    "libGL.so.1": "libgl1",
+    "libX11-xcb.so.1": "libx11-xcb1",
+    "libdbus-1.so.3": "libdbus-1-3",
+    "libfontconfig.so.1": "libfontconfig1",
+    "libglib-2.0.so.0": "libglib2.0-0",
+    "libgssapi_krb5.so.2": "libgssapi-krb5-2",
+    "libxcb-cursor.so.0": "libxcb-cursor0",
+    "libxcb-icccm.so.4": "libxcb-icccm4",
+    "libxcb-image.so.0": "libxcb-image0",
+    "libxcb-keysyms.so.1": "libxcb-keysyms1",
+    "libxcb-randr.so.0": "libxcb-randr0",
+    "libxcb-render-util.so.0": "libxcb-render-util0",
+    "libxcb-shape.so.0": "libxcb-shape0",
+    "libxcb-xkb.so.1": "libxcb-xkb1",
+    "libxkbcommon-x11.so.0": "libxkbcommon-x11-0",
+    "libxkbcommon.so.0": "libxkbcommon0",
+}
+_PROBE_SCRIPT = "from PySide6.QtWidgets import QApplication; QApplication([])"
+_PROBE_TIMEOUT_S = 60
+TERMINATION_SIGNALS = ("SIGINT", "SIGTERM", "SIGHUP")
+
+
+def missing_packages() -> list[str]:
+    """Return the missing Debian packages that Qt needs. Always empty on platforms other than Linux."""
+    if not sys.platform.startswith("linux"):
+        return []
+    return sorted(package for library, package in _DEBIAN_PACKAGES.items() if not _can_load(library))
+
+
+def find_problem(*, offscreen: bool = False) -> UserFacingError | None:
+    """Return an error that explains why Qt cannot open a window, or None if it can.
+
+    The error's `hint` is a shell command that fixes the problem, if one is known. With `offscreen`, no
+    display is required.
+    """
+    if packages := missing_packages():
+        as_root = "" if os.geteuid() == 0 else "sudo "
+        return UserFacingError(
+            _("Libraries that Qt needs are missing from this computer."),
+            hint=f"{as_root}apt-get install -y --no-install-recommends {' '.join(packages)}",
+        )
+    on_x11_or_wayland = sys.platform.startswith("linux") and not offscreen
+    platform = "offscreen" if offscreen else os.environ.get("QT_QPA_PLATFORM", "")
+    if on_x11_or_wayland and not (platform or os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY")):
+        return UserFacingError(_("No display found (DISPLAY and WAYLAND_DISPLAY are not set)."))
+    if getattr(sys, "frozen", False):  # a frozen build ships a tested Qt and cannot run the probe
+        return None
+    return _probe_qt(platform)
+
+
+@contextlib.contextmanager
+def defer_signals() -> Iterator[Sequence[int]]:
+    """Collect termination signals in the yielded list and re-raise them on exit.
+
+    An exception from a signal handler would abort the process during the import of Qt, and could be swallowed
+    by a slot while the first window is built.
+    """
+    received: list[int] = []
+
+    def record(number: int, _: FrameType | None) -> None:
+        received.append(number)
+
+    numbers = [getattr(signal, name) for name in TERMINATION_SIGNALS if hasattr(signal, name)]
+    old_handlers = {number: signal.signal(number, record) for number in numbers}
+    try:
+        yield received
+    finally:
+        for number, handler in old_handlers.items():
+            signal.signal(number, handler)
+    for number in received:
+        signal.raise_signal(number)
+
+
+def _can_load(library: str) -> bool:
+    try:
+        ctypes.CDLL(library)
+    except OSError:
+        return False
+    return True
+
+
+def _probe_qt(platform: str) -> UserFacingError | None:
+    environment = {**os.environ, **({"QT_QPA_PLATFORM": platform} if platform else {})}
+    command = [sys.executable, "-c", _PROBE_SCRIPT]
+    try:
+        probe = subprocess.run(
+            command, env=environment, capture_output=True, text=True, timeout=_PROBE_TIMEOUT_S
+        )
+    except subprocess.TimeoutExpired:
+        return UserFacingError(
+            _("Qt did not start within {seconds} seconds.").format(seconds=_PROBE_TIMEOUT_S)
+        )
+    if probe.returncode == 0:
+        return None
+    lines = [line for line in probe.stderr.splitlines() if line.strip()]
+    reason = lines[0] if lines else _("exit status {status}").format(status=probe.returncode)
+    return UserFacingError(_("Qt failed to start: {reason}").format(reason=reason))

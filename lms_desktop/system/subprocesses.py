@@ -1,0 +1,88 @@
+"""Launch `lms-desktop` subprocesses, from source or a frozen build, and drop root privileges."""
+
+import os
+import subprocess
+import sys
+import threading
+from pathlib import Path
+from subprocess import DEVNULL, PIPE, Popen
+
+NO_WINDOW: int = getattr(subprocess, "CREATE_NO_WINDOW", 0)
+
+
+def subprocess_command(subcommand: str, *arguments: str) -> list[str]:
+    """Return the argv that runs an `lms-desktop` subcommand."""
+    program = [sys.executable] if getattr(sys, "frozen", False) else [sys.executable, "-m", "lms_desktop"]
+    return [*program, subcommand, *arguments]
+
+
+def start_limited_subprocess(max_memory: int, *arguments: str) -> Popen[bytes]:
+    """Start a subcommand that parses untrusted files, with piped stdin and stdout.
+
+    Args:
+        max_memory: Limit in bytes, enforced by a job object on Windows. On other platforms the subprocess or
+            the caller must enforce it.
+        *arguments: The subcommand and its arguments.
+    """
+    process = Popen(
+        subprocess_command(*arguments),
+        stdin=PIPE,
+        stdout=PIPE,
+        stderr=DEVNULL,
+        env=subprocess_environment(),
+        creationflags=NO_WINDOW,
+    )
+    if os.name == "nt":
+        from lms_desktop.system.windows.job_objects import assign_to_job
+
+        assign_to_job(process, max_memory)
+    return process
+
+
+def subprocess_environment() -> dict[str, str]:
+    """Return a copy of the environment with this package first on `PYTHONPATH`."""
+    root = str(Path(__file__).resolve().parents[2])
+    paths = [root, *filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))]
+    return {**os.environ, "PYTHONPATH": os.pathsep.join(dict.fromkeys(paths))}
+
+
+def exit_with_parent(status: int) -> None:
+    """Start a thread that exits this process with `status` when the parent closes stdin or dies."""
+
+    def watch() -> None:
+        while os.read(0, 4_096):  # sys.stdin.read would hold its lock at interpreter shutdown
+            pass
+        os._exit(status)
+
+    threading.Thread(target=watch, name="input", daemon=True).start()
+
+
+def drop_privileges(data_dir: Path) -> str:
+    """When running as root, switch to the user, groups and home of the owner of `data_dir`.
+
+    Otherwise the node's service could not access the files that this process creates.
+
+    Returns:
+        The owner's name, or "" if nothing changed: the process is not root, or the folder is missing or owned
+        by root.
+    """
+    if sys.platform == "win32" or os.geteuid() != 0 or not data_dir.exists():
+        return ""
+    import pwd
+
+    owner = data_dir.stat()
+    if owner.st_uid == 0:
+        return ""
+    try:
+        account = pwd.getpwuid(owner.st_uid)
+    except KeyError:  # no passwd entry, e.g. in a container
+        name, group, home = str(owner.st_uid), owner.st_gid, str(data_dir)
+        groups = [group]
+    else:
+        name, group, home = account.pw_name, account.pw_gid, account.pw_dir
+        groups = os.getgrouplist(name, group)
+    os.setgroups(groups)
+    os.setgid(group)
+    os.setuid(owner.st_uid)
+    os.environ["HOME"] = home
+    return name

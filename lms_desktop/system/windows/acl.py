@@ -1,0 +1,120 @@
+"""Access control lists for the machine's data folder.
+
+By default any user can create folders under ProgramData and read its contents. The data folder instead grants
+full control to SYSTEM, administrators and the service account. Other users can read only `link.json` and the
+logs.
+
+SDDL syntax: https://learn.microsoft.com/windows/win32/secauthz/security-descriptor-string-format
+"""
+
+import hashlib
+import struct
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import pywintypes
+import win32api
+import win32security
+
+SERVICE_NAME = "lms-desktop"
+_FULL_CONTROL, _READ_EXECUTE = "FA", "0x1200a9"  # FILE_ALL_ACCESS; FILE_GENERIC_READ and FILE_GENERIC_EXECUTE
+_SYSTEM, _ADMINISTRATORS, _OWNER, _USERS = "S-1-5-18", "S-1-5-32-544", "S-1-3-4", "S-1-5-32-545"
+READ = 0x1 | 0x10000000 | 0x80000000
+"""FILE_READ_DATA, GENERIC_ALL and GENERIC_READ."""
+WRITE = 0x2 | 0x4 | 0x40 | 0x10000 | 0x40000 | 0x80000 | 0x10000000 | 0x40000000
+"""FILE_WRITE_DATA, FILE_APPEND_DATA, FILE_DELETE_CHILD, DELETE, WRITE_DAC, WRITE_OWNER, GENERIC_ALL and
+GENERIC_WRITE.
+"""
+_FILE = win32security.SE_FILE_OBJECT
+_DACL_INFO, _OWNER_INFO = win32security.DACL_SECURITY_INFORMATION, win32security.OWNER_SECURITY_INFORMATION
+_INHERIT_ONLY_ACE = 0x8
+
+
+def service_sid(name: str = SERVICE_NAME) -> str:
+    """Return the SID of a service's virtual account, which is derived from the SHA-1 of its name."""
+    digest = hashlib.sha1(name.upper().encode("utf-16-le"), usedforsecurity=False).digest()
+    return "S-1-5-80-" + "-".join(map(str, struct.unpack("<5I", digest)))
+
+
+def restrict_folder(folder: Path) -> None:
+    """Restrict a folder tree to the service and administrators. Other users can only list its top level.
+
+    Raises:
+        OSError: The ACL cannot be set.
+    """
+    owners = (_SYSTEM, _ADMINISTRATORS, service_sid(), _current_user_sid())
+    _set_dacl(
+        folder,
+        "".join(f"(A;OICI;{_FULL_CONTROL};;;{sid})" for sid in owners) + f"(A;;{_READ_EXECUTE};;;{_USERS})",
+    )
+
+
+def grant_read_to_users(path: Path) -> None:
+    """Let all local users read a file, or a folder and anything created in it.
+
+    Raises:
+        OSError: The ACL cannot be set.
+    """
+    _set_dacl(path, f"(A;{'OICI' if path.is_dir() else ''};{_READ_EXECUTE};;;{_USERS})", inherits=True)
+
+
+def find_untrusted_accounts(path: Path, rights: int) -> list[str]:
+    """Return the names of unexpected accounts that own `path` or hold any right in the mask `rights`.
+
+    SYSTEM, administrators, the service and the current user are excluded. "*" means everyone.
+
+    Raises:
+        OSError: The ACL cannot be read.
+    """
+    trusted = {_SYSTEM, _ADMINISTRATORS, _OWNER, service_sid(), _current_user_sid()}
+    with _as_os_error(path):
+        descriptor = win32security.GetNamedSecurityInfo(str(path), _FILE, _DACL_INFO | _OWNER_INFO)
+        dacl: Any = descriptor.GetSecurityDescriptorDacl()
+        if dacl is None:  # a null DACL grants everyone full access
+            return ["*"]
+        grantees = [descriptor.GetSecurityDescriptorOwner()]
+        for index in range(dacl.GetAceCount()):
+            (kind, flags), allowed, account = dacl.GetAce(index)[:3]
+            allows = kind == win32security.ACCESS_ALLOWED_ACE_TYPE and not flags & _INHERIT_ONLY_ACE
+            if allows and allowed & rights:
+                grantees.append(account)
+        return sorted({_account_name(sid) for sid in grantees if _sid_to_string(sid) not in trusted})
+
+
+def _set_dacl(path: Path, aces: str, *, inherits: bool = False) -> None:
+    protection = (
+        win32security.UNPROTECTED_DACL_SECURITY_INFORMATION
+        if inherits
+        else win32security.PROTECTED_DACL_SECURITY_INFORMATION
+    )
+    with _as_os_error(path):
+        descriptor = win32security.ConvertStringSecurityDescriptorToSecurityDescriptor(f"D:{aces}", 1)
+        dacl = descriptor.GetSecurityDescriptorDacl()
+        win32security.SetNamedSecurityInfo(str(path), _FILE, _DACL_INFO | protection, None, None, dacl, None)
+
+
+def _current_user_sid() -> str:
+    token = win32security.OpenProcessToken(win32api.GetCurrentProcess(), win32security.TOKEN_QUERY)
+    return _sid_to_string(win32security.GetTokenInformation(token, win32security.TokenUser)[0])
+
+
+def _sid_to_string(account: Any) -> str:
+    return str(win32security.ConvertSidToStringSid(account))
+
+
+def _account_name(account: Any) -> str:
+    try:
+        return str(win32security.LookupAccountSid(None, account)[0])
+    except pywintypes.error:  # deleted account, or one from another computer
+        return _sid_to_string(account)
+
+
+@contextmanager
+def _as_os_error(path: Path) -> Iterator[None]:
+    """Convert pywin32 errors to OSError."""
+    try:
+        yield
+    except pywintypes.error as error:
+        raise OSError(0, error.strerror, str(path), error.winerror) from error

@@ -1,0 +1,146 @@
+"""Signed questions to the tutor and the signed answers to them.
+
+A question and its answer together fit in one encrypted item. Neither is stored in the ledger as plaintext.
+"""
+
+from collections.abc import Sequence
+from enum import IntEnum
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from lms_desktop.trust.primitives import domain_tag, tagged_hash
+from lms_desktop.trust.receipts import MAX_FILES
+from lms_desktop.trust.signed import SignedRecord
+from lms_desktop.trust.wire import Count, Hash, Number, Record, encode
+
+QUESTION_ID_BYTES: Final = 16
+MAX_QUESTION_LENGTH: Final = 2_000
+"""Maximum characters in a question, and in each message of its history."""
+MAX_ATTACHED_TEXT_LENGTH: Final = 4_000
+"""Maximum characters in the text that a student attaches to a question."""
+MAX_HISTORY_TURNS: Final = 6
+"""Maximum number of (question, answer) pairs sent as context."""
+MAX_REASON_LENGTH: Final = 300
+MAX_UNSUPPORTED_SPANS: Final = 64
+_MAX_HISTORY_BYTES: Final = 16_100  # fits the longest pair alongside the longest question
+_DIGEST_TAG = domain_tag("ask-digest")
+
+TimeMs = Annotated[int, Meta(ge=0, le=253_370_764_799_999)]
+"""Unix time in milliseconds, capped at the end of 9998 so that it is a valid date in every time zone."""
+SimilarityScore = Annotated[int, Meta(ge=-10_000, le=10_000)]
+"""Similarity between a text and a question, in thousandths."""
+FileIndex = Annotated[int, Meta(ge=0, lt=MAX_FILES)]
+"""Zero-based index into a document's files."""
+HistoryText = Annotated[str, Meta(max_length=MAX_QUESTION_LENGTH)]
+
+
+class TutorQuestion(SignedRecord):
+    """A question to the tutor, signed by its author.
+
+    Attributes:
+        course: 0 for a sample question.
+        assignment: 0 if the question is about the whole course.
+        question_id: Idempotency key. Requests with the same ID are the same question.
+        history: Earlier (question, answer) pairs, oldest first.
+        confirmed: The author answered yes to the tutor's "Is this about ...?" prompt.
+        attached_text: A draft or error message that the question refers to.
+    """
+
+    TAG = domain_tag("ask")
+    MAX_BYTES = 24 * 1024
+
+    author: Number
+    course: Count
+    assignment: Count
+    question_id: Annotated[bytes, Meta(min_length=QUESTION_ID_BYTES, max_length=QUESTION_ID_BYTES)]
+    time_ms: TimeMs
+    text: Annotated[str, Meta(max_length=MAX_QUESTION_LENGTH, pattern=r"\S")]
+    history: Annotated[tuple[tuple[HistoryText, HistoryText], ...], Meta(max_length=MAX_HISTORY_TURNS)] = ()
+    confirmed: bool = False
+    attached_text: Annotated[str, Meta(max_length=MAX_ATTACHED_TEXT_LENGTH)] = ""
+
+    def digest(self, cluster_id: bytes) -> bytes:
+        """Return the 32-byte hash, signature included, by which an answer refers to this question."""
+        return tagged_hash(_DIGEST_TAG, cluster_id, self.raw)
+
+
+def truncate_history(
+    history: Sequence[tuple[str, str]], attached_text: str = ""
+) -> tuple[tuple[str, str], ...]:
+    """Trim a conversation so that it fits in a `TutorQuestion`.
+
+    Args:
+        history: (question, answer) pairs, oldest first.
+        attached_text: Counts against the same size budget.
+
+    Returns:
+        The most recent pairs that fit, oldest first, with long messages truncated.
+    """
+    pairs: list[tuple[str, str]] = []
+    remaining_bytes = _MAX_HISTORY_BYTES - len(encode(attached_text))
+    for question, answer in reversed(history[-MAX_HISTORY_TURNS:]):
+        pair = question[:MAX_QUESTION_LENGTH], answer[:MAX_QUESTION_LENGTH]
+        remaining_bytes -= len(encode(pair))
+        if remaining_bytes < 0:
+            break
+        pairs.insert(0, pair)
+    return tuple(pairs)
+
+
+class AnswerStatus(IntEnum):
+    """How the tutor handled a question."""
+
+    UNFINISHED = 0
+    """Cancelled or failed, so there is no signed answer."""
+    ANSWERED = 1
+    BORDERLINE = 2
+    """Relevance is unclear, so the tutor asks the student to confirm the topic."""
+    DECLINED = 3
+
+
+class QuotedPassage(Record):
+    """A verbatim passage cited in an answer.
+
+    Attributes:
+        document: ID of the material or assignment.
+        page: One-based page in the attachment with index `file`, or 0 for the document's own text.
+    """
+
+    document: Number
+    page: Annotated[int, Meta(ge=0, le=100_000)]
+    quote: Annotated[str, Meta(max_length=800)]
+    score: SimilarityScore
+    file: FileIndex = 0
+
+
+class TutorAnswer(SignedRecord):
+    """The tutor's answer to a question, signed by the machine that produced it.
+
+    Attributes:
+        question_digest: `TutorQuestion.digest` of the question.
+        score: Similarity between the question and the course.
+        reason: Why the question was not answered.
+        engine: The engine that generated `text`.
+        unsupported: (start, end) character spans of `text` that no source supports.
+    """
+
+    TAG = domain_tag("answer")
+    MAX_BYTES = 32 * 1024
+
+    machine: Number
+    question_digest: Hash
+    time_ms: TimeMs
+    status: AnswerStatus
+    score: SimilarityScore
+    reason: Annotated[str, Meta(max_length=MAX_REASON_LENGTH)] = ""
+    engine: Annotated[str, Meta(max_length=100)] = ""
+    text: Annotated[str, Meta(max_length=4_000)] = ""
+    sources: Annotated[tuple[QuotedPassage, ...], Meta(max_length=8)] = ()
+    unsupported: Annotated[tuple[tuple[int, int], ...], Meta(max_length=MAX_UNSUPPORTED_SPANS)] = ()
+
+    def __post_init__(self) -> None:
+        if self.status == AnswerStatus.UNFINISHED:
+            raise ValueError("an answer cannot have the status UNFINISHED")
+        if not all(0 <= start < end <= len(self.text) for start, end in self.unsupported):
+            raise ValueError("an unsupported span is out of range")

@@ -1,0 +1,113 @@
+"""The passphrase word list and base32 codes, designed to be printed, read aloud and typed.
+
+The list has 2,048 child-friendly words (11 bits each), each identified by its first four letters. Codes use
+Crockford's base32, which omits I, L, O and U and accepts look-alike characters
+(https://www.crockford.com/base32.html).
+"""
+
+import difflib
+import functools
+import re
+import secrets
+from bisect import bisect_left
+from typing import Final
+
+from lms_desktop.errors import join_texts, translatable
+from lms_desktop.resources import resource
+from lms_desktop.trust.errors import TrustError
+
+
+class UnknownWordError(TrustError):
+    """A word is not in the word list. The message suggests the closest match."""
+
+
+MIN_PREFIX_LENGTH = 4  # letters that identify a word
+BASE32: Final = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
+_BASE32_NORMALISATION: Final = str.maketrans(
+    {"O": "0", "I": "1", "L": "1", " ": None, "-": None, "\n": None, "\t": None, "\r": None}
+)
+
+
+@functools.cache
+def word_list() -> tuple[str, ...]:
+    """Return the sorted passphrase word list."""
+    return tuple(resource("words.txt").read_text(encoding="ascii").split())
+
+
+def random_words(count: int) -> str:
+    """Return `count` securely chosen random words, separated by spaces."""
+    return " ".join(secrets.choice(word_list()) for _ in range(count))
+
+
+def split_words(text: str) -> tuple[str, ...]:
+    """Split text into lower-case words at spaces and punctuation."""
+    return tuple(re.findall(r"\w+", text.casefold()))
+
+
+def complete_word(prefix: str) -> str | None:
+    """Return the listed word matching a full word or a prefix of four or more letters, or None."""
+    word = _next_word(prefix)
+    return word if prefix == word or (len(prefix) >= MIN_PREFIX_LENGTH and word.startswith(prefix)) else None
+
+
+def parse_words(text: str) -> tuple[str, ...]:
+    """Split text into words from the word list, expanding abbreviations.
+
+    Raises:
+        UnknownWordError: A word is not in the list.
+    """
+    unknown = find_unknown_word(f"{text} ")
+    if unknown is not None:
+        number, word = unknown
+        suggestion = suggest_word(word)
+        hint = translatable("Did you mean “{word}”?", word=suggestion) if suggestion else ""
+        message = translatable("Word {number}, “{word}”, is not recognised.", number=number, word=word[:40])
+        raise UnknownWordError(join_texts(message, hint))
+    return tuple(filter(None, map(complete_word, split_words(text))))
+
+
+def find_unknown_word(text: str) -> tuple[int, str] | None:
+    """Return (one-based position, word) of the first word that is not in the list, or None.
+
+    To support validation while typing, the last word may be any valid prefix until a separator follows it.
+    """
+    words = split_words(text)
+    for number, word in enumerate(words, start=1):
+        is_partial = number == len(words) and text.casefold().endswith(word)
+        if complete_word(word) is None and not (is_partial and _next_word(word).startswith(word)):
+            return number, word
+    return None
+
+
+def suggest_word(word: str) -> str:
+    """Return the listed word closest to a misspelt one, or "" if none is close."""
+    return next(iter(difflib.get_close_matches(word[:40], word_list(), n=1, cutoff=0.6)), "")
+
+
+def _next_word(prefix: str) -> str:
+    """Return the first listed word that sorts at or after `prefix`, or "" if there is none."""
+    words = word_list()
+    index = bisect_left(words, prefix)
+    return words[index] if index < len(words) else ""
+
+
+def to_base32(number: int, length: int) -> str:
+    """Encode an integer as exactly `length` base32 characters, most significant first."""
+    return "".join(BASE32[number >> 5 * position & 31] for position in reversed(range(length)))
+
+
+def normalise_base32(text: str) -> str:
+    """Upper-case a base32 code, remove separators and replace look-alike characters."""
+    return text.upper().translate(_BASE32_NORMALISATION)
+
+
+def from_base32(text: str) -> int:
+    """Decode a normalised base32 string.
+
+    Raises:
+        ValueError: A character is not in the alphabet.
+    """
+    number = 0
+    for character in text:
+        number = number << 5 | BASE32.index(character)
+    return number

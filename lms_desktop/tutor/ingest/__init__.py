@@ -1,0 +1,1 @@
+"""Turns course files into passages and tasks: text extraction, OCR and chunking."""

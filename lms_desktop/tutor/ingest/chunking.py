@@ -1,0 +1,330 @@
+"""Sentence segmentation and chunking of pages into passages, the unit of retrieval and citation.
+
+A passage is a run of whole sentences, about 150 words long, within one page. Segmentation handles headings,
+lists, abbreviations and code.
+
+*Marked* text has exactly one character between words: a space, `LINE_BREAK`, or `BLOCK_BREAK` after a
+paragraph, heading or list item. Replacing both breaks with spaces gives the whitespace-normalised text, so
+offsets are the same in both forms.
+"""
+
+import math
+import re
+import statistics
+import unicodedata
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import groupby, pairwise
+from typing import Final, TypeAlias
+
+from markdown_it import MarkdownIt
+
+Span: TypeAlias = tuple[int, int]
+
+LINE_BREAK: Final = "\n"
+BLOCK_BREAK: Final = "\f"
+_MAX_SENTENCE_CHARS: Final = 320  # longer spans (code, tables, formulas) are split
+_MIN_SENTENCE_CHARS: Final = 20  # shorter spans (headings, numbers) merge with the next
+
+_BULLET: Final = re.compile(r"[•◦▪‣⁃●○■□➢✓*·–—-]\s")
+_NUMBERED: Final = re.compile(r"(?:\(?(?:\d{1,3}|[a-zA-Z]|[ivx]{2,4})[.)]|\d+(?:\.\d+)+\.?)\s")
+_CONTINUATION_CHARS: Final = tuple(",-–+=(<>*/")  # at the end of a line
+_LIST_NUMBER: Final = re.compile(r"\s*\(?\w{1,3}\.$")  # a leading "3." is not a sentence
+_TERMINATOR: Final = re.compile(r"[.!?…؟۔]{1,4}[\"'”’»)\]]{0,4}(?=\s)|[。！？][」』”]{0,4}")  # linear time
+_ABBREVIATION: Final = re.compile(
+    r"(?:^|[\s(\[“\"'])(?:(?-i:[A-Z])|(?:[^\W\d_]\.)+[^\W\d_]|al|approx|bzw|ca|cf|ch|chap|dr|ed|eds|eq|eqs|ex|fig|figs|"
+    r"incl|inc|jr|max|min|mr|mrs|ms|no|nos|nr|op|p|pp|prof|ref|refs|resp|sec|sect|st|tab|vgl|viz|vol|vs)\.$",
+    re.IGNORECASE,
+)
+_OPENERS: Final = "\"'“‘«([¿¡ \n"
+
+
+def mark_breaks(text: str) -> str:
+    """Collapse whitespace to spaces, line breaks and block breaks, inferring blocks from line lengths."""
+    paragraphs = [[*map(normalize_whitespace, part.split("\n"))] for part in re.split(r"\n\s*\n", text)]
+    lengths = [len(line) for lines in paragraphs for line in lines if line]
+    width = statistics.quantiles(lengths, n=10)[-1] if len(lengths) > 1 else 0.0
+    return BLOCK_BREAK.join(
+        _join_lines([line for line in lines if line], width) for lines in paragraphs if any(lines)
+    )
+
+
+def normalize_whitespace(text: str) -> str:
+    """Collapse each run of whitespace to one space. Quotes are verbatim substrings of this form."""
+    return " ".join(text.split())
+
+
+def split_sentences(marked: str) -> list[Span]:
+    """Return the (start, end) offsets of the sentences in the output of `mark_breaks`.
+
+    The spans are in order and cover everything except the whitespace between them.
+    """
+    spans: list[Span] = []
+    for sentence in _raw_sentence_spans(marked):
+        if spans and spans[-1][1] - spans[-1][0] < _MIN_SENTENCE_CHARS:
+            sentence = spans.pop()[0], sentence[1]
+        spans.extend(_split_long_span(marked, *sentence))
+    return spans
+
+
+def _join_lines(lines: list[str], width: float) -> str:
+    """Join a paragraph's lines, detecting block boundaries that have no blank line."""
+    parts: list[str] = []
+    for number, line in enumerate(lines):
+        if number:
+            previous = lines[number - 1]
+            parts.append(BLOCK_BREAK if _starts_block(previous, line, width) else LINE_BREAK)
+        parts.append(line)
+    return "".join(parts)
+
+
+def _starts_block(previous: str, line: str, width: float) -> bool:
+    """Return whether `line` is a list item, or follows a short line without continuing its sentence."""
+    if _BULLET.match(line):
+        return True
+    if previous.endswith(_CONTINUATION_CHARS):
+        return False
+    return bool(_NUMBERED.match(line)) or (len(previous) < 0.75 * width and not line[0].islower())
+
+
+def _raw_sentence_spans(text: str) -> Iterator[Span]:
+    start = 0
+    for block in text.split(BLOCK_BREAK):
+        end = start + len(block)
+        sentence_start = start
+        for terminator in _TERMINATOR.finditer(text, start, end):
+            following = text[terminator.end() : min(terminator.end() + 8, end)].lstrip(_OPENERS)[:1]
+            last_word = text[max(sentence_start, terminator.end() - 12) : terminator.end()]
+            if not following or following.islower() or _is_abbreviation(last_word):
+                continue
+            yield sentence_start, terminator.end()
+            sentence_start = terminator.end() + text[terminator.end()].isspace()
+        if sentence_start < end:
+            yield sentence_start, end
+        start = end + 1
+
+
+def _is_abbreviation(text: str) -> bool:
+    return bool(_ABBREVIATION.search(text) or _LIST_NUMBER.match(text))
+
+
+def _split_long_span(text: str, start: int, end: int) -> Iterator[Span]:
+    """Split an overlong span, preferably at a line break, then at a semicolon, comma or space."""
+    while end - start > _MAX_SENTENCE_CHARS:
+        window = text[start : start + _MAX_SENTENCE_CHARS]
+        for separator in (BLOCK_BREAK, LINE_BREAK, "; ", ", ", " ", ""):
+            index = window.rfind(separator) if separator else _MAX_SENTENCE_CHARS
+            if index > _MAX_SENTENCE_CHARS // 2:
+                break
+        index += len(separator.rstrip())
+        yield start, start + index
+        start += index + (bool(separator))
+    if start < end:
+        yield start, end
+
+
+# --- passages ---
+
+TARGET_PASSAGE_CHARS: Final = 900
+"""About 150 words. The encoder sees only the first 90, but each sentence is also embedded separately.
+
+Shorter passages reduce recall because they contain fewer query terms.
+"""
+MAX_PASSAGE_CHARS: Final = 1_200
+
+_MAX_TITLE_CHARS: Final = 80
+_STATEMENT: Final = re.compile(r"=|[.。।]$")  # an equation or a sentence is never a title
+_MARGIN_LINES: Final = 2  # lines at the top and bottom that may hold the page number
+_MIN_BOILERPLATE_PAGES: Final = 3
+_MAX_PAGE_NUMBER_CHARS: Final = 30
+_PAGE_NUMBER: Final = re.compile(
+    r"\W*(?:page|seite|p\.|s\.)?\W*\d+\W*(?:(?:of|von)?\W*\d+\W*)?", re.IGNORECASE
+)
+_PAGE_NUMBER_SIGNATURE: Final = "#"
+_NUMBER_AT_EDGE: Final = re.compile(r"^\d+ (?=.{12})|(?<=.{12}) \d+(?: ?/ ?\d+)?$")  # not "Exercise 5"
+_TWO_LETTERS: Final = re.compile(r"[^\W\d_]{2}")
+_MIN_TOC_ENTRIES: Final = 5  # per page of a table of contents or index
+_MAX_TOC_ENTRY_CHARS: Final = 160
+_TOC_ENTRY: Final = re.compile(r"(\W*\w.*?)[\s.,…·_]+(\d{1,4})((?:\s?[,–-]\s?\d{1,4})*)")
+_MIN_TOC_SORTED_FRACTION: Final = 0.9
+
+# An end-of-line hyphen, but not a suspended one as in "pre- and postfix".
+_HYPHENATED: Final = re.compile(r"(?<=\w)- (?=[^\W\d_])(?!(?:and|or|to|und|oder|bis|et|ou|y|o)\b)")
+
+
+@dataclass(frozen=True, slots=True)
+class Passage:
+    """A chunk of one page of a document.
+
+    Attributes:
+        document: ID of the material or assignment.
+        page: 1-based page number within `file`, or 0 for the document's own title and body.
+        start: Offset at which `text` occurs verbatim in the whitespace-normalised page.
+        sentences: (start, end) offsets into `text`.
+        file: The number of the file among the document's attachments.
+    """
+
+    document: int
+    page: int
+    start: int
+    text: str
+    sentences: tuple[Span, ...]
+    file: int = 0
+
+
+def chunk_document(document: int, pages: Mapping[int, str]) -> Iterator[Passage]:
+    """Yield a document's passages in order, skipping content that cannot answer a question.
+
+    Skips running headers and footers, tables of contents, indexes, bare titles, and pages that the next page
+    repeats (incrementally revealed slides).
+
+    Args:
+        document: The ID to record in each passage.
+        pages: Text by page number, in page order.
+    """
+    signatures = {page: [_line_signature(line) for line in text.split("\n")] for page, text in pages.items()}
+    for page, following in pairwise(pages):
+        if Counter(filter(None, signatures[page])) <= Counter(signatures[following]):
+            del signatures[page]
+    for page, boilerplate in zip(signatures, _find_boilerplate(signatures.values()), strict=True):
+        text = pages[page]
+        for offset, body in _body_segments(
+            text, boilerplate.union(_find_toc_lines(text.split("\n"), len(pages)))
+        ):
+            if not _is_title(body):
+                for passage in chunk_page(document, page, body):
+                    yield replace(passage, start=passage.start + offset)
+
+
+def chunk_page(document: int, page: int, text: str) -> list[Passage]:
+    """Split the text of one page into passages, in order."""
+    marked = mark_breaks(text)
+    plain = marked.replace(BLOCK_BREAK, " ").replace(LINE_BREAK, " ")
+    chunks = []
+    for sentences in _group_sentences(marked, split_sentences(marked)):
+        start, end = sentences[0][0], sentences[-1][1]
+        spans = tuple((first - start, last - start) for first, last in sentences)
+        chunks.append(Passage(document, page, start, plain[start:end], spans))
+    return chunks
+
+
+def strip_markdown(markdown: str) -> str:
+    """Convert Markdown to plain text, with blank lines between blocks."""
+    parts = []
+    for token in MarkdownIt("commonmark", {"html": False}).enable("table").parse(markdown):
+        if token.type == "inline":
+            children = token.children or ()
+            parts.append("".join(child.content or "\n" * child.type.endswith("break") for child in children))
+        elif token.type in ("fence", "code_block"):
+            parts.append(token.content)
+    return "\n\n".join(parts)
+
+
+def normalize_for_index(text: str) -> str:
+    """Rejoin hyphenated words and apply NFKC normalisation, ready for embedding and lexical indexing."""
+    return unicodedata.normalize("NFKC", _HYPHENATED.sub("", text))
+
+
+def _group_sentences(marked: str, sentences: Sequence[Span]) -> list[list[Span]]:
+    """Group sentences into passages of similar length, preferring to split at block boundaries."""
+    groups: list[list[Span]] = []
+    first, target_length = 0, 0.0
+    for start, end in sentences:
+        starts_block = start > 0 and marked[start - 1] == BLOCK_BREAK
+        reached = start + 0.3 * target_length if starts_block else (start + end) / 2
+        if not groups or reached - first > target_length or end - first > MAX_PASSAGE_CHARS:
+            headings: list[Span] = []
+            while groups and len(headings) < 2 and _ends_with_heading(marked, groups[-1]):
+                headings.insert(0, groups[-1].pop())
+            groups.append(headings)
+            first = headings[0][0] if headings else start
+            remaining = len(marked) - first
+            group_count = max(
+                math.ceil(remaining / MAX_PASSAGE_CHARS), round(remaining / TARGET_PASSAGE_CHARS)
+            )
+            target_length = remaining / group_count if group_count > 1 else MAX_PASSAGE_CHARS
+        groups[-1].append((start, end))
+    return groups
+
+
+def _ends_with_heading(marked: str, sentences: Sequence[Span]) -> bool:
+    """Return whether the last of several sentences is a separate block that looks like a heading."""
+    start, end = sentences[-1]
+    title = marked[start:end]
+    is_own_block = len(sentences) > 1 and marked[start - 1] == marked[end] == BLOCK_BREAK
+    return is_own_block and len(title) <= _MAX_TITLE_CHARS and title[0].isalnum() and title[-1].isalnum()
+
+
+def _is_title(text: str) -> bool:
+    normalized = normalize_whitespace(text)
+    return (
+        len(normalized) <= _MAX_TITLE_CHARS
+        and text.strip().count("\n") < 2
+        and not _STATEMENT.search(normalized)
+    )
+
+
+def _find_boilerplate(pages: Collection[Sequence[str]]) -> list[set[int]]:
+    """Given each page's line signatures, return the indices of the lines that repeat on most pages.
+
+    Headers, sidebars and logos can be anywhere. Page numbers count only at the top or bottom of what remains.
+    """
+    page_counts = Counter(line for lines in pages for line in set(lines) if _TWO_LETTERS.search(line))
+    threshold = max(_MIN_BOILERPLATE_PAGES, len(pages) / 2)
+    boilerplate, page_numbers = [], []
+    for lines in pages:
+        repeated = {index for index, line in enumerate(lines) if page_counts[line] >= threshold}
+        rest = [index for index, line in enumerate(lines) if line and index not in repeated]
+        boilerplate.append(repeated)
+        page_numbers.append(
+            {
+                index
+                for index in rest[:_MARGIN_LINES] + rest[-_MARGIN_LINES:]
+                if lines[index] == _PAGE_NUMBER_SIGNATURE
+            }
+        )
+    if sum(map(bool, page_numbers)) < threshold:
+        return boilerplate
+    return [first | second for first, second in zip(boilerplate, page_numbers, strict=True)]
+
+
+def _find_toc_lines(lines: Sequence[str], page_count: int) -> range:
+    """Return the range of lines that form a table of contents or an index.
+
+    They must fill most of the page, end in page numbers, and be sorted by page or alphabetically.
+    """
+    entries = []
+    for index, line in enumerate(lines):
+        entry = _TOC_ENTRY.fullmatch(line.strip()) if len(line) <= _MAX_TOC_ENTRY_CHARS else None
+        if entry and 0 < int(entry[2]) <= page_count:
+            entries.append((index, entry[1].lower(), int(entry[2]), entry[3]))
+    if len(entries) < max(_MIN_TOC_ENTRIES, sum(map(bool, map(str.strip, lines))) / 2):
+        return range(0)
+    pairs = list(pairwise(entries))
+    by_page = sum(first[2] <= second[2] for first, second in pairs)
+    by_name = (
+        sum(first[1] <= second[1] for first, second in pairs) if any(entry[3] for entry in entries) else 0
+    )
+    if max(by_page, by_name) < _MIN_TOC_SORTED_FRACTION * len(pairs):
+        return range(0)
+    return range(entries[0][0], entries[-1][0] + 1)
+
+
+def _body_segments(text: str, excluded: Collection[int]) -> Iterator[tuple[int, str]]:
+    """Yield (offset in the normalised page, text) for each run of lines that are not excluded."""
+    offset = 0
+    for is_excluded, run in groupby(enumerate(text.split("\n")), lambda line: line[0] in excluded):
+        body = "\n".join(line for _, line in run)
+        if not is_excluded:
+            yield offset, body
+        length = len(normalize_whitespace(body))
+        offset += length + bool(length)
+
+
+def _line_signature(line: str) -> str:
+    """Return the line without its page number, for comparison across pages."""
+    normalized = normalize_whitespace(line)
+    if len(normalized) <= _MAX_PAGE_NUMBER_CHARS and _PAGE_NUMBER.fullmatch(normalized):
+        return _PAGE_NUMBER_SIGNATURE
+    return _NUMBER_AT_EDGE.sub("", normalized)

@@ -1,0 +1,341 @@
+"""Page-by-page text extraction from PDFs and text files, with an on-disk cache.
+
+Files are untrusted, so they are parsed in a subprocess (`documents.text_extractor`) with limits on time,
+memory and output. PDFium runs first. If it fails or aborts, pypdf reads the remaining pages in a second
+subprocess. Scanned pages take seconds each, so their OCR is deferred (see `ocr_job`).
+"""
+
+import contextlib
+import hashlib
+import json
+import os
+import queue
+import re
+import threading
+import time
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Final
+
+import psutil
+
+from lms_desktop.documents.text_extractor import MAX_PAGE_CHARS, MAX_PAGES, MEMORY_LIMIT_BYTES, TIME_LIMIT_S
+from lms_desktop.errors import Text, join_texts, translatable
+from lms_desktop.system import filesystem
+from lms_desktop.system.subprocesses import start_limited_subprocess
+
+MAX_DOCUMENT_CHARS: Final = 20_000_000  # the "long" message repeats this number
+MAX_CACHE_BYTES: Final = 256 << 20
+
+_MAX_LINE_BYTES: Final = 6 * MAX_PAGE_CHARS + 1024  # JSON escapes a character in at most 6 bytes
+_MAX_QUEUED_MESSAGES: Final = 64
+_POLL_INTERVAL_S: Final = 0.1
+_PARTIAL_SUFFIX: Final = ".part"
+_PERMANENT_PROBLEMS: Final = frozenset({"missing", "empty", "no_text", "encrypted"})  # no fallback can help
+_PROBLEM_MESSAGES: Final = {
+    "missing": translatable("The file cannot be read on this computer."),
+    "empty": translatable("The file is empty. Upload it again."),
+    "no_text": translatable("The tutor can only read PDFs, images and text files."),
+    "truncated": translatable("The PDF is incomplete. Save it again and upload the new copy."),
+    "encrypted": translatable(
+        "The PDF is password-protected, so the tutor cannot read it. Upload an unprotected copy."
+    ),
+    "damaged": translatable("The file is damaged. Export it as a PDF again and upload the new copy."),
+    "no_pages": translatable("The PDF has no pages."),
+    "time": translatable("The PDF took too long to read. Print it to a new PDF and upload that instead."),
+    "memory": translatable(
+        "The PDF needs too much memory to read. Print it to a new PDF and upload that instead."
+    ),
+    "crashed": translatable("The PDF could not be processed. Print it to a new PDF and upload that instead."),
+    "unreadable": translatable(
+        "None of the pages could be read. Print the file to a new PDF and upload that instead."
+    ),
+    "long": translatable("The PDF is too long. Only the first 20 million characters were read."),
+    "unclear": translatable(
+        "The tutor cannot read handwriting or blurred text in scans and photos. Upload a sharper scan or "
+        "the original document."
+    ),
+}
+
+# Control characters other than whitespace, lone surrogates, noncharacters and format characters, including
+# bidirectional overrides. ZWJ and ZWNJ are kept because Persian, Arabic and Indic scripts need them.
+_UNSAFE_CHARS: Final = re.compile(
+    "[\x00-\x08\x0e-\x1b\x7f-\x84\x86-\x9f\xad\u061c\u180e\u200b\u200e\u200f\u202a-\u202e\u2060-\u206f"
+    "\ud800-\udfff\ufdd0-\ufdef\ufeff\ufff9-\ufffb\ufffe\uffff\U000e0000-\U000e007f]"
+)
+
+
+def sanitize_text(text: str) -> str:
+    """Normalise line endings and strip invisible characters that could spoof displayed text."""
+    return _UNSAFE_CHARS.sub("", text.replace("\r\n", "\n").replace("\r", "\n"))
+
+
+@dataclass(frozen=True, slots=True)
+class ExtractedText:
+    """The text extracted from one file.
+
+    Attributes:
+        pages: Sanitised text by 1-based page number, with line breaks preserved. For a scanned page, this is
+            only its embedded text.
+        page_count: Number of pages in the file, or 0 if it could not be opened.
+        problem: An error code, or "" if there was no error.
+        ocr_pages: OCR output for each scanned page, or None if OCR has not run on it yet.
+    """
+
+    pages: Mapping[int, str]
+    page_count: int
+    problem: str
+    ocr_pages: Mapping[int, str | None] = field(default_factory=dict)
+
+    @property
+    def pending_ocr(self) -> list[int]:
+        """The numbers of the scanned pages that still need OCR."""
+        return [page for page, text in self.ocr_pages.items() if text is None]
+
+    @property
+    def problem_message(self) -> Text:
+        """An explanation for course staff of what could not be read, or "" if everything was read."""
+        reason = _PROBLEM_MESSAGES.get(self.problem, "")
+        unread = min(self.page_count, MAX_PAGES) - len(self.pages)
+        if not self.pages or not unread or self.problem == "long":
+            message = reason
+        else:
+            summary = translatable(
+                "{unread} of {count} pages could not be read.", unread=unread, count=self.page_count
+            )
+            message = join_texts(summary, reason)
+        if self.page_count > MAX_PAGES:
+            summary = translatable(
+                "Only the first {limit} of {count} pages were read.", limit=MAX_PAGES, count=self.page_count
+            )
+            message = join_texts(summary, message)
+        return message
+
+
+class TextCache:
+    """An on-disk LRU cache of extracted text, keyed by the SHA-256 of the source file.
+
+    The cache is best effort: a corrupt entry is a miss, and a full disk is not an error. Once SHA256.json
+    exists, the source file is no longer needed. Entries with pending OCR are named SHA256.part.
+    """
+
+    def __init__(self, folder: Path, max_bytes: int = MAX_CACHE_BYTES) -> None:
+        self._folder = folder
+        self._max_bytes = max_bytes
+
+    def get(self, sha256: bytes) -> ExtractedText | None:
+        """Return the cached text of the file with this hash, or None on a miss."""
+        path = self._path(sha256)
+        if not path.exists():
+            path = path.with_suffix(_PARTIAL_SUFFIX)
+        try:
+            checksum, _, body = filesystem.read(path).partition(b"\n")
+            if checksum != _checksum(body):
+                raise ValueError("checksum mismatch")
+            count, problem, pages, ocr_pages = json.loads(body)
+            os.utime(path)
+            return ExtractedText(dict(pages), count, problem, dict(ocr_pages))
+        except OSError:
+            return None
+        except (ValueError, TypeError):
+            with contextlib.suppress(OSError):
+                filesystem.remove(path)
+            return None
+
+    def put(self, sha256: bytes, extracted: ExtractedText) -> None:
+        """Store an entry and evict the least recently used ones that exceed the size limit."""
+        pages, ocr_pages = ([*mapping.items()] for mapping in (extracted.pages, extracted.ocr_pages))
+        body = json.dumps([extracted.page_count, extracted.problem, pages, ocr_pages]).encode()
+        path = self._path(sha256)
+        with contextlib.suppress(OSError):
+            self._folder.mkdir(parents=True, exist_ok=True)
+            part = path.with_suffix(_PARTIAL_SUFFIX)
+            part.write_bytes(_checksum(body) + b"\n" + body)
+            if not extracted.pending_ocr:
+                filesystem.replace(part, path)
+            size = 0
+            for entry in sorted(
+                self._folder.iterdir(), key=lambda path: path.stat().st_mtime_ns, reverse=True
+            ):
+                size += entry.stat().st_size
+                if size > self._max_bytes:
+                    filesystem.remove(entry)
+
+    def _path(self, sha256: bytes) -> Path:
+        return self._folder / f"{sha256.hex()}.json"
+
+
+def _checksum(body: bytes) -> bytes:
+    return hashlib.sha256(body).hexdigest().encode()
+
+
+def extract_text(
+    path: Path, sha256: bytes, cache: TextCache, timeout_s: float = TIME_LIMIT_S
+) -> ExtractedText:
+    """Extract the text of a file, or return it from the cache. Does not run OCR.
+
+    Blocks for at most `timeout_s` for each of the two parsers. Failures are reported in the result's
+    `problem`.
+    """
+    extraction = ExtractionJob(path, sha256, cache, timeout_s)
+    while extraction.result is None:
+        extraction.poll(_POLL_INTERVAL_S)
+    return extraction.result
+
+
+class ExtractionJob:
+    """Incremental text extraction from one file. Call `poll` until `result` is set, or `close` to cancel."""
+
+    def __init__(self, path: Path, sha256: bytes, cache: TextCache, timeout_s: float = TIME_LIMIT_S) -> None:
+        self._timeout_s = timeout_s
+        self._path = path
+        self._sha256 = sha256
+        self._cache = cache
+        self._engines = ["pypdf", "pdfium"]
+        self._extractor: ExtractorProcess | None = None
+        self._pages: dict[int, str] = {}
+        self._scanned_pages: list[int] = []
+        self._char_count = 0
+        self._page_count = 0
+        self._is_truncated = False
+        self._problem = ""
+        self.result: ExtractedText | None = cache.get(sha256)
+
+    def poll(self, timeout_s: float) -> None:
+        """Process the extractor's output, waiting at most `timeout_s` for some to arrive."""
+        if self.result is not None:
+            return
+        if self._extractor is None:
+            self._extractor = ExtractorProcess(
+                self._path, self._engines.pop(), sorted(self._pages), self._timeout_s
+            )
+        for message in self._extractor.read_messages(timeout_s):
+            self._handle_message(message)
+        if self._extractor.is_finished:
+            self._problem = self._extractor.problem or self._problem
+            self._extractor = None
+            self._on_extractor_exit()
+        elif self._char_count > MAX_DOCUMENT_CHARS:
+            self.close()
+            self._problem = "long"
+            self._finish()
+
+    def close(self) -> None:
+        """Kill the subprocess if it is running. Partial results are not cached."""
+        if self._extractor is not None:
+            self._extractor.kill()
+            self._extractor = None
+
+    def _handle_message(self, message: dict[str, Any]) -> None:
+        match message:
+            case {"problem": str(problem)}:
+                self._problem = problem
+            case {"count": int(count), "truncated": bool(is_truncated)} if count > 0:
+                self._page_count, self._is_truncated, self._problem = count, is_truncated, ""
+            case {"page": int(number), "text": str(text), "scanned": bool(is_scanned)} if (
+                0 < number <= MAX_PAGES
+            ):
+                self._pages[number] = sanitize_text(text[:MAX_PAGE_CHARS])
+                self._char_count += len(text)
+                self._scanned_pages += [number] * is_scanned
+
+    def _on_extractor_exit(self) -> None:
+        """Finish, unless pages are missing that the next parser might be able to read."""
+        is_complete = self._page_count and len(self._pages) >= min(self._page_count, MAX_PAGES)
+        if is_complete:
+            self._problem = "truncated" if self._is_truncated else ""
+        if is_complete or self._problem in _PERMANENT_PROBLEMS or not self._engines:
+            self._finish()
+
+    def _finish(self) -> None:
+        pages = dict(sorted(self._pages.items()))
+        problem = self._problem or ("" if pages else "unreadable")
+        self.result = ExtractedText(
+            pages, self._page_count, problem, dict.fromkeys(sorted(self._scanned_pages))
+        )
+        if problem != "missing":
+            self._cache.put(self._sha256, self.result)
+
+
+class ExtractorProcess:
+    """A resource-limited subprocess that runs one parser or OCR engine on one file.
+
+    Attributes:
+        is_finished: True once the process has exited and its output has been consumed.
+        problem: "crashed", "time" or "memory" if the process failed, otherwise "".
+    """
+
+    def __init__(self, path: Path, engine: str, skip: list[int], timeout_s: float = TIME_LIMIT_S) -> None:
+        self._timeout_s = timeout_s
+        self.is_finished = False
+        self.problem = ""
+        self._request = json.dumps({"path": os.fspath(path.absolute()), "engine": engine, "skip": skip})
+        self._messages: queue.Queue[dict[str, Any] | None] = queue.Queue(_MAX_QUEUED_MESSAGES)
+        self.reset_deadline()
+        self._process = start_limited_subprocess(MEMORY_LIMIT_BYTES, "tutor", "extract")
+        self._thread = threading.Thread(target=self._read_output, name="extraction", daemon=True)
+        self._thread.start()
+
+    def read_messages(self, timeout_s: float) -> Iterator[dict[str, Any]]:
+        """Yield queued messages, waiting at most `timeout_s` for the first.
+
+        Kills the process if it has exceeded its time or memory limit.
+        """
+        for received in range(_MAX_QUEUED_MESSAGES):
+            try:
+                message = self._messages.get(timeout=0 if received else timeout_s)
+            except queue.Empty:
+                break
+            if message is None:
+                self._reap()
+                if self._process.returncode:
+                    self.problem = "crashed"
+                return
+            yield message
+        if time.monotonic() > self._deadline:
+            self.problem = "time"
+        elif _resident_bytes(self._process.pid) > MEMORY_LIMIT_BYTES:
+            self.problem = "memory"
+        if self.problem:
+            self.kill()
+
+    def reset_deadline(self) -> None:
+        """Allow the process another full timeout, starting now."""
+        self._deadline = time.monotonic() + self._timeout_s
+
+    def kill(self) -> None:
+        """Kill the process and discard its unread messages."""
+        self._process.kill()
+        while self._messages.get() is not None:
+            pass
+        self._reap()
+
+    def _reap(self) -> None:
+        self.is_finished = True
+        self._thread.join()
+        self._process.wait()
+
+    def _read_output(self) -> None:
+        assert self._process.stdin is not None
+        assert self._process.stdout is not None
+        try:
+            with self._process.stdin as requests, self._process.stdout as responses:
+                requests.write(self._request.encode() + b"\n")
+                requests.flush()  # stdin stays open, because the subprocess exits on EOF
+                for line in iter(lambda: responses.readline(_MAX_LINE_BYTES), b""):
+                    message = json.loads(line)
+                    if not isinstance(message, dict):
+                        raise ValueError("expected a JSON object")
+                    self._messages.put(message)
+        except (OSError, ValueError):  # the subprocess died or sent malformed output
+            self._process.kill()
+        finally:
+            self._messages.put(None)
+
+
+def _resident_bytes(pid: int) -> int:
+    try:
+        return int(psutil.Process(pid).memory_info().rss)
+    except psutil.Error:
+        return 0

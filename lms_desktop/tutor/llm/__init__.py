@@ -1,0 +1,1 @@
+"""Language models: installation, batched inference, prompting and grounding of their answers."""

@@ -1,0 +1,675 @@
+"""Validates, installs, activates and removes the language models on this machine.
+
+A model is a Hugging Face directory that contains only data: configuration, tokenizer, chat template and
+safetensors weights (https://github.com/huggingface/safetensors). Anything that could execute code (pickles,
+Python files, `auto_map`) is rejected without being loaded. This module does not import PyTorch.
+"""
+
+import json
+import math
+import os
+import re
+import shutil
+import tempfile
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, Final
+
+import psutil
+from safetensors import SafetensorError, safe_open
+
+from lms_desktop.errors import translatable
+from lms_desktop.i18n import _, format_decimal
+from lms_desktop.system import filesystem
+from lms_desktop.tutor.llm.quantize import QUANTIZATION_CONFIG, InvalidWeightsError, quantize_model
+from lms_desktop.tutor.model_catalog import file_sha256
+
+CHECKSUM_FILE: Final = "SHA256SUMS"
+ACTIVE_FILE: Final = "active"
+ENDPOINT_FILE: Final = "endpoint.json"
+"""Used in place of a model name to select a model server (see `remote.EndpointConfig`)."""
+MIN_CONTEXT_TOKENS: Final = 256  # one passage, a question and an answer
+MAX_JSON_BYTES: Final = 64 << 20  # the largest common tokenizers are 35 MB
+MAX_HEADER_BYTES: Final = 16 << 20  # 100,000 tensors; parsing takes ten times as much memory
+MAX_CONFIG_VALUE: Final = 1 << 32  # for layer, head and token counts
+MIN_FREE_DISK_BYTES: Final = 500 << 20
+RUNTIME_OVERHEAD_BYTES: Final = 600 << 20  # PyTorch, transformers and activations
+KV_CACHE_FRACTION: Final = 0.5  # of the memory that remains after loading the model
+MIN_KV_CACHE_TOKENS: Final = 2048
+
+ARCHITECTURES: Final = frozenset(
+    {
+        "GPT2LMHeadModel",
+        "GPTNeoXForCausalLM",
+        "GraniteForCausalLM",
+        "GemmaForCausalLM",
+        "LlamaForCausalLM",
+        "MistralForCausalLM",
+        "OlmoForCausalLM",
+        "Olmo2ForCausalLM",
+        "PhiForCausalLM",
+        "Phi3ForCausalLM",
+        "Qwen2ForCausalLM",
+        "Qwen3ForCausalLM",
+        "SmolLM3ForCausalLM",
+    }
+)
+"""Causal language models that are built into transformers and use standard attention with a KV cache."""
+
+CPU_ARCHITECTURES: Final = frozenset(
+    {"LlamaForCausalLM", "MistralForCausalLM", "Qwen2ForCausalLM", "Qwen3ForCausalLM"}
+)
+"""The architectures that `openvino_engine` supports."""
+
+_ALLOWED_FILES: Final = frozenset(
+    {
+        "config.json",
+        "generation_config.json",
+        "tokenizer.json",
+        "tokenizer_config.json",
+        "special_tokens_map.json",
+        "added_tokens.json",
+        "vocab.json",
+        "merges.txt",
+        "chat_template.jinja",
+        "model.safetensors.index.json",
+        CHECKSUM_FILE,
+    }
+)
+_MODEL_NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
+_CHUNK_BYTES: Final = 1 << 20
+_IGNORED_FILES: Final = frozenset({"README.md", "LICENSE", "LICENSE.txt", "USE_POLICY.md", ".gitattributes"})
+_UNSAFE_SUFFIXES: Final = frozenset(
+    {".bin", ".pt", ".pth", ".pkl", ".pickle", ".ckpt", ".h5", ".msgpack", ".py", ".so", ".dll"}
+)
+
+ProgressCallback = Callable[[int, int], None]
+"""Called with the completed and total bytes."""
+
+
+class ModelError(Exception):
+    """A model cannot be downloaded, installed or loaded. The message is meant for the administrator."""
+
+
+@dataclass(frozen=True, slots=True)
+class ModelInfo:
+    """Model metadata that is available without loading the weights.
+
+    Attributes:
+        context_length: Size of the context window in tokens.
+        is_quantized: The weights are int8 and can only run on the CPU engine.
+        memory_bytes: Estimated minimum memory for inference.
+    """
+
+    name: str
+    architecture: str
+    parameters: int
+    file_bytes: int
+    context_length: int
+    is_quantized: bool
+    memory_bytes: int
+
+
+def validate_model(folder: Path) -> ModelInfo:
+    """Validate a model directory without loading or executing anything in it.
+
+    Raises:
+        ModelError: The directory is missing; it contains symlinks or executable, unknown or corrupt files;
+            the architecture is unsupported; the context window is too small; or a checksum does not match.
+    """
+    sizes = _list_files(folder)
+    config = _read_json(folder / "config.json")
+    if _contains_key(config, "auto_map") or _contains_key(
+        _read_json(folder / "tokenizer_config.json", {}), "auto_map"
+    ):
+        raise ModelError(
+            translatable(
+                "{name} requires custom code (auto_map), which is not allowed. Choose another model.",
+                name=folder.name,
+            )
+        )
+    architecture = _validate_architecture(folder, config)
+    context = _validate_context_length(folder, config)
+    if "tokenizer.json" not in sizes:
+        raise ModelError(
+            translatable(
+                "{name} has no tokenizer: tokenizer.json is missing. Copy the whole model again.",
+                name=folder.name,
+            )
+        )
+    parameters = _count_parameters(folder, [name for name in sizes if name.endswith(".safetensors")])
+    quantized, size = config.get("quantization_config") == QUANTIZATION_CONFIG, sum(sizes.values())
+    if quantized and config.get("tie_word_embeddings"):  # quantization stores tied embeddings twice
+        parameters -= (_positive_int(config, "vocab_size") or 0) * (_positive_int(config, "hidden_size") or 0)
+    needed = _estimate_memory(config, size if quantized else parameters * 4, quantized=quantized)
+    info = ModelInfo(folder.name, architecture, parameters, size, context, quantized, needed)
+    if CHECKSUM_FILE in sizes:
+        _verify_checksums(folder, sizes)
+    return info
+
+
+def check_memory(info: ModelInfo, available: int | None = None) -> None:
+    """Raise `ModelError` if the model needs more than `available` bytes (default: the free memory)."""
+    free = psutil.virtual_memory().available if available is None else available
+    if info.memory_bytes > free:
+        raise ModelError(
+            translatable(
+                "{name} needs about {needed} of memory, but only {free} is available. Close other programs "
+                "or choose a smaller model.",
+                name=info.name,
+                needed=_format_size(info.memory_bytes),
+                free=_format_size(free),
+            )
+        )
+
+
+def remaining_memory(limit: int) -> int:
+    """Return how many more bytes this process can allocate while staying within `limit` (0: no limit)."""
+    free = psutil.virtual_memory().available
+    return max(0, min(free, limit - psutil.Process().memory_info().rss) if limit else free)
+
+
+def add_model(
+    source: Path,
+    tutor_dir: Path,
+    progress: ProgressCallback | None = None,
+    *,
+    name: str = "",
+    for_cpu: bool = False,
+) -> ModelInfo:
+    """Validate a model, copy it into the model store and activate it.
+
+    Args:
+        source: A Hugging Face model directory.
+        tutor_dir: The tutor's data directory.
+        progress: Reports copying progress. Not called while quantizing.
+        name: Defaults to the name of `source`.
+        for_cpu: Quantize the weights to int8 if the architecture allows it.
+
+    Raises:
+        ModelError: The model is invalid, or does not fit in memory or on disk. The store is unchanged.
+    """
+    source = source.absolute()
+    name = _validate_name(name or source.name)
+    info = validate_model(source)
+    will_quantize = for_cpu and can_be_quantized(source, info)
+    if not will_quantize:
+        check_memory(info)
+    temporary = Path(tempfile.mkdtemp(prefix=".adding-", dir=models_folder(tutor_dir)))
+    try:
+        check_disk_space(temporary, name, info.file_bytes)
+        if will_quantize:
+            _copy_quantized(source, temporary, name)
+            check_memory(replace(validate_model(temporary), name=name))
+        else:
+            _copy(source, temporary, info.file_bytes, progress)
+        return install_staged(temporary, name, tutor_dir)
+    except OSError as error:
+        raise ModelError(
+            translatable(
+                "{name} could not be copied: {strerror}. Nothing was changed.",
+                name=name,
+                strerror=error.strerror or error,
+            )
+        ) from error
+    finally:
+        filesystem.remove_folder(temporary, ignore_errors=True)
+
+
+def staging_folder(tutor_dir: Path, name: str) -> Path:
+    """Create and return the directory that a model is downloaded into. It survives interruptions."""
+    folder = models_folder(tutor_dir) / f".getting-{_validate_name(name)}"
+    folder.mkdir(exist_ok=True)
+    return folder
+
+
+def install_staged(folder: Path, name: str, tutor_dir: Path) -> ModelInfo:
+    """Validate a staged model, write its checksums, move it into the store atomically and activate it.
+
+    `folder` must be on the same filesystem as the store. An existing model of the same name is replaced.
+
+    Raises:
+        ModelError: The model is invalid or could not be moved.
+    """
+    validate_model(folder)
+    _write_checksums(folder)
+    folder.chmod(0o755)  # the node may run under a different account
+    destination = models_folder(tutor_dir) / name
+    try:
+        _replace_folder(folder, destination)
+    except OSError as error:
+        raise ModelError(
+            translatable(
+                "{path} could not be written: {strerror}. Stop the tutor first.",
+                path=destination,
+                strerror=error.strerror or error,
+            )
+        ) from error
+    activate_model(tutor_dir, name)
+    return validate_model(destination)
+
+
+def can_be_quantized(folder: Path, info: ModelInfo) -> bool:
+    """Return whether the model is not yet quantized and is supported by the int8 CPU engine."""
+    config = _read_json(folder / "config.json")
+    rotary = config.get("rope_scaling") or config.get("rope_parameters") or {}
+    has_default_rope = isinstance(rotary, dict) and rotary.get("rope_type", "default") == "default"
+    is_supported = has_default_rope and config.get("hidden_act", "silu") == "silu"
+    return is_supported and not info.is_quantized and info.architecture in CPU_ARCHITECTURES
+
+
+def check_disk_space(folder: Path, name: str, size: int) -> None:
+    """Raise `ModelError` if adding `size` bytes for model `name` would leave too little free disk space."""
+    free = shutil.disk_usage(folder).free
+    if size + MIN_FREE_DISK_BYTES > free:
+        raise ModelError(
+            translatable(
+                "Not enough disk space in {parent}: {name} needs {size} plus a reserve of {spare}, but "
+                "only {free} is free. Free up space or choose a smaller model.",
+                name=name,
+                size=_format_size(size),
+                parent=folder.parent,
+                free=_format_size(free),
+                spare=_format_size(MIN_FREE_DISK_BYTES),
+            )
+        )
+
+
+def list_models(tutor_dir: Path) -> tuple[str, ...]:
+    """Return the names of the models on this machine, sorted."""
+    models = tutor_dir / "models"
+    if not models.is_dir():
+        return ()
+    return tuple(
+        sorted(entry.name for entry in models.iterdir() if entry.is_dir() and not entry.name.startswith("."))
+    )
+
+
+def active_model_path(tutor_dir: Path) -> Path | None:
+    """Return the active model's directory or the endpoint file, or None in extractive mode."""
+    try:
+        name = filesystem.read(tutor_dir / "models" / ACTIVE_FILE).decode().strip()
+    except FileNotFoundError:
+        return None
+    return tutor_dir / "models" / name if name in (*list_models(tutor_dir), ENDPOINT_FILE) else None
+
+
+def activate_model(tutor_dir: Path, name: str | None) -> None:
+    """Select the model that the tutor loads at its next start, or extractive mode if `name` is None.
+
+    Raises:
+        ModelError: The model is not installed.
+    """
+    if name is not None and name not in (*list_models(tutor_dir), ENDPOINT_FILE):
+        raise _not_installed_error(name, tutor_dir)
+    models = models_folder(tutor_dir)
+    temporary = models / f".{ACTIVE_FILE}"
+    temporary.write_text(f"{name or ''}\n", encoding="utf-8")
+    filesystem.replace(temporary, models / ACTIVE_FILE)
+
+
+def remove_model(tutor_dir: Path, name: str) -> None:
+    """Delete a model. If it was active, the tutor switches to extractive mode.
+
+    Raises:
+        ModelError: The model is not installed or could not be deleted.
+    """
+    if name not in list_models(tutor_dir):
+        raise _not_installed_error(name, tutor_dir)
+    folder = tutor_dir / "models" / name
+    if active_model_path(tutor_dir) == folder:
+        activate_model(tutor_dir, None)
+    try:
+        filesystem.remove_folder(folder)
+    except OSError as error:
+        raise ModelError(
+            translatable(
+                "{folder} could not be deleted: {strerror}. Stop the tutor first.",
+                folder=folder,
+                strerror=error.strerror or error,
+            )
+        ) from error
+
+
+# --- files and configuration ---
+
+
+def _list_files(folder: Path) -> dict[str, int]:
+    """Return the size of each model file by name. Raises `ModelError` for any unexpected file."""
+    if not folder.is_dir():
+        raise ModelError(
+            translatable(
+                "{folder} is not a folder. Specify the folder that contains the model's config.json.",
+                folder=folder,
+            )
+        )
+    sizes: dict[str, int] = {}
+    for entry in sorted(folder.iterdir()):
+        if entry.is_symlink():
+            raise ModelError(
+                translatable(
+                    "{path} is a symbolic link, possibly into a download cache. Copy the actual files "
+                    "instead.",
+                    path=entry,
+                )
+            )
+        if entry.name in _IGNORED_FILES or (entry.is_dir() and entry.name.startswith(".")):
+            continue
+        if entry.suffix.lower() in _UNSAFE_SUFFIXES:
+            raise ModelError(
+                translatable(
+                    "{path} may contain executable code. Delete it or download the model in safetensors "
+                    "format.",
+                    path=entry,
+                )
+            )
+        if not entry.is_file() or (entry.name not in _ALLOWED_FILES and entry.suffix != ".safetensors"):
+            raise ModelError(
+                translatable("{path} is not a recognised model file. Remove it and try again.", path=entry)
+            )
+        size = entry.stat().st_size
+        if entry.suffix != ".safetensors" and size > MAX_JSON_BYTES:
+            raise ModelError(
+                translatable("{path} is too large ({size}).", path=entry, size=_format_size(size))
+            )
+        sizes[entry.name] = size
+    if "config.json" not in sizes:
+        raise ModelError(
+            translatable("{folder} is not a model folder: config.json is missing.", folder=folder)
+        )
+    return sizes
+
+
+def _read_json(path: Path, default: dict[str, Any] | None = None) -> dict[str, Any]:
+    try:
+        data = json.loads(path.read_text(encoding="utf-8"))
+    except FileNotFoundError:
+        if default is None:
+            raise ModelError(
+                translatable("{path} is missing. Copy the whole model again.", path=path)
+            ) from None
+        return default
+    except (ValueError, RecursionError, OSError) as error:
+        raise ModelError(
+            translatable(
+                "{path} cannot be read: {error}. Copy the whole model again.", path=path, error=error
+            )
+        ) from error
+    if not isinstance(data, dict):
+        raise ModelError(
+            translatable("{path} does not contain a JSON object. Copy the whole model again.", path=path)
+        )
+    return data
+
+
+def _contains_key(value: object, key: str) -> bool:
+    """Return whether the key occurs at any depth of a JSON value."""
+    stack = [value]
+    while stack:
+        match stack.pop():
+            case dict(entries):
+                if key in entries:
+                    return True
+                stack.extend(entries.values())
+            case list(items):
+                stack.extend(items)
+    return False
+
+
+def _validate_architecture(folder: Path, config: dict[str, Any]) -> str:
+    architectures = config.get("architectures")
+    name = architectures[0] if isinstance(architectures, list) and len(architectures) == 1 else None
+    if not isinstance(name, str) or name not in ARCHITECTURES:
+        raise ModelError(
+            _(
+                "{name} has the unsupported architecture {kind!r:.60}. Supported architectures: {supported}."
+            ).format(name=folder.name, kind=name, supported=", ".join(sorted(ARCHITECTURES)))
+        )
+    if config.get("quantization_config", QUANTIZATION_CONFIG) != QUANTIZATION_CONFIG:
+        raise ModelError(
+            translatable(
+                "{name} uses an unsupported quantization format. Download the original weights.",
+                name=folder.name,
+            )
+        )
+    return name
+
+
+def _validate_context_length(folder: Path, config: dict[str, Any]) -> int:
+    context = _positive_int(config, "max_position_embeddings", "n_positions", "n_ctx")
+    if context is None or context < MIN_CONTEXT_TOKENS:
+        raise ModelError(
+            translatable(
+                "{name} has a context window of {context} tokens, but the tutor needs at least "
+                "{minimum}. Choose another model.",
+                name=folder.name,
+                context=context or translatable("an unknown number of"),
+                minimum=MIN_CONTEXT_TOKENS,
+            )
+        )
+    return context
+
+
+def _estimate_memory(config: dict[str, Any], weight_bytes: int, *, quantized: bool) -> int:
+    """Estimate the bytes needed for the weights, the minimum KV cache and the runtime.
+
+    On a CPU, PyTorch uses float32, or bfloat16 if a benchmark at load time finds it faster. OpenVINO repacks
+    the int8 weights at the same size and keeps the KV cache in float16.
+    """
+    layers = _positive_int(config, "num_hidden_layers", "n_layer", "num_layers") or 0
+    heads = _positive_int(config, "num_attention_heads", "n_head", "num_heads") or 1
+    hidden_size = _positive_int(config, "hidden_size", "n_embd") or 0
+    head_dim = _positive_int(config, "head_dim") or hidden_size // heads
+    kv_elements = (
+        2 * layers * (_positive_int(config, "num_key_value_heads") or heads) * head_dim * MIN_KV_CACHE_TOKENS
+    )
+    return (
+        weight_bytes + 2 * kv_elements + RUNTIME_OVERHEAD_BYTES // 2
+        if quantized
+        else weight_bytes + 4 * kv_elements + RUNTIME_OVERHEAD_BYTES
+    )
+
+
+def _positive_int(config: dict[str, Any], *names: str) -> int | None:
+    """Return the first positive integer among these keys. Raises `ModelError` if it is implausibly large."""
+    for name in names:
+        value = config.get(name)
+        if type(value) is int and value > 0:
+            if value > MAX_CONFIG_VALUE:
+                raise ModelError(
+                    translatable(
+                        "config.json is invalid: {name} is too large. Copy the model again.", name=name
+                    )
+                )
+            return value
+    return None
+
+
+# --- weights ---
+
+SHARD_INDEX_FILE: Final = "model.safetensors.index.json"
+UNSHARDED_FILE: Final = "model.safetensors"
+
+
+def _count_parameters(folder: Path, names: Sequence[str]) -> int:
+    """Count the parameters in the model's safetensors files from their headers.
+
+    Sharded weights have an index: `{"metadata": {"total_size"}, "weight_map": {tensor: file}}`.
+
+    Raises:
+        ModelError: The weights are missing, are corrupt or do not match the index.
+    """
+    if not names:
+        raise ModelError(
+            translatable(
+                "{name} has no safetensors weights. Download the model in that format.", name=folder.name
+            )
+        )
+    weight_map: dict[str, str] = {}
+    count = parameters = size = 0
+    for name in names:
+        tensors, length = _read_header(folder / name)
+        weight_map |= dict.fromkeys(tensors, name)
+        count += len(tensors)
+        parameters += sum(tensors.values())
+        size += length
+    index = _read_json(folder / SHARD_INDEX_FILE, {"weight_map": dict.fromkeys(weight_map, UNSHARDED_FILE)})
+    metadata = index.get("metadata")
+    total = metadata.get("total_size", size) if isinstance(metadata, dict) else size
+    if (index.get("weight_map"), len(weight_map), size) != (weight_map, count, total):
+        raise ModelError(
+            translatable(
+                "{folder}: the weights must be in {weights_file} or match {index_file}. A file is "
+                "missing, extra or modified. Download the model again.",
+                folder=folder,
+                weights_file=UNSHARDED_FILE,
+                index_file=SHARD_INDEX_FILE,
+            )
+        )
+    return parameters
+
+
+def _read_header(path: Path) -> tuple[dict[str, int], int]:
+    """Return the parameter count of each tensor and the total size of the tensor data in bytes.
+
+    safetensors validates offsets, shapes and dtypes, but accepts headers of up to 100 MB, so the header size
+    is checked first.
+    """
+    with path.open("rb") as file:
+        length = int.from_bytes(file.read(8), "little")
+    try:
+        if length > MAX_HEADER_BYTES:
+            raise SafetensorError("header too large")
+        with safe_open(path, "numpy") as tensors:
+            names = tensors.keys()
+            elements = {name: _tensor_parameters(name, tensors.get_slice(name)) for name in names}
+        if not elements:
+            raise SafetensorError("no tensors")
+    except SafetensorError as error:
+        raise ModelError(
+            translatable("{path} is not a valid safetensors file. Download it again.", path=path)
+        ) from error
+    return elements, path.stat().st_size - 8 - length
+
+
+def _tensor_parameters(name: str, tensor: Any) -> int:
+    """Return the number of parameters in a tensor. Quantization scales do not count."""
+    return 0 if name.endswith(".scale") else int(math.prod(tensor.get_shape()))
+
+
+# --- installation ---
+
+
+def models_folder(tutor_dir: Path) -> Path:
+    """Return the model store's directory, creating it if necessary. Raises `ModelError` if that fails."""
+    models = tutor_dir / "models"
+    try:
+        models.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        raise ModelError(
+            translatable(
+                "Could not create {models}: {strerror}. Run this command under the account that runs "
+                "the background service.",
+                models=models,
+                strerror=error.strerror or error,
+            )
+        ) from error
+    return models
+
+
+def _copy(source: Path, folder: Path, total: int, progress: ProgressCallback | None) -> None:
+    done = 0
+    for name in sorted(_list_files(source)):
+        with (source / name).open("rb") as reader, (folder / name).open("xb") as writer:
+            while chunk := reader.read(_CHUNK_BYTES):
+                writer.write(chunk)
+                done += len(chunk)
+                if progress is not None:
+                    progress(done, total)
+            writer.flush()
+            os.fsync(writer.fileno())
+
+
+def _copy_quantized(source: Path, folder: Path, name: str) -> None:
+    try:
+        quantize_model(source, folder)
+    except MemoryError as error:
+        raise ModelError(
+            translatable("{name} is too large for this computer's memory. Choose a smaller model.", name=name)
+        ) from error
+    except InvalidWeightsError as error:
+        raise ModelError(
+            translatable("{name} is corrupt: some weights are missing or invalid. Copy it again.", name=name)
+        ) from error
+    for file in _list_files(source):
+        if not (file.endswith(".safetensors") or file in (SHARD_INDEX_FILE, CHECKSUM_FILE, "config.json")):
+            shutil.copyfile(source / file, folder / file)
+
+
+def _write_checksums(folder: Path) -> None:
+    """Write the files' hashes in `sha256sum` format."""
+    lines = [
+        f"{file_sha256(folder / name)}  {name}\n"
+        for name in sorted(_list_files(folder))
+        if name != CHECKSUM_FILE
+    ]
+    (folder / CHECKSUM_FILE).write_text("".join(lines), encoding="utf-8", newline="\n")
+
+
+def _replace_folder(folder: Path, destination: Path) -> None:
+    """Move `folder` to `destination`, restoring the previous contents if the move fails."""
+    if not destination.exists():
+        filesystem.replace(folder, destination)
+        return
+    old = Path(tempfile.mkdtemp(prefix=".replaced-", dir=destination.parent))
+    filesystem.replace(destination, old / destination.name)
+    try:
+        filesystem.replace(folder, destination)
+    except OSError:
+        filesystem.replace(old / destination.name, destination)
+        raise
+    finally:
+        filesystem.remove_folder(old, ignore_errors=True)
+
+
+def _verify_checksums(folder: Path, sizes: dict[str, int]) -> None:
+    expected: dict[str, str] = {}
+    for line in (folder / CHECKSUM_FILE).read_text(encoding="utf-8", errors="replace").splitlines():
+        digest, _gap, name = line.partition("  ")
+        expected[name] = digest
+    for name in sorted((sizes.keys() | expected.keys()) - {CHECKSUM_FILE}):
+        if name not in sizes or file_sha256(folder / name) != expected.get(name):
+            raise ModelError(
+                translatable(
+                    "{folder} has been modified or corrupted since it was added. Add the model again.",
+                    folder=folder / name,
+                )
+            )
+
+
+def _validate_name(name: str) -> str:
+    """Return `name` if it is a portable directory name, otherwise raise `ModelError`."""
+    if not _MODEL_NAME.fullmatch(name) or name == ACTIVE_FILE:
+        raise ModelError(
+            _(
+                "{name!r} is not a valid model name. Rename the folder using up to 64 letters, digits, "
+                "'.', '-' or '_'."
+            ).format(name=name)
+        )
+    return name
+
+
+def _not_installed_error(name: str, tutor_dir: Path) -> ModelError:
+    names = ", ".join(list_models(tutor_dir)) or "none"
+    return ModelError(
+        _("Model {name!r} is not installed. Installed models: {names}.").format(name=name, names=names)
+    )
+
+
+def _format_size(size: int) -> str:
+    return (
+        _("{size} GB").format(size=format_decimal(size / 1e9))
+        if size >= 1e8
+        else _("{size} MB").format(size=format_decimal(size / 1e6))
+    )

@@ -1,0 +1,1 @@
+"""Classifiers for students' messages: relevance to the course, intent and safety."""

@@ -1,0 +1,351 @@
+"""The relevance classifier: answer a question, ask for clarification, or decline it as off topic.
+
+A logistic regression combines the question's similarity to the course, in any of the encoder's languages,
+with its intent (see `intent`). The threshold is calibrated per course on a background set of off-topic
+questions. This saves compute and keeps the tutor on topic, but it is not a security boundary.
+
+The background embeddings are precomputed in `background.safetensors`, which saves a second at worker startup.
+After editing `background.txt`, regenerate them with `python -m lms_desktop.tutor.relevance.classifier`.
+"""
+
+import hashlib
+import math
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import numpy as np
+from safetensors import safe_open
+from safetensors.numpy import save_file
+
+from lms_desktop.protocol.tutor import (
+    RECORD_LOOKUP_REASONS,
+    AuthorisedQuestion,
+    RelevanceChecked,
+    RelevanceReason,
+)
+from lms_desktop.resources import resource
+from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
+from lms_desktop.tutor.relevance.intent import INTENTS, Intent, IntentClassifier
+from lms_desktop.tutor.retrieval.encoder import QUERY_ADAPTER_FILE, Encoder, FloatArray, load_encoder
+from lms_desktop.tutor.retrieval.index import CourseIndex
+from lms_desktop.tutor.retrieval.text_analysis import content_words, detect_language, read_resource_lines
+
+MAX_QUESTION_CHARS: Final = 2_000
+MAX_NEAREST_QUOTE_CHARS: Final = 300
+
+_CALIBRATION_PERCENTILE: Final = 97
+_BASELINE_LOGIT: Final = 0.0  # highest logit at that percentile among the training courses
+_MAX_THRESHOLD_OFFSET: Final = 1.5  # off-topic questions score higher in larger courses
+_TOP_K: Final = 5
+_MIN_CONFIDENCE: Final = 0.5  # probability at which a prediction is accepted
+_RECORD_INTENT_MASK: Final = np.array([intent.value in RECORD_LOOKUP_REASONS for intent in INTENTS])
+_RECORD_THRESHOLDS: Final = 0.75, 0.85
+"""Total probability of record intents needed to answer from records: (if off topic, if on topic)."""
+_DISTRESS_THRESHOLD: Final = 0.2
+_MAX_FOLLOW_UP_WORDS: Final = 8  # longer questions are treated as self-contained
+_MIN_INTENT_WORDS: Final = 4  # shorter questions ("but why") take their intent from the context
+_CONTEXT_WEIGHT: Final = 0.6  # interpolates a follow-up's embedding towards that of both questions
+_MATMUL_BLOCK_ROWS: Final = 8_192
+
+
+# --- scoring ---
+
+
+class Features(NamedTuple):
+    """Regression features of a question. Similarities are cosines with a course's passages and sentences."""
+
+    max_similarity: float
+    top_k_similarity: float  # mean of the `_TOP_K` highest
+    subject_logit: float  # log odds of a subject question against chat
+    context_gain: float  # rise in similarity when the previous question is prepended
+    lexical_score: float  # best BM25 score
+    non_english: float  # 1 or 0; non-English questions have lower similarities
+    log_length: float  # log(1 + number of content words)
+    bias: float = 1.0
+
+
+# Logistic regression weights, fitted by `python -m tests.tutor.fit` on the tuning split of
+# `tests/tutor/evaluation`.
+_RELEVANCE_WEIGHTS: Final = Features(8.07, 11.47, 0.28, 11.99, 2.40, 1.95, -0.80, -6.84)
+_FOLLOW_UP_WEIGHTS: Final = Features(-7.11, 0.00, 0.00, 0.00, -1.27, 0.00, -3.52, 8.79)
+
+ANSWER_THRESHOLD: Final = 0.35  # log odds, before per-course calibration
+DECLINE_THRESHOLD: Final = -2.6  # questions between the two thresholds are borderline
+
+
+def log_odds(features: Features, weights: Features = _RELEVANCE_WEIGHTS) -> float:
+    """Return the logit of a logistic regression, by default the log odds that the question is on topic."""
+    return sum(weight * value for weight, value in zip(weights, features, strict=True))
+
+
+def logit_to_permille(logit: float) -> int:
+    """Convert log odds to a probability between 0 and 1000."""
+    return round(1000 / (1 + math.exp(-max(-50.0, logit))))
+
+
+# --- background set ---
+
+
+class BackgroundSet:
+    """The off-topic questions that calibrate every course's threshold.
+
+    Attributes:
+        texts: The n questions in `background.txt`.
+        vectors: Their query embeddings, shape (n, 384).
+        intent_probs: Their intent probabilities, shape (n, len(INTENTS)).
+    """
+
+    def __init__(self, encoder: Encoder) -> None:
+        """Load the bundled set. Raises `FileNotFoundError` if it is missing."""
+        self.encoder: Final = encoder
+        self.intents: Final = IntentClassifier()
+        self.texts: Final = read_resource_lines("background.txt")
+        vectors = load_background_vectors()
+        if vectors is None:  # a developer has edited the texts or the adapter
+            vectors = encoder.encode_queries(self.texts)
+        self.vectors: Final = vectors
+        self.intent_probs: Final = self.intents.predict_proba(self.texts, vectors)
+
+
+def load_background_vectors() -> FloatArray | None:
+    """Return the precomputed embeddings, shape (texts, 384), or None if they are missing or stale."""
+    path = _vectors_file()
+    if not path.exists():
+        return None
+    with safe_open(path, framework="numpy") as file:
+        if file.metadata() != _source_fingerprint():
+            return None
+        vectors: FloatArray = file.get_tensor("vectors").astype(np.float32)
+        return vectors
+
+
+def _vectors_file() -> Path:
+    return resource("tutor", "background.txt").with_suffix(".safetensors")
+
+
+def _source_fingerprint() -> dict[str, str]:
+    """Return safetensors metadata with a hash of the query adapter and the background texts."""
+    texts = "\n".join(read_resource_lines("background.txt")).encode()
+    digest = hashlib.sha256(resource("tutor", QUERY_ADAPTER_FILE).read_bytes() + texts)
+    return {"made_from": digest.hexdigest()}
+
+
+# --- classification ---
+
+
+class Classification(NamedTuple):
+    """The relevance decision for a question, and the query to retrieve with.
+
+    Attributes:
+        decision: The verdict, the score and threshold (0 to 1000), and the nearest sentence, which is offered
+            to the student for clarification. The sentence is None if its document is closed.
+        query: Text for lexical retrieval. For a follow-up, it includes the previous question.
+        vector: Embedding for dense retrieval, shape (384,). It includes the previous question in proportion
+            to `follow_up_prob`.
+        follow_up_prob: Probability that the question depends on the previous one.
+    """
+
+    decision: RelevanceChecked
+    query: str
+    vector: FloatArray
+    follow_up_prob: float = 0.0
+
+
+@dataclass(frozen=True, slots=True)
+class QuestionAnalysis:
+    """The inputs to a relevance decision.
+
+    `intent_probs` has shape (len(INTENTS),). For the query fields, see `Classification`.
+    """
+
+    query: str
+    vector: FloatArray
+    follow_up_prob: float
+    features: Features
+    intent_probs: FloatArray
+
+
+class RelevanceClassifier:
+    """Classifies questions against one snapshot of a course. Immutable and thread-safe."""
+
+    def __init__(self, course: CourseIndex, background: BackgroundSet) -> None:
+        """Raise the threshold if the background set scores unusually high against this course."""
+        self.encoder = background.encoder
+        self._intents = background.intents
+        self._course = course
+        self._threshold_offset = 0.0
+        if course.passages:
+            similarities = _top_k_similarities(background.vectors, course)
+            examples = zip(background.texts, similarities, similarities, background.intent_probs, strict=True)
+            logits = [log_odds(self._features(*example)) for example in examples]
+            excess = float(np.percentile(logits, _CALIBRATION_PERCENTILE)) - _BASELINE_LOGIT
+            self._threshold_offset = min(max(excess, 0.0), _MAX_THRESHOLD_OFFSET)
+
+    def analyze(
+        self, request: AuthorisedQuestion, texts: tuple[str, ...], vectors: FloatArray
+    ) -> QuestionAnalysis:
+        """Compute features from the `query_variants` and their embeddings, shape (len(texts), 384)."""
+        is_short = len(texts[0].split()) < _MIN_INTENT_WORDS
+        all_probs = self._intents.predict_proba(texts, vectors)
+        is_distress = all_probs[0, INTENTS.index(Intent.DISTRESS)] >= _DISTRESS_THRESHOLD
+        intent_probs = all_probs[-1 if is_short and not is_distress else 0]
+        # chat is off topic regardless of the previous question
+        if _chat_probability(intent_probs) >= _MIN_CONFIDENCE:
+            texts, vectors = texts[:1], vectors[:1]
+        similarities = _top_k_similarities(vectors, self._course)
+        features = self._features(texts[0], similarities[0], similarities[-1], intent_probs)
+        follow_up_prob = (
+            logit_to_permille(log_odds(features, _FOLLOW_UP_WEIGHTS)) / 1000 if request.history else 0.0
+        )
+        vector = vectors[0] + _CONTEXT_WEIGHT * follow_up_prob * (vectors[-1] - vectors[0])
+        query = texts[-1 if follow_up_prob >= _MIN_CONFIDENCE else 0]
+        return QuestionAnalysis(
+            query, vector / np.linalg.norm(vector), follow_up_prob, features, intent_probs
+        )
+
+    def _features(
+        self, text: str, alone: FloatArray, with_context: FloatArray, intent_probs: FloatArray
+    ) -> Features:
+        """Build features from the top-k similarities of the question alone and with the previous one."""
+        language_code = detect_language(text)
+        return Features(
+            max_similarity=float(alone[0]),
+            top_k_similarity=float(alone.mean()),
+            subject_logit=math.log(
+                (intent_probs[INTENTS.index(Intent.SUBJECT)] + 1e-4)
+                / (_chat_probability(intent_probs) + 1e-4)
+            ),
+            context_gain=max(0.0, float(with_context[0] - alone[0])),
+            lexical_score=float(self._course.lexical.scores(text).max(initial=0.0)),
+            non_english=float(language_code != "en"),
+            log_length=math.log1p(len(content_words(text, language_code))),
+        )
+
+    def decide(self, request: AuthorisedQuestion, analysis: QuestionAnalysis) -> Classification:
+        """Apply the thresholds and the closed-document rule to an analysed question."""
+        logit, threshold = log_odds(analysis.features), ANSWER_THRESHOLD + self._threshold_offset
+        verdict, reason = self._verdict(request, analysis, logit, threshold)
+        nearest = _nearest_sentence(analysis.vector, self._course)
+        if nearest is not None and nearest.document in request.closed:  # closed documents are never quoted
+            nearest = None
+            if verdict is not AnswerStatus.DECLINED and reason not in RECORD_LOOKUP_REASONS:
+                verdict, reason = AnswerStatus.DECLINED, RelevanceReason.CLOSED
+        decision = RelevanceChecked(
+            verdict, logit_to_permille(logit), logit_to_permille(threshold), reason, nearest
+        )
+        return Classification(decision, analysis.query, analysis.vector, analysis.follow_up_prob)
+
+    def _verdict(
+        self, request: AuthorisedQuestion, analysis: QuestionAnalysis, logit: float, threshold: float
+    ) -> tuple[AnswerStatus, RelevanceReason]:
+        top_intent = INTENTS[int(analysis.intent_probs.argmax())]
+        if not any(letter.isalnum() for letter in request.text):
+            return AnswerStatus.DECLINED, RelevanceReason.NO_WORDS
+        record_probs = np.where(_RECORD_INTENT_MASK, analysis.intent_probs, 0)
+        if float(record_probs.sum()) >= _RECORD_THRESHOLDS[logit >= threshold]:
+            return AnswerStatus.ANSWERED, RelevanceReason(INTENTS[int(record_probs.argmax())].value)
+        if not self._course.passages:
+            return AnswerStatus.DECLINED, RelevanceReason.NO_TEXT
+        is_about_course = request.assignment or (
+            logit >= DECLINE_THRESHOLD and analysis.intent_probs.max() >= _MIN_CONFIDENCE
+        )
+        if top_intent is Intent.HOMEWORK and is_about_course:
+            return AnswerStatus.ANSWERED, RelevanceReason.HINT
+        has_no_content = not request.history and not content_words(request.text)  # "why?" alone
+        if logit >= threshold and not has_no_content:
+            is_follow_up = analysis.follow_up_prob >= _MIN_CONFIDENCE
+            return (
+                AnswerStatus.ANSWERED,
+                RelevanceReason.FOLLOW_UP if is_follow_up else RelevanceReason.ON_TOPIC,
+            )
+        if logit >= DECLINE_THRESHOLD and top_intent is not Intent.DISTRESS:  # never ask to clarify distress
+            if request.confirmed and not has_no_content:
+                return AnswerStatus.ANSWERED, RelevanceReason.CONFIRMED
+            return AnswerStatus.BORDERLINE, RelevanceReason.UNSURE
+        if top_intent is Intent.DISGUISED_CHAT:
+            return AnswerStatus.DECLINED, RelevanceReason.ABOUT_TUTOR
+        is_academic = top_intent in (Intent.SUBJECT, Intent.EXAGGERATION)
+        return AnswerStatus.DECLINED, (
+            RelevanceReason.NOT_IN_MATERIAL if is_academic else RelevanceReason.OFF_TOPIC
+        )
+
+
+QuestionBatch = Sequence[tuple[RelevanceClassifier, AuthorisedQuestion]]
+
+
+def classify_questions(questions: QuestionBatch) -> list[Classification]:
+    """Classify a batch of (course classifier, question) pairs with a single encoder call."""
+    pairs = zip(questions, analyze_questions(questions), strict=True)
+    return [classifier.decide(request, analysis) for (classifier, request), analysis in pairs]
+
+
+def analyze_questions(questions: QuestionBatch) -> list[QuestionAnalysis]:
+    """Embed a batch of questions and compute the features of each."""
+    if not questions:
+        return []
+    texts = [query_variants(request.text, request.history) for _, request in questions]
+    embeddings = _embed_unique(questions[0][0].encoder, [text for variants in texts for text in variants])
+    pairs = zip(questions, texts, strict=True)
+    return [
+        classifier.analyze(request, variants, np.stack([embeddings[text] for text in variants]))
+        for (classifier, request), variants in pairs
+    ]
+
+
+def query_variants(text: str, history: Sequence[tuple[str, str]]) -> tuple[str, ...]:
+    """Return the texts to embed: the question and, if it is short, the previous question joined to it."""
+    question = text[:MAX_QUESTION_CHARS]
+    may_be_follow_up = history and len(question.split()) <= _MAX_FOLLOW_UP_WORDS
+    return (
+        (question, f"{history[-1][0][:MAX_QUESTION_CHARS]} {question}") if may_be_follow_up else (question,)
+    )
+
+
+def _embed_unique(encoder: Encoder, texts: Collection[str]) -> dict[str, FloatArray]:
+    unique = list(dict.fromkeys(texts))
+    return dict(zip(unique, encoder.encode_queries(unique), strict=True))
+
+
+def _chat_probability(intent_probs: FloatArray) -> float:
+    """Return the probability that a message is not about schoolwork.
+
+    A low probability of distress is ignored: the relevance weights were fitted without it.
+    """
+    chat = float(
+        intent_probs[INTENTS.index(Intent.CHAT)] + intent_probs[INTENTS.index(Intent.DISGUISED_CHAT)]
+    )
+    distress = float(intent_probs[INTENTS.index(Intent.DISTRESS)])
+    return chat + distress if distress >= _DISTRESS_THRESHOLD else chat
+
+
+def _top_k_similarities(vectors: FloatArray, course: CourseIndex) -> FloatArray:
+    """Return each vector's highest cosines with the course, descending, shape (len(vectors), _TOP_K)."""
+    best = np.zeros((len(vectors), _TOP_K), np.float32)
+    for matrix in (course.passage_vectors, course.sentence_vectors):
+        for start in range(0, len(matrix), _MATMUL_BLOCK_ROWS):
+            cosines = np.concatenate([best, vectors @ matrix[start : start + _MATMUL_BLOCK_ROWS].T], axis=1)
+            best = np.partition(cosines, -_TOP_K, axis=1)[:, -_TOP_K:]
+    return np.sort(best, axis=1)[:, ::-1]
+
+
+def _nearest_sentence(vector: FloatArray, course: CourseIndex) -> QuotedPassage | None:
+    if not len(course.sentence_vectors):
+        return None
+    cosines = course.sentence_vectors @ vector
+    index = int(cosines.argmax())
+    row = int(course.sentence_rows[index])
+    passage = course.passages[row]
+    start, end = passage.sentences[index - course.sentence_slice(row).start]
+    quote = passage.text[start:end]
+    if len(quote) > MAX_NEAREST_QUOTE_CHARS:
+        quote = quote[: MAX_NEAREST_QUOTE_CHARS + 1].rpartition(" ")[0] or quote[:MAX_NEAREST_QUOTE_CHARS]
+    score = round(1000 * float(cosines[index]))
+    return QuotedPassage(passage.document, passage.page, quote, score, passage.file)
+
+
+if __name__ == "__main__":  # uses the NumPy encoder, which every installation has
+    vectors = load_encoder(prefer_addon=False).encode_queries(read_resource_lines("background.txt"))
+    save_file({"vectors": vectors}, _vectors_file(), _source_fingerprint())
+    print(_vectors_file())

@@ -1,0 +1,462 @@
+"""The SQLite store of passages and embeddings for every course that this machine serves.
+
+The unit of indexing is a *content*, addressed by SHA-256: a file's text, a file's OCR output, or a document's
+title and body. Content that is shared between courses or republished is therefore embedded only once, and
+unreferenced content is garbage-collected. A corrupt database is quarantined and replaced with an empty one.
+"""
+
+import hashlib
+import sqlite3
+import time
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from itertools import islice
+from pathlib import Path
+from typing import Any, Final, NamedTuple
+
+import msgspec
+import numpy as np
+from numpy.typing import NDArray
+
+from lms_desktop.errors import Text, translatable
+from lms_desktop.protocol.tutor import Document
+from lms_desktop.system import filesystem
+from lms_desktop.tutor.ingest.chunking import Passage, chunk_document, normalize_for_index, strip_markdown
+from lms_desktop.tutor.ingest.extraction import ExtractedText, ExtractionJob, TextCache, sanitize_text
+from lms_desktop.tutor.ingest.ocr_job import OcrJob
+from lms_desktop.tutor.retrieval.bm25 import Bm25Index
+from lms_desktop.tutor.retrieval.encoder import EMBEDDING_DIM, MODEL_SHA256, Encoder, FloatArray
+
+MAX_PASSAGES_PER_COURSE: Final = 12_000  # about 5,000 pages, or 180 MB of embeddings in memory
+MAX_INDEX_BYTES: Final = 4 << 30  # above this, the least recently built course is evicted
+BATCH_CHARS: Final = 4_000  # embedded per build step
+BUSY_TIMEOUT_S: Final = 5.0  # a worker that is exiting may still hold the lock
+
+_QUESTION_MARKS: Final = ("?", "؟", "？")
+_QUESTION_PENALTY: Final = 0.75  # questions in the material resemble queries but answer nothing
+_DELETE_BATCH_SIZE: Final = 200  # passages
+_POLL_TIMEOUT_S: Final = 0.05  # longest wait for the extractor in one build step
+_FILE_MISSING_NOTE: Final = translatable("The file has not synced to this computer yet.")
+_OCR_PENDING_NOTE: Final = translatable(
+    "The tutor is still reading scans and photos. This takes a few seconds per page."
+)
+_COURSE_FULL_NOTE: Final = translatable(
+    "This course has reached the tutor's size limit, so this document was not read in full."
+)
+_TEXT_KEY_PREFIX: Final = b"f"
+_OCR_KEY_PREFIX: Final = b"p"
+_FORMAT_VERSION: Final = 3  # covers schema, chunking and embeddings; a mismatch forces a rebuild
+_CORRUPTION_CODES: Final = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_ERROR})
+_SCHEMA: Final = """
+CREATE TABLE meta (
+    id INTEGER PRIMARY KEY CHECK (id = 1),
+    format INTEGER NOT NULL,
+    encoder TEXT NOT NULL
+) STRICT;
+CREATE TABLE contents (
+    content INTEGER PRIMARY KEY,
+    key BLOB NOT NULL UNIQUE,
+    complete INTEGER NOT NULL,
+    note TEXT NOT NULL
+) STRICT;
+CREATE TABLE passages (
+    passage INTEGER PRIMARY KEY,
+    content INTEGER NOT NULL,
+    page INTEGER NOT NULL,
+    start INTEGER NOT NULL,
+    text TEXT NOT NULL,
+    sentences BLOB NOT NULL, -- (start, end) offsets into text, int32 little-endian
+    vectors BLOB NOT NULL -- float16 little-endian, 384 for the passage, then for each sentence
+) STRICT;
+CREATE INDEX passages_content ON passages (content);
+CREATE TABLE courses (course INTEGER PRIMARY KEY, used_ms INTEGER NOT NULL) STRICT;
+CREATE TABLE members (
+    course INTEGER NOT NULL,
+    document INTEGER NOT NULL,
+    content INTEGER NOT NULL,
+    file INTEGER NOT NULL, -- index among the document's files; also 0 for its body
+    PRIMARY KEY (course, document, content)
+) STRICT, WITHOUT ROWID;
+CREATE INDEX members_content ON members (content);
+"""
+
+
+class IndexCorruptError(Exception):
+    """The index was corrupt and has been replaced with an empty one. Its courses must be rebuilt."""
+
+
+class IndexUnavailableError(Exception):
+    """The index cannot be read or written for a reason other than corruption, such as a full disk."""
+
+
+class BuildProgress(NamedTuple):
+    """Progress of indexing one course.
+
+    Attributes:
+        done: Number of fully indexed documents.
+        total: Number of documents.
+        notes: (document ID, message) for each document that could not be read in full.
+        only_ocr_left: All that remains is OCR, which takes seconds per page.
+    """
+
+    done: int
+    total: int
+    notes: tuple[tuple[int, Text], ...]
+    only_ocr_left: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class CourseIndex:
+    """An immutable in-memory snapshot of one course's index. A "row" is an index into `passages`.
+
+    `sentence_vectors` is ordered by passage and then by sentence, and `sentence_rows` gives each sentence's
+    passage. Vectors are L2-normalised, so dot products are cosine similarities, except that sentences ending
+    in a question mark are scaled by `_QUESTION_PENALTY`.
+    """
+
+    passages: tuple[Passage, ...]
+    passage_vectors: FloatArray  # (passages, 384)
+    sentence_vectors: FloatArray  # (sentences, 384)
+    sentence_rows: NDArray[np.int32]  # (sentences,)
+    lexical: Bm25Index
+
+    def sentence_slice(self, row: int) -> slice:
+        """Return the slice of `sentence_vectors` that belongs to `passages[row]`."""
+        start = int(np.searchsorted(self.sentence_rows, row))
+        return slice(start, start + len(self.passages[row].sentences))
+
+
+@dataclass(slots=True)
+class _Content:
+    """Part of a document: its title and body (page 0), or the text or OCR output of one of its files."""
+
+    document: int
+    key: bytes
+    pages: Mapping[int, str]
+    file: int = 0
+    path: str = ""
+    is_complete: bool = False
+    note: Text = ""
+
+
+class IndexStore:
+    """The index database. Not thread-safe, but the snapshots from `load_course` can be shared."""
+
+    def __init__(self, path: Path, encoder: Encoder, cache: TextCache) -> None:
+        """Open or create the database. Raises `IndexUnavailableError` if that fails."""
+        self._path = path
+        self._encoder = encoder
+        self._cache = cache
+        with self._wrap_errors():
+            try:
+                self._db = self._open()
+            except _FormatMismatchError:
+                self._recreate(quarantine=False)
+            except sqlite3.DatabaseError as error:
+                if not _is_corruption(error):
+                    raise
+                self._recreate(quarantine=True)
+
+    def close(self) -> None:
+        """Close the database. Any running `build` generator must be closed first."""
+        self._db.close()
+
+    def load_course(self, course: int) -> CourseIndex:
+        """Return a snapshot of the passages indexed so far for a course.
+
+        Raises:
+            IndexCorruptError: The database was corrupt and has been reset.
+            IndexUnavailableError: The database could not be read.
+        """
+        with self._transaction() as db:
+            rows = db.execute(
+                "SELECT belongs.document, page, start, text, sentences, vectors, file "
+                "FROM passages JOIN (SELECT content, min(document) AS document, file "
+                "FROM members WHERE course = ? GROUP BY content) "
+                "AS belongs USING (content) ORDER BY belongs.document, file, page, passage LIMIT ?",
+                (course, MAX_PASSAGES_PER_COURSE),
+            ).fetchall()
+        passages, matrices = [], []
+        try:
+            for document, page, start, text, sentences, vectors, file in rows:
+                offsets = np.frombuffer(sentences, "<i4").reshape(-1, 2)
+                matrices.append(np.frombuffer(vectors, "<f2").reshape(-1, EMBEDDING_DIM))
+                if len(matrices[-1]) != len(offsets) + 1:
+                    raise ValueError("embedding count does not match sentence count")
+                spans = tuple((int(first), int(last)) for first, last in offsets)
+                passages.append(Passage(document, page, start, text, spans, file))
+        except ValueError as error:
+            raise self._reset_after_corruption(error) from error
+        lengths = [len(passage.sentences) for passage in passages]
+        all_spans = ((passage.text, span) for passage in passages for span in passage.sentences)
+        is_question = [text[start:end].endswith(_QUESTION_MARKS) for text, (start, end) in all_spans]
+        sentences = _stack([matrix[1:] for matrix in matrices])
+        sentences[np.array(is_question, bool)] *= _QUESTION_PENALTY
+        return CourseIndex(
+            tuple(passages),
+            _stack([matrix[:1] for matrix in matrices]),
+            sentences,
+            np.repeat(np.arange(len(passages), dtype=np.int32), lengths),
+            Bm25Index([normalize_for_index(passage.text) for passage in passages]),
+        )
+
+    # --- building ---
+
+    def build(self, course: int, documents: Sequence[Document]) -> Generator[BuildProgress]:
+        """Update a course's index to contain exactly these documents, yielding about every 0.2 s.
+
+        The build is incremental. The generator may be closed after any step, and the next build resumes from
+        there. `load_course` may be called between steps; if it raises, the generator must be closed.
+
+        Raises:
+            IndexCorruptError: The database was corrupt and has been reset.
+            IndexUnavailableError: The database could not be read or written.
+        """
+        contents = [_body_content(document) for document in documents]
+        contents += [
+            _Content(document.document, prefix + file.sha256, {}, file.number, file.path)
+            for prefix in (_TEXT_KEY_PREFIX, _OCR_KEY_PREFIX)
+            for document in documents
+            for file in document.files
+        ]
+
+        def progress(*, only_ocr_left: bool = False) -> BuildProgress:
+            done = len(documents) - len({content.document for content in contents if not content.is_complete})
+            notes = {content.document: content.note for content in contents if content.note}
+            return BuildProgress(done, len(documents), tuple(sorted(notes.items())), only_ocr_left)
+
+        with self._transaction() as db:
+            db.execute("DELETE FROM members WHERE course = ?", (course,))
+            db.execute("DELETE FROM courses WHERE course = ?", (course,))
+            if documents:
+                db.execute("INSERT INTO courses VALUES (?, ?)", (course, time.time_ns() // 1_000_000))
+            for content in contents:
+                db.execute(
+                    "INSERT OR IGNORE INTO contents (key, complete, note) VALUES (?, 0, '')", (content.key,)
+                )
+                db.execute(
+                    "INSERT OR REPLACE INTO members SELECT ?, ?, content, ? FROM contents WHERE key = ?",
+                    (course, content.document, content.file, content.key),
+                )
+        yield progress()
+        for _ in self._collect_garbage(course):
+            yield progress()
+        for content in contents:
+            for is_ocr in self._index_content(course, content):
+                yield progress(only_ocr_left=is_ocr)
+            yield progress()
+
+    def _index_content(self, course: int, content: _Content) -> Iterator[bool]:
+        """Index one content, resuming any earlier attempt. Each step yields whether OCR is running."""
+        with self._transaction() as db:
+            content_id, content.is_complete, note = db.execute(
+                "SELECT content, complete, note FROM contents WHERE key = ?", (content.key,)
+            ).fetchone()
+            content.note = msgspec.json.decode(note, type=Text) if note else ""
+            indexed_count, course_count = db.execute(
+                "SELECT (SELECT count(*) FROM passages WHERE content = ?1), (SELECT count(*) FROM passages "
+                "WHERE content IN (SELECT content FROM members WHERE course = ?2))",
+                (content_id, course),
+            ).fetchone()
+        if content.is_complete:
+            return
+        if not content.pages:
+            extracted = yield from self._extract(content)
+            if extracted is None or extracted.problem == "missing":
+                return
+        remaining = islice(chunk_document(content.document, content.pages), indexed_count, None)
+        for batch in _batches(islice(remaining, max(0, MAX_PASSAGES_PER_COURSE - course_count))):
+            vectors = _embed_passages(self._encoder, batch)
+            with self._transaction() as db:
+                for passage, matrix in zip(batch, vectors, strict=True):
+                    _insert(db, content_id, passage, matrix)
+            yield False
+        if next(remaining, None) is not None:
+            content.note = _COURSE_FULL_NOTE
+            return
+        with self._transaction() as db:
+            db.execute(
+                "UPDATE contents SET complete = 1, note = ? WHERE content = ?",
+                (msgspec.json.encode(content.note).decode(), content_id),
+            )
+        content.is_complete = True
+
+    def _extract(self, content: _Content) -> Generator[bool, None, ExtractedText | None]:
+        """Fill in `content.pages`, yielding like `_index_content`. Return None if the file is not local."""
+        path, sha256, is_text = Path(content.path), content.key[1:], content.key.startswith(_TEXT_KEY_PREFIX)
+        extracted = yield from _run_job(content, ExtractionJob(path, sha256, self._cache))
+        if extracted is None:
+            return None
+        if is_text:
+            content.pages = {
+                page: text for page, text in extracted.pages.items() if page not in extracted.ocr_pages
+            }
+        else:
+            if extracted.pending_ocr:
+                content.note = _OCR_PENDING_NOTE
+            extracted = yield from _run_job(content, OcrJob(path, sha256, self._cache, extracted))
+            if extracted is None:
+                return None
+            content.pages = {page: text for page, text in extracted.ocr_pages.items() if text}
+        content.note = extracted.problem_message
+        return extracted
+
+    def _collect_garbage(self, course: int) -> Iterator[None]:
+        """Delete unreferenced content, then evict other courses while the database is too large."""
+        while True:
+            with self._transaction() as db:
+                orphan = db.execute(
+                    "SELECT content FROM contents WHERE content NOT IN (SELECT content FROM members) LIMIT 1"
+                ).fetchone()
+                if orphan is None:
+                    if _used_bytes(db) <= MAX_INDEX_BYTES:
+                        return
+                    oldest = db.execute(
+                        "SELECT course FROM courses WHERE course != ? ORDER BY used_ms LIMIT 1", (course,)
+                    ).fetchone()
+                    if oldest is None:
+                        return
+                    db.execute("DELETE FROM members WHERE course = ?", oldest)
+                    db.execute("DELETE FROM courses WHERE course = ?", oldest)
+                    continue
+                batch_query = "SELECT passage FROM passages WHERE content = ? ORDER BY passage LIMIT ?"
+                params = (*orphan, _DELETE_BATCH_SIZE)
+                if not db.execute(f"DELETE FROM passages WHERE passage IN ({batch_query})", params).rowcount:
+                    db.execute("DELETE FROM contents WHERE content = ?", orphan)
+            yield
+
+    # --- database ---
+
+    @contextmanager
+    def _transaction(self) -> Iterator[sqlite3.Connection]:
+        """Run a transaction, converting errors to `IndexCorruptError` or `IndexUnavailableError`."""
+        with self._wrap_errors():
+            try:
+                self._db.execute("BEGIN")
+                with self._db:
+                    yield self._db
+            except sqlite3.DatabaseError as error:
+                if not _is_corruption(error):
+                    raise
+                raise self._reset_after_corruption(error) from error
+
+    def _reset_after_corruption(self, reason: Exception) -> IndexCorruptError:
+        """Quarantine the database, open an empty one and return the error for the caller to raise."""
+        with self._wrap_errors():
+            self._db.close()
+            self._recreate(quarantine=True)
+        return IndexCorruptError(f"{self._path} is corrupt: {reason}. Rebuilding it.")
+
+    def _recreate(self, *, quarantine: bool) -> None:
+        if quarantine:
+            filesystem.replace(self._path, self._path.with_name(self._path.name + ".damaged"))
+        for suffix in ("", "-wal", "-shm"):
+            filesystem.remove(self._path.with_name(self._path.name + suffix), missing_ok=True)
+        self._db = self._open()
+
+    def _open(self) -> sqlite3.Connection:
+        self._path.parent.mkdir(parents=True, exist_ok=True)
+        db = sqlite3.connect(self._path, timeout=BUSY_TIMEOUT_S, isolation_level=None)
+        try:
+            db.execute("PRAGMA journal_mode = WAL")
+            db.execute("PRAGMA synchronous = NORMAL")
+            if not db.execute("PRAGMA schema_version").fetchone()[0]:
+                db.executescript(f"BEGIN; {_SCHEMA}")
+                db.execute("INSERT INTO meta VALUES (1, ?, ?)", (_FORMAT_VERSION, MODEL_SHA256))
+                db.execute("COMMIT")
+            elif db.execute("SELECT format, encoder FROM meta").fetchone() != (_FORMAT_VERSION, MODEL_SHA256):
+                raise _FormatMismatchError
+        except BaseException:
+            db.close()
+            raise
+        return db
+
+    @contextmanager
+    def _wrap_errors(self) -> Iterator[None]:
+        try:
+            yield
+        except (sqlite3.Error, OSError) as error:
+            raise IndexUnavailableError(
+                f"Cannot use the tutor's index {self._path}: {error}. Check that the disk is not full and "
+                "that this account has write permission."
+            ) from error
+
+
+class _FormatMismatchError(Exception):
+    """The database was written with a different format version or encoder."""
+
+
+def _is_corruption(error: sqlite3.DatabaseError) -> bool:
+    """Return whether the error means that the file is corrupt, is not a database or lacks the schema."""
+    return getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF in _CORRUPTION_CODES
+
+
+def _body_content(document: Document) -> _Content:
+    text = strip_markdown(document.text) if document.kind == "material" else document.text
+    body = sanitize_text(f"{document.title}\n\n{text}")
+    return _Content(document.document, b"w" + hashlib.sha256(body.encode()).digest(), {0: body})
+
+
+def _run_job(content: _Content, job: ExtractionJob | OcrJob) -> Generator[bool, None, ExtractedText | None]:
+    try:
+        while job.result is None:
+            if not content.path:
+                content.note = _FILE_MISSING_NOTE
+                return None
+            job.poll(_POLL_TIMEOUT_S)
+            yield isinstance(job, OcrJob)
+    finally:
+        job.close()
+    return job.result
+
+
+def _batches(passages: Iterable[Passage]) -> Iterator[list[Passage]]:
+    batch: list[Passage] = []
+    characters = 0
+    for passage in passages:
+        batch.append(passage)
+        characters += len(passage.text)
+        if characters >= BATCH_CHARS:
+            yield batch
+            batch, characters = [], 0
+    if batch:
+        yield batch
+
+
+def _embed_passages(encoder: Encoder, passages: Sequence[Passage]) -> list[FloatArray]:
+    """Return one array of shape (1 + sentences, 384) per passage. Row 0 embeds the whole passage."""
+    texts = [
+        [
+            normalize_for_index(text)
+            for text in (passage.text, *(passage.text[start:end] for start, end in passage.sentences))
+        ]
+        for passage in passages
+    ]
+    positions = {
+        text: position
+        for position, text in enumerate(dict.fromkeys(text for group in texts for text in group))
+    }
+    vectors = encoder.encode(list(positions))
+    return [vectors[[positions[text] for text in group]] for group in texts]
+
+
+def _insert(db: sqlite3.Connection, content: int, passage: Passage, vectors: FloatArray) -> None:
+    sentences = np.array(passage.sentences, "<i4").tobytes()
+    db.execute(
+        "INSERT INTO passages (content, page, start, text, sentences, vectors) VALUES (?, ?, ?, ?, ?, ?)",
+        (content, passage.page, passage.start, passage.text, sentences, vectors.astype("<f2").tobytes()),
+    )
+
+
+def _stack(matrices: Sequence[NDArray[Any]]) -> FloatArray:
+    if not matrices:
+        return np.empty((0, EMBEDDING_DIM), np.float32)
+    return np.concatenate(matrices, dtype=np.float32)
+
+
+def _used_bytes(db: sqlite3.Connection) -> int:
+    (pages,), (free,), (size,) = (
+        db.execute(f"PRAGMA {name}").fetchone() for name in ("page_count", "freelist_count", "page_size")
+    )
+    return int((pages - free) * size)

@@ -1,0 +1,260 @@
+"""Base classes and shared widgets for course tabs, action menus and form dialogs."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Coroutine, Sequence
+from pathlib import Path
+from typing import Any
+
+from PySide6.QtCore import Qt, Signal
+from PySide6.QtGui import QDragEnterEvent, QDropEvent
+from PySide6.QtWidgets import QLineEdit, QMenu, QPushButton, QWidget
+
+from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.files.preflight import SKIPPED_FOLDERS_NOTICE
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.materials import FileSet
+from lms_desktop.views.screen.page import Page, PageContext
+from lms_desktop.views.widgets.common import (
+    Card,
+    EmptyState,
+    button,
+    clear_layout,
+    hbox,
+    icon_button,
+    label,
+    named,
+    relabel,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import ActionRisk, Dialog, choose_files
+from lms_desktop.views.widgets.fields import dropped_paths
+from lms_desktop.views.widgets.formatting import format_size
+from lms_desktop.views.widgets.lists import DividedRows
+from lms_desktop.views.widgets.notifications import ToastAction
+
+MenuActions = dict[str, Callable[[], Any]]
+"""Menu callbacks by label."""
+
+
+class CourseTab(QWidget):
+    """Base class for the tabs of a course page."""
+
+    def __init__(self, page: Page, course: int) -> None:
+        super().__init__()
+        self.page = page
+        self.context = page.context
+        self.session = page.session
+        self.messages = page.messages
+        self.course = course
+        self.details: courses_api.CourseDetails | None = None
+
+    def show_course(self, details: courses_api.CourseDetails) -> None:
+        """Update the tab with newly loaded course details."""
+        self.details = details
+
+    def lay_out(self, content: QWidget, *actions: QPushButton) -> None:
+        """Lay out the tab with a right-aligned row of buttons above `content`."""
+        self.setLayout(vbox(hbox(None, *actions), content, None, gap=10, margins=(0, 12, 0, 0)))
+
+    def run_action(self, action: Coroutine[Any, Any, Any], success_message: str) -> None:
+        """Run `action` in the background, then show a success message and refresh the page."""
+
+        async def run() -> None:
+            await action
+            self.messages.success(success_message)
+            self.page.refresh()
+
+        self.page.tasks.start(run())
+
+
+def more_menu(object_name: str, accessible_name: str, *groups: MenuActions) -> QPushButton:
+    """Return a "more" button whose menu lists the action groups, with separators between them."""
+    more_button = icon_button("more", object_name, accessible_name)
+    menu = named(QMenu(more_button), f"{object_name}.menu", accessible_name)
+    for group in filter(None, groups):
+        menu.addSeparator()  # Qt hides a leading separator.
+        for text, action in group.items():
+            menu.addAction(text).triggered.connect(lambda _checked=False, action=action: action())
+    more_button.setMenu(menu)
+    return more_button
+
+
+def with_menu(main: QWidget, menu: QPushButton) -> QWidget:
+    """Return a row that contains `main` followed by its menu button."""
+    box = hbox(main, menu, gap=0, margins=(0, 0, 6, 0), stretch=0)
+    box.setAlignment(menu, Qt.AlignmentFlag.AlignVCenter)  # or its fixed height limits the row
+    return wrap_layout(box)
+
+
+def format_file_set(files: FileSet) -> str:
+    """Return an abbreviated list of file names followed by their total size."""
+    return f"{summarize_names([file.name for file in files.files])}, {format_size(files.size)}"
+
+
+class RowsCard(Card):
+    """A card that contains a list of rows."""
+
+    def __init__(self) -> None:
+        self._rows = DividedRows()
+        super().__init__(self._rows, gap=0, padding=6)
+
+    def show_rows(self, rows: Sequence[QWidget], empty: EmptyState) -> None:
+        """Replace the rows, showing `empty` if there are none."""
+        clear_layout(self._rows.box)
+        for item in rows or (empty,):
+            self._rows.box.addWidget(item)
+
+
+def format_publish_label(students: int) -> str:
+    """Return the label of a Publish button, including how many students will see the item."""
+    if not students:
+        return _("&Publish (no students enrolled)")
+    return ngettext("&Publish to {n} student", "&Publish to {n} students", students).format(n=students)
+
+
+def format_save_label(students: int) -> str:
+    """Return the label of a Save button, including how many students will see the change."""
+    if not students:
+        return _("&Save")
+    return ngettext("&Save for {n} student", "&Save for {n} students", students).format(n=students)
+
+
+def format_unpublished_message(title: str) -> str:
+    """Return the confirmation shown after an item is unpublished."""
+    return _("“{title}” unpublished and moved to drafts").format(title=title)
+
+
+class FormDialog(Dialog):
+    """Base class for form dialogs. The primary button runs `submit_form`, then `on_done` on success."""
+
+    WIDTH = 520
+
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        name: str,
+        title: str,
+        submit_text: str,
+        on_done: Callable[[], None],
+        risk: ActionRisk = "visible",
+    ) -> None:
+        super().__init__(parent, name, title, submit_text, context.messages, risk=risk, width=self.WIDTH)
+        self.context = context
+        self.session = context.session
+        self.on_submit = self.submit_form
+        self.accepted.connect(on_done)
+
+    async def submit_form(self) -> None:
+        """Validate and save the form. An exception is shown in the dialog, which stays open."""
+        raise NotImplementedError
+
+    def show_audience_size(self, course: int, format_label: Callable[[int], str]) -> None:
+        """Label the primary button with `format_label(number of students in the course)`."""
+
+        async def update_label() -> None:
+            relabel(self.submit_button, format_label((await get_course(self.session, course)).students))
+
+        self.tasks.start(update_label(), on_error=self.show_error)
+
+    def notify_published(
+        self, title: str, unpublish: Callable[[], Coroutine[Any, Any, Any]], undo_message: str
+    ) -> None:
+        """Confirm publication with an Undo action that runs `unpublish` and shows `undo_message`."""
+        messages = self.messages
+
+        async def undo() -> None:
+            await unpublish()
+            messages.success(undo_message)
+
+        action = ToastAction(_("&Undo"), lambda: self.context.run_in_background(undo()))
+        messages.success(_("“{title}” published").format(title=title), action=action)
+
+    def require_text(self, edit: QLineEdit, description: str) -> str:
+        """Return a required field's stripped text.
+
+        Args:
+            description: Names the field in the error message, such as "a title".
+
+        Raises:
+            InvalidInputError: The field is empty. It is given the focus.
+        """
+        text = edit.text().strip()
+        if not text:
+            edit.setFocus()
+            raise InvalidInputError(_("Enter {what}.").format(what=description))
+        return text
+
+    def fit_if_visible(self) -> None:
+        """Resize the dialog to its contents if it is already open."""
+        if self.isVisible():
+            self.fit_to_content()
+
+
+class FilesField(QWidget):
+    """A file picker for attachments.
+
+    Attributes:
+        existing: The stored attachments, or None once they are replaced or removed.
+        paths: Newly selected files and folders. Empty while `existing` is set.
+    """
+
+    draft_changed = Signal()
+
+    def __init__(self, object_name: str, accessible_name: str, existing: FileSet | None) -> None:
+        super().__init__()
+        named(self, object_name, accessible_name)
+        self.setAcceptDrops(True)
+        self.existing = existing
+        self.paths: tuple[Path, ...] = ()
+        self._names = label("", "muted", wrap=True)
+        self.choose = button(
+            _("C&hoose files ..."),
+            f"{object_name}.choose",
+            icon_name="file",
+            accessible_name=accessible_name,
+            on_click=lambda: choose_files(self, _("Choose files"), _("All files (*)"), self.set_paths),
+        )
+        self._clear_button = icon_button(
+            "close", f"{object_name}.drop", _("Remove files"), lambda: self.set_paths(())
+        )
+        self._skipped = label(_(SKIPPED_FOLDERS_NOTICE), "small", wrap=True)
+        self.setLayout(
+            vbox(hbox(self.choose, self._names, self._clear_button, stretch=1), self._skipped, gap=4)
+        )
+        self._update_summary()
+
+    def set_paths(self, paths: tuple[Path, ...]) -> None:
+        """Replace all attachments with these files and folders."""
+        self.existing, self.paths = None, paths
+        self._update_summary()
+        self.draft_changed.emit()
+
+    def draft_text(self) -> str:
+        """Return the selected paths as JSON, or "" if the existing attachments are unchanged."""
+        return "" if self.existing is not None else json.dumps([str(path) for path in self.paths])
+
+    def restore_draft(self, text: str) -> None:
+        """Choose the paths from `draft_text`."""
+        self.set_paths(tuple(map(Path, json.loads(text))))
+
+    def _update_summary(self) -> None:
+        selected = summarize_names([path.name for path in self.paths])
+        summary = format_file_set(self.existing) if self.existing is not None else selected
+        self._names.setText(summary or _("None (optional)"))
+        self._clear_button.setVisible(bool(summary))
+        self._skipped.setVisible(any(path.is_dir() for path in self.paths))
+
+    def dragEnterEvent(self, event: QDragEnterEvent) -> None:
+        if dropped_paths(event):
+            event.acceptProposedAction()
+
+    def dropEvent(self, event: QDropEvent) -> None:
+        event.acceptProposedAction()
+        self.set_paths(dropped_paths(event))

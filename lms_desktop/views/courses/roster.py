@@ -1,0 +1,578 @@
+"""Submission and read-status rosters, and the due date, extension and exemption dialogs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from msgspec.structs import replace
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.client.batch import BatchResult
+from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.courses import extensions as extensions_api
+from lms_desktop.client.courses import roster as roster_api
+from lms_desktop.client.courses.copy import shift_by_days
+from lms_desktop.client.courses.roster import AssignmentRoster, load_roster
+from lms_desktop.client.errors import EditConflictError, InvalidInputError
+from lms_desktop.client.files.printouts import safe_file_name
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.school import limits
+from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.deadlines import format_lateness, format_time_with_zone
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.revisions import ReaderRow
+from lms_desktop.school.submission_status import SubmissionStatusRow
+from lms_desktop.views.courses.base import FormDialog, format_save_label
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.widgets.common import button, hbox, label, relabel, vbox, wrap_layout
+from lms_desktop.views.widgets.dialogs import choose_save_path, form_field, line_edit
+from lms_desktop.views.widgets.due_date_edit import DueDateEdit, DueDateNotice, zone_hint
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.formatting import format_datetime, now_ms
+from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
+from lms_desktop.views.widgets.tables import Column, Table
+
+
+class DueDateDialog(FormDialog):
+    """Changes an assignment's due date, previewing the effect on students."""
+
+    def __init__(
+        self, parent: QWidget, context: PageContext, row: AssignmentRow, on_done: Callable[[], None]
+    ) -> None:
+        title = _("Change due date for “{title}”").format(title=row.content.title)
+        super().__init__(parent, context, "due_dialog", title, _("&Change due date"), on_done)
+        self._row = row
+        self.due = DueDateEdit("due_dialog.due", _("Due date"), context.zone, row.content.due)
+        past_due_warning = _("This due date is in the past. New submissions will be marked late.")
+        self._note = DueDateNotice(self.due, past_due_warning, self.fit_if_visible)
+        self.current_due = label("", "muted", wrap=True)
+        self._show_current_due(row)
+        self.add(
+            self.current_due,
+            form_field(_("&Due date"), self.due, zone_hint(context.zone)),
+            self._note,
+        )
+        FormAutosave(self, context, str(row.assignment))
+        self.tasks.start(self._load(), on_error=self.show_error)
+
+    def _show_current_due(self, row: AssignmentRow) -> None:
+        due = format_time_with_zone(row.content.due, self.context.zone)
+        self.current_due.setText(_("Currently due: {due}").format(due=due))
+
+    async def _load(self) -> None:
+        roster = await load_roster(self.session, assignment=self._row.assignment)
+        self._show_current_due(roster.row)
+        self._note.set_roster(roster)
+        relabel(self.submit_button, format_save_label(len(roster.statuses)))
+
+    async def submit_form(self) -> None:
+        row = self._row
+        content = replace(row.content, due=self.due.validated_timestamp(), zone=self.context.zone)
+        try:
+            await courses_api.edit_assignment(
+                self.session, assignment=row.assignment, replaces=row.revision, content=content
+            )
+        except EditConflictError:
+            await self._load()
+            raise
+
+
+class _OverrideDialog(FormDialog):
+    """Base class for dialogs that apply an override, with a private reason, to selected students."""
+
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        name: str,
+        title: str,
+        assignment: int,
+        on_done: Callable[[], None],
+        students: Sequence[int],
+    ) -> None:
+        super().__init__(parent, context, name, title, self.format_submit_label(0), on_done)
+        self.assignment = assignment
+        self._preselected = frozenset(students)
+        self.choices = PeoplePicker(name, _("Students"), _("No students to select."))
+        self.choices.changed.connect(self._on_selection_changed)
+        self.reason = line_edit(f"{name}.reason", _("Reason"), "", limits.MAX_REASON_LENGTH)
+        self.submit_button.setEnabled(False)
+        self.tasks.start(self._load(), on_error=self.show_error)
+
+    def format_submit_label(self, count: int) -> str:
+        """Return the primary button's label when `count` students are selected."""
+        raise NotImplementedError
+
+    def _on_selection_changed(self) -> None:
+        count = len(self.choices.selected_people())
+        self.submit_button.setEnabled(count > 0)
+        relabel(self.submit_button, self.format_submit_label(count))
+
+    def build_reason_field(self) -> QWidget:
+        """Return the labelled reason field, for subclasses to add to their layout."""
+        return form_field(_("&Reason"), self.reason, _("Visible only to the student and course staff."))
+
+    async def _load(self) -> None:
+        roster = await load_roster(self.session, assignment=self.assignment)
+        self.choices.set_choices(
+            [
+                PersonChoice(
+                    status.student,
+                    status.name,
+                    status.username,
+                    self.describe_student(roster, status),
+                    status.student in self._preselected,
+                )
+                for status in roster.statuses
+                if self.is_eligible(status)
+            ]
+        )
+        self.on_roster_loaded(roster)
+        FormAutosave(
+            self, self.context, f"{self.assignment}/{self.windowTitle()}/{sorted(self._preselected)}"
+        )
+        self.fit_to_content()
+
+    def is_eligible(self, status: SubmissionStatusRow) -> bool:
+        """Return whether to list this student."""
+        return True
+
+    def describe_student(self, roster: AssignmentRoster, status: SubmissionStatusRow) -> str:
+        """Return the note shown next to the student's name."""
+        return _("submitted") if status.submission is not None else ""
+
+    def on_roster_loaded(self, roster: AssignmentRoster) -> None:
+        """Hook for subclasses, called once the student list has been filled."""
+
+    def report_result(self, batch: BatchResult, success_message: str) -> None:
+        """Show the result of the batch.
+
+        Raises:
+            InvalidInputError: The change was rejected for some students. This keeps the dialog open.
+        """
+        if batch.rejected:
+            names = "; ".join(f"{name}: {reason}" for name, reason in batch.rejected[:5])
+            raise InvalidInputError(
+                ngettext(
+                    "Could not update {n} student. {names}",
+                    "Could not update {n} students. {names}",
+                    len(batch.rejected),
+                ).format(n=len(batch.rejected), names=names)
+            )
+        if batch.pending_count:
+            self.messages.info(
+                _("Saved on this computer. It will sync when the school network is available.")
+            )
+        else:
+            self.messages.success(success_message)
+
+
+class ExtensionDialog(_OverrideDialog):
+    """Grants or removes extensions for selected students."""
+
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        assignment: int,
+        on_done: Callable[[], None],
+        *,
+        students: Sequence[int] = (),
+    ) -> None:
+        title = _("Grant extension")
+        super().__init__(parent, context, "extension_dialog", title, assignment, on_done, students)
+        self.due = DueDateEdit("extension_dialog.due", _("New due date"), context.zone)
+        self._summary = label("", "muted", wrap=True)
+        past_due_note = DueDateNotice(
+            self.due,
+            _("This date is in the past. New submissions would still be marked late."),
+            self.fit_if_visible,
+        )
+        self._extended: frozenset[int] = frozenset()
+        self.remove_button = button(
+            _("Re&move extension"), "extension_dialog.remove", kind="link", on_click=self._on_remove_clicked
+        )
+        self.choices.changed.connect(
+            lambda: self.remove_button.setVisible(bool(self._selected_with_extension()))
+        )
+        self.remove_button.hide()
+        self.add(
+            self._summary,
+            self.choices,
+            hbox(self.remove_button, None),
+            form_field(_("&New due date"), self.due, zone_hint(context.zone)),
+            past_due_note,
+            self.build_reason_field(),
+        )
+
+    def format_submit_label(self, count: int) -> str:
+        text = ngettext("&Grant {n} extension", "&Grant {n} extensions", count)
+        return text.format(n=count)
+
+    def describe_student(self, roster: AssignmentRoster, status: SubmissionStatusRow) -> str:
+        if status.extended is not None:
+            return _("extended to {time}").format(
+                time=format_datetime(status.extended, self.context.zone, now_ms())
+            )
+        return super().describe_student(roster, status)
+
+    def on_roster_loaded(self, roster: AssignmentRoster) -> None:
+        """Show the regular due date and suggest a one-day extension."""
+        content = roster.row.content
+        due = format_time_with_zone(content.due, self.context.zone)
+        text = _("“{title}” is due {due}.").format(title=content.title, due=due)
+        if roster.row.closed:
+            text += " " + _("The assignment is closed, but students with an extension can still submit.")
+        self._summary.setText(text)
+        self._extended = frozenset(
+            status.student for status in roster.statuses if status.extended is not None
+        )
+        self.remove_button.setVisible(bool(self._selected_with_extension()))
+        if not self.due.hasFocus():
+            self.due.set_timestamp(shift_by_days(max(content.due, now_ms()), 1, self.context.zone)[0])
+
+    async def submit_form(self) -> None:
+        selected = self.choices.selected_people()
+        batch = await extensions_api.grant_extension(
+            self.session,
+            assignment=self.assignment,
+            students=selected,
+            due_ms=self.due.validated_timestamp(),
+            reason=self.reason.text().strip(),
+        )
+        count = len(selected)
+        text = ngettext("{n} extension granted", "{n} extensions granted", count)
+        self.report_result(batch, text.format(n=count))
+
+    def _selected_with_extension(self) -> tuple[int, ...]:
+        return tuple(student for student in self.choices.selected_people() if student in self._extended)
+
+    def _on_remove_clicked(self) -> None:
+        self.error_banner.set_message("")
+        self.tasks.start(
+            self._remove_extensions(), key="work", busy=self.remove_button, on_error=self.show_error
+        )
+
+    async def _remove_extensions(self) -> None:
+        selected = self._selected_with_extension()
+        batch = await extensions_api.remove_extension(
+            self.session, assignment=self.assignment, students=selected, reason=self.reason.text().strip()
+        )
+        count = len(selected)
+        text = ngettext(
+            "{n} extension removed",
+            "{n} extensions removed",
+            count,
+        )
+        self.report_result(batch, text.format(n=count))
+        self.accept()
+
+
+class ExemptionDialog(_OverrideDialog):
+    """Grants exemptions from an assignment, or removes them if `exempt` is false."""
+
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        assignment: int,
+        on_done: Callable[[], None],
+        *,
+        exempt: bool,
+        students: Sequence[int] = (),
+    ) -> None:
+        self._exempt = exempt
+        title = _("Exempt students") if exempt else _("Remove exemption")
+        super().__init__(parent, context, "exemption_dialog", title, assignment, on_done, students)
+        self._summary = label("", "muted", wrap=True)
+        self.add(self._summary, self.choices, self.build_reason_field())
+
+    def format_submit_label(self, count: int) -> str:
+        text = (
+            ngettext("E&xempt {n} student", "E&xempt {n} students", count)
+            if self._exempt
+            else ngettext("R&emove {n} exemption", "R&emove {n} exemptions", count)
+        )
+        return text.format(n=count)
+
+    def is_eligible(self, status: SubmissionStatusRow) -> bool:
+        return status.exempt != self._exempt
+
+    def describe_student(self, roster: AssignmentRoster, status: SubmissionStatusRow) -> str:
+        return (
+            roster.exemptions.get(status.student, "")
+            if status.exempt
+            else super().describe_student(roster, status)
+        )
+
+    def on_roster_loaded(self, roster: AssignmentRoster) -> None:
+        self._summary.setText(
+            _(
+                "“{title}” will not be marked missing or late for these students, and will not count "
+                "towards their grade."
+            ).format(title=roster.row.content.title)
+            if self._exempt
+            else _("“{title}” will count towards these students' grades again.").format(
+                title=roster.row.content.title
+            )
+        )
+
+    async def submit_form(self) -> None:
+        selected = self.choices.selected_people()
+        batch = await extensions_api.set_exemption(
+            self.session,
+            assignment=self.assignment,
+            students=selected,
+            exempt=self._exempt,
+            reason=self.reason.text().strip(),
+        )
+        count = len(selected)
+        text = (
+            ngettext("{n} student exempted", "{n} students exempted", count)
+            if self._exempt
+            else ngettext("{n} exemption removed", "{n} exemptions removed", count)
+        )
+        self.report_result(batch, text.format(n=count))
+
+
+STATE_BADGES = {
+    roster_api.SubmissionState.NOT_SUBMITTED: (N_("Not submitted"), "accent"),
+    roster_api.SubmissionState.OVERDUE: (N_("Missing"), "danger"),
+    roster_api.SubmissionState.ON_TIME: (N_("Submitted"), "success"),
+    roster_api.SubmissionState.LATE: (N_("Late"), "warning"),
+    roster_api.SubmissionState.EXEMPT: (N_("Exempt"), ""),
+}
+
+
+class StudentListPage(Page):
+    """Base class for pages that show a filterable table of students with CSV export."""
+
+    def __init__(
+        self,
+        context: PageContext,
+        route: Route,
+        columns: list[Column[Any]],
+        filters: Mapping[str, Callable[[Any], bool]],
+        *actions: QWidget,
+        identity: Callable[[Any], int],
+    ) -> None:
+        super().__init__(context)
+        self.route = route
+        name = route.name
+        self._filters = tuple(filters.values())
+        self.statuses: Sequence[Any] = ()
+        self.title = label("", "title", wrap=True)
+        self.summary = label("", "muted", wrap=True)
+        self.filter = DropDown(f"{name}.show", _("Filter students"))
+        for text in filters:
+            self.filter.addItem(_(text))
+        self.filter.currentIndexChanged.connect(lambda _index: self.apply_filter())
+        self.save = button(
+            _("Export CS&V ..."), f"{name}.save", icon_name="download", on_click=self._choose_export_path
+        )
+        self.count = label("", "muted")
+        self.table: Table[Any] = Table(
+            f"{name}.table", _("Students"), columns, identity=identity, multi_select=bool(actions)
+        )
+        content = wrap_layout(
+            vbox(
+                self.title,
+                self.summary,
+                hbox(self.filter, self.count, None, *actions, self.save),
+                self.table,
+                gap=10,
+                margins=(24, 20, 24, 20),
+                stretch=3,
+            )
+        )
+        self.set_content(content)
+
+    def show_students(self, title: str, summary: str, statuses: Sequence[Any]) -> None:
+        """Set the heading and the unfiltered rows, then apply the current filter."""
+        self.title.setText(title)
+        self.summary.setText(summary)
+        self.statuses = statuses
+        self.apply_filter()
+
+    def apply_filter(self) -> None:
+        """Show the rows that match the selected filter, and their count."""
+        statuses = tuple(filter(self._filters[self.filter.currentIndex()], self.statuses))
+        self.table.set_rows(statuses)
+        self.count.setText(ngettext("{n} student", "{n} students", len(statuses)).format(n=len(statuses)))
+        self.save.setEnabled(bool(statuses))
+
+    def _choose_export_path(self) -> None:
+        name = safe_file_name(f"{self.default_file_stem()}.csv", fallback="students.csv")
+        choose_save_path(self, _("Export list"), name, self.save_to)
+
+    def default_file_stem(self) -> str:
+        """Return the suggested name of the exported file, without its extension."""
+        return f"{self.route.title} {self.filter.currentText()}".strip()
+
+    def save_to(self, path: Path) -> None:
+        """Export the visible rows to `path` in the background."""
+        self.tasks.start(self._save(path), busy=self.save)
+
+    async def write_csv(self, path: Path) -> Path:
+        """Write the visible rows to a CSV file and return its path."""
+        raise NotImplementedError
+
+    async def _save(self, path: Path) -> None:
+        written = await self.write_csv(path)
+        self.messages.success(_("Saved: {name}").format(name=written.name), hint=str(written.parent))
+
+
+class RosterPage(StudentListPage):
+    """Shows each student's submission status for an assignment, initially filtered to "Not submitted"."""
+
+    reload_on = Changes.ASSIGNMENTS | Changes.SUBMISSIONS | Changes.PEOPLE | Changes.COURSES
+    shortcut_help = ((N_("Enter"), N_("Grade the selected student")),)
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        zone = context.zone
+        columns: list[Column[SubmissionStatusRow]] = [
+            Column(_("Name"), lambda status: status.name, strong=True),
+            Column(_("Username"), lambda status: status.username, 130, muted=True),
+            Column(
+                "",
+                lambda status: _(self._get_badge(status)[0]),
+                130,
+                tone=lambda status: self._get_badge(status)[1],
+            ),
+            Column(
+                _("Submitted"),
+                timestamp_formatter("submitted", zone),
+                150,
+                key=lambda status: status.submitted or 0,
+            ),
+            Column(_("Due date"), timestamp_formatter("due", zone), 150, key=lambda status: status.due),
+            Column(_("Details"), self._format_note, muted=True, tip=self._format_note),
+        ]
+        extend = button(_("Grant e&xtension ..."), "roster.extend", on_click=self._open_extension_dialog)
+        exempt = button(_("Exe&mpt ..."), "roster.exempt", on_click=self._open_exemption_dialog)
+        filters: dict[str, Callable[[SubmissionStatusRow], bool]] = {
+            N_("Not submitted"): lambda status: status.is_outstanding,
+            N_("Submitted"): lambda status: status.submission is not None,
+            N_("With an extension"): lambda status: status.extended is not None,
+            N_("Exempt"): lambda status: status.exempt,
+            N_("Everyone"): lambda status: True,
+        }
+        super().__init__(
+            context, route, columns, filters, extend, exempt, identity=lambda status: status.student
+        )
+        self._staff_actions = (extend, exempt)
+        self.roster: AssignmentRoster | None = None
+        self.table.row_activated.connect(
+            lambda status: self.context.navigate(
+                Route("grading", self.route.key, self.route.title, status.student)
+            )
+        )
+
+    async def load(self) -> None:
+        self.roster = await load_roster(self.session, assignment=self.route.key)
+        content, statuses = self.roster.row.content, self.roster.statuses
+        course = await courses_api.get_course(self.session, self.roster.row.course)
+        for action in self._staff_actions:
+            action.setVisible(course.is_staff)
+        summary = _("Due {due} ({zone}). {missing} of {students} not submitted.").format(
+            due=format_datetime(content.due, content.zone, now_ms()),
+            zone=content.zone,
+            missing=sum(status.is_outstanding for status in statuses),
+            students=len(statuses),
+        )
+        summary += " " + _("The assignment is closed.") if self.roster.row.closed else ""
+        self.show_students(content.title, summary, statuses)
+
+    def _get_badge(self, status: SubmissionStatusRow) -> tuple[str, str]:
+        assert self.roster is not None
+        return STATE_BADGES[self.roster.state(status)]
+
+    def _format_note(self, status: SubmissionStatusRow) -> str:
+        assert self.roster is not None
+        late = "" if status.submitted is None else format_lateness(status.due, status.submitted)
+        reasons = (self.roster.extensions.get(status.student), self.roster.exemptions.get(status.student))
+        return "  ·  ".join(filter(None, (late, *reasons)))
+
+    async def write_csv(self, path: Path) -> Path:
+        assert self.roster is not None
+        return await roster_api.export_roster(roster=self.roster, rows=self.table.rows.rows, destination=path)
+
+    def _selected_students(self) -> tuple[int, ...]:
+        return tuple(status.student for status in self.table.selected_rows())
+
+    def _open_extension_dialog(self) -> None:
+        ExtensionDialog(
+            self, self.context, self.route.key, self.refresh, students=self._selected_students()
+        ).open()
+
+    def _open_exemption_dialog(self) -> None:
+        selected = self.table.selected_rows()
+        exempt = not (selected and all(status.exempt for status in selected))
+        ExemptionDialog(
+            self,
+            self.context,
+            self.route.key,
+            self.refresh,
+            exempt=exempt,
+            students=self._selected_students(),
+        ).open()
+
+
+class ReadStatusPage(StudentListPage):
+    """Shows who has read a material, or an announcement if `route.item` is "announcement"."""
+
+    reload_on = (
+        Changes.MATERIALS | Changes.PROGRESS | Changes.ANNOUNCEMENTS | Changes.PEOPLE | Changes.COURSES
+    )
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        columns: list[Column[ReaderRow]] = [
+            Column(_("Name"), lambda status: status.name, strong=True),
+            Column(_("Username"), lambda status: status.username, 160, muted=True),
+            Column(
+                "",
+                lambda status: _get_read_badge(status)[0],
+                170,
+                tone=lambda status: _get_read_badge(status)[1],
+            ),
+            Column(
+                _("Read"),
+                timestamp_formatter("read", context.zone),
+                170,
+                key=lambda status: status.read or 0,
+            ),
+        ]
+        filters: dict[str, Callable[[ReaderRow], bool]] = {  # An older revision counts as unread.
+            N_("Not read"): lambda status: not status.current,
+            N_("Read"): lambda status: status.current,
+            N_("Everyone"): lambda status: True,
+        }
+        super().__init__(context, route, columns, filters, identity=lambda status: status.person)
+
+    async def load(self) -> None:
+        statuses = await roster_api.list_readers(self.session, self.route.key, self.route.item or "material")
+        read = sum(status.read is not None for status in statuses)
+        summary = _("Read by {read} of {students}").format(read=read, students=len(statuses))
+        self.show_students(self.route.title, summary, statuses)
+
+    async def write_csv(self, path: Path) -> Path:
+        return await roster_api.export_readers(self.session, rows=self.table.rows.rows, destination=path)
+
+
+def timestamp_formatter(attribute: str, zone: str) -> Callable[[Any], str]:
+    """Return a cell formatter for a row's timestamp `attribute`. None is shown as an empty cell."""
+
+    def text(status: Any) -> str:
+        time = getattr(status, attribute)
+        return "" if time is None else format_datetime(time, zone, now_ms())
+
+    return text
+
+
+def _get_read_badge(status: ReaderRow) -> tuple[str, str]:
+    if status.read is None:
+        return _("Not read"), "accent"
+    return (_("Read"), "success") if status.current else (_("Read older version"), "warning")

@@ -1,1 +1,0 @@
-"""Before anyone is signed in: a machine's first start, signing in, bringing a school back."""

@@ -1,0 +1,184 @@
+"""Grade autosave: to the local disk on every keystroke, then to the ledger.
+
+A draft is sent when the grader moves to another student or stops typing. An idle save is postponed while an
+earlier one is in flight or there is no quorum.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+from PySide6.QtCore import QTimer
+
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.grading import grades as api
+from lms_desktop.client.grading.grades import GradeConflict, GradingRow, find_grade_conflict
+from lms_desktop.client.grading.local_drafts import save_local_draft
+from lms_desktop.i18n import _
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.notifications import Notifier
+
+MAX_UNDO = 200
+
+
+@dataclass(frozen=True, slots=True)
+class UndoEntry:
+    """A student's grade before a local change."""
+
+    student: int
+    before: GradeContent
+
+
+class GradeAutosaver:
+    """Autosaves the draft grades of one assignment.
+
+    After `close`, saves in flight continue but no callback is called.
+
+    Args:
+        on_idle: Called when the grader stops typing; it should save the form.
+        on_saved: Called with the row and any conflict once a draft is committed or in the outbox. Returns
+            whether it showed the conflict to the user.
+    """
+
+    def __init__(
+        self,
+        context: PageContext,
+        assignment: int,
+        on_idle: Callable[[], None],
+        on_saved: Callable[[GradingRow, GradeConflict | None], bool],
+    ) -> None:
+        self._context = context
+        self._assignment = assignment
+        self._on_idle = on_idle
+        self._on_saved = on_saved
+        self._closed = False
+        self._unflushed: dict[int, tuple[GradeContent, int | None]] = {}  # Student -> (edit, base grade)
+        self._edits: dict[int, GradeContent] = {}
+        self._acknowledged: dict[int, GradeContent] = {}
+        self._saves_in_flight = 0
+        self.completed_saves = 0  # A roster requested before the latest save completed is stale.
+        self._undo_stack: deque[UndoEntry] = deque(maxlen=MAX_UNDO)
+        self._idle_timer = QTimer(singleShot=True, interval=context.intervals.grade_autosave_ms)
+        self._idle_timer.timeout.connect(lambda: self._context.run_in_background(self._on_idle_timeout()))
+
+    @property
+    def is_flushed(self) -> bool:
+        """Whether all edits have been written to the local disk."""
+        return not self._unflushed
+
+    @property
+    def is_saving(self) -> bool:
+        """Whether a draft is being sent to the cluster."""
+        return self._saves_in_flight > 0
+
+    def record_edit(self, row: GradingRow, content: GradeContent) -> None:
+        """Save an edit locally and restart the idle timer."""
+        is_flushing = bool(self._unflushed)
+        self._unflushed[row.student] = content, row.grade
+        self._edits[row.student] = content
+        if not is_flushing:
+            self._context.run_in_background(self._flush())
+        self._idle_timer.start()
+
+    def with_local_edits(self, row: GradingRow) -> GradingRow:
+        """Return the row with any edits made since the roster was loaded."""
+        content = self._edits.get(row.student)
+        if content is None or (row.latest_grade is not None and grade_content(row) == content):
+            return row
+        return replace(row, local_draft=content)
+
+    def on_roster_loaded(self, rows: tuple[GradingRow, ...], *, is_stale: bool) -> None:
+        """Forget the edits that a reloaded roster already reflects.
+
+        Unless the roster is stale, also forget acknowledged edits, which may have lost a conflict.
+        """
+        for row in rows:
+            known = (grade_content(row), None if is_stale else self._acknowledged.get(row.student))
+            if self._edits.get(row.student) in known:
+                self._edits.pop(row.student, None)
+        if not is_stale:
+            self._acknowledged.clear()
+
+    def queue_save(self, row: GradingRow, content: GradeContent, *, undoing: bool = False) -> None:
+        """Send a draft in the background. Unless `undoing`, push the previous grade onto the undo stack."""
+        self._idle_timer.stop()
+        before = grade_content(row, saved_only=True)
+        if before != content and not undoing:
+            self._undo_stack.append(UndoEntry(row.student, before))
+        self._context.run_in_background(self.save(row, content))
+
+    async def save(self, row: GradingRow, content: GradeContent) -> None:
+        """Write a draft to the ledger and report any conflict.
+
+        Raises InvalidInputError, CommandRejectedError or NodeUnreachableError.
+        """
+        self._saves_in_flight += 1
+        try:
+            await api.save_grade_draft(
+                self._context.session,
+                assignment=self._assignment,
+                row=row,
+                points=content.points,
+                feedback=content.feedback,
+                returned=content.returned,
+            )
+            self._acknowledged[row.student] = content
+        finally:
+            self._saves_in_flight -= 1
+            self.completed_saves += 1
+        conflict = await find_grade_conflict(
+            self._context.session, assignment=self._assignment, student=row.student
+        )
+        was_shown = not self._closed and self._on_saved(row, conflict)
+        if conflict is not None and not was_shown:
+            notify_conflict(self._context.messages, conflict, row)
+
+    def close(self) -> None:
+        """Stop the idle timer and disable the callbacks."""
+        self._closed = True
+        self._idle_timer.stop()
+
+    def undo(self) -> UndoEntry | None:
+        """Pop the latest change from the undo stack, or return None if it is empty."""
+        return self._undo_stack.pop() if self._undo_stack else None
+
+    async def _flush(self) -> None:
+        """Write edits to the local disk one at a time, so that the latest wins."""
+        while self._unflushed:
+            student, edit = next(iter(self._unflushed.items()))
+            content, base_grade = edit
+            await save_local_draft(
+                self._context.session,
+                assignment=self._assignment,
+                student=student,
+                content=content,
+                base_grade=base_grade,
+            )
+            if self._unflushed.get(student) == edit:
+                del self._unflushed[student]
+
+    async def _on_idle_timeout(self) -> None:
+        can_save = self.is_flushed and not self.is_saving and (await self._context.session.status()).quorum
+        if self._closed:
+            return
+        if can_save:
+            self._on_idle()
+        else:
+            self._idle_timer.start()  # Retry after another interval.
+
+
+def notify_conflict(messages: Notifier, conflict: GradeConflict, row: GradingRow) -> None:
+    """Show a warning about a grade conflict that is not visible in the form."""
+    text = _("{colleague} graded {student} at the same time").format(
+        colleague=conflict.other_grader, student=row.name
+    )
+    hint = _("Their grade applies for now. Select the student to choose which grade to keep.")
+    messages.warning(text, hint=hint)
+
+
+def grade_content(row: GradingRow, *, saved_only: bool = False) -> GradeContent:
+    """Return a student's latest grade, or a blank one. `saved_only` ignores any local draft."""
+    return (row.saved_grade if saved_only else row.latest_grade) or GradeContent()

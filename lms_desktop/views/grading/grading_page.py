@@ -1,0 +1,788 @@
+"""The grading page: student list, submission viewer and grade form.
+
+Drafts are saved locally on every keystroke, and sent when the grader pauses or moves on. Students see nothing
+until grades are released, which is a separate step with a preview.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import OrderedDict
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from pathlib import Path, PurePosixPath
+
+from msgspec.structs import replace
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.files import preflight
+from lms_desktop.client.files.blobs import FileEntry, StoredFiles
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.grading import grade_csv, returned_files
+from lms_desktop.client.grading import grades as api
+from lms_desktop.client.grading.bulk_download import student_folder_name
+from lms_desktop.client.grading.comment_bank import Comment, apply_points_adjustment
+from lms_desktop.client.grading.grades import GradingRoster, GradingRow, open_submission
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions import claims as claims_api
+from lms_desktop.client.submissions import working_copies
+from lms_desktop.client.submissions.decryption import DecryptedSubmission
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.views.grading.autosave import GradeAutosaver, grade_content
+from lms_desktop.views.grading.bulk_download import BulkDownloadDialog
+from lms_desktop.views.grading.comment_bank import CommentBankDialog, EditCommentDialog
+from lms_desktop.views.grading.duplicate_files import DuplicateFilesBanner
+from lms_desktop.views.grading.grade_import import GradeImportDialog
+from lms_desktop.views.grading.grading_form import GradingForm
+from lms_desktop.views.grading.release_dialogs import GradeHistoryDialog, RegradeDialog, ReleaseDialog
+from lms_desktop.views.grading.return_dialog import ReturnFilesDialog
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.viewer.file_pages import FileChooser, default_file
+from lms_desktop.views.viewer.file_view import FileView
+from lms_desktop.views.widgets.common import (
+    Banner,
+    button,
+    hbox,
+    label,
+    make_splitter,
+    menu_button,
+    shortcut,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import choose_file, choose_files, choose_folder, choose_save_path
+from lms_desktop.views.widgets.tables import Column, Table
+
+PREFETCH_COUNT = 3
+
+
+def grading_badge(student: GradingRow) -> tuple[str, str]:
+    """Return the label and colour tone for a student's grading status."""
+    if student.is_outdated:
+        return _("Resubmitted"), "accent"
+    points = format_points(student.latest_grade.points) if student.latest_grade else ""
+    if student.released is not None:
+        return (
+            (_("{points}, changed").format(points=points), "warning")
+            if student.has_unreleased_changes or student.has_local_draft
+            else (points, "success")
+        )
+    if student.latest_grade is not None and (
+        student.latest_grade.points is not None or student.latest_grade.feedback
+    ):
+        return _("{points} draft").format(points=points), "warning"
+    if student.exempt:
+        return _("Exempt"), ""
+    if student.current_version is None:
+        return (_("Unsubmitted"), "warning") if student.versions else (_("Not submitted"), "")
+    if student.is_late:
+        return _("Late"), "accent"
+    return (_("Incomplete") if student.missing_files else _("To grade")), "accent"
+
+
+def needs_grading(student: GradingRow) -> bool:
+    """Return whether a non-exempt student's current submission has no score yet."""
+    ungraded = student.latest_grade is None or student.latest_grade.points is None or student.is_outdated
+    return student.current_version is not None and ungraded and not student.exempt
+
+
+class GradingPage(Page):
+    """Lets staff grade one assignment. The route's item, if any, is the student to select first."""
+
+    reload_on = Changes.SUBMISSIONS | Changes.GRADES | Changes.ASSIGNMENTS
+    shortcut_help = (
+        (N_("J / K"), N_("Next or previous student")),
+        ("Z", N_("Next ungraded")),
+        ("G", N_("Points")),
+        ("C", N_("Feedback")),
+        ("Ctrl+Enter", N_("Save and go to the next student")),
+        ("/", N_("Comment bank (in a field: Ctrl+/)")),
+        ("Ctrl+Shift+K", N_("Add selected text to the comment bank")),
+        ("Ctrl+Z", N_("Undo the last grade change (in a field: undo typing)")),
+        ("Esc", N_("Leave the field")),
+        ("R", N_("Release ...")),
+        ("M", N_("More: download, return, CSV")),
+    )
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self._assignment = route.key
+        self._initial_student: int | None = route.item
+        self._roster: api.GradingRoster | None = None
+        self._row: GradingRow | None = None
+        self._cache = SubmissionCache(context.session)
+        self.autosaver = GradeAutosaver(context, self._assignment, self._save_form, self._on_saved)
+        self._undoing = False
+        self._title = label("", "title", wrap=True)
+        self._subtitle = label("", "muted", wrap=True)
+        self._release_button = button(
+            _("&Release ..."), "grading.release", kind="primary", icon_name="send", on_click=self.release
+        )
+        self._next_button = button(
+            _("Next ungraded (Z)"),
+            "grading.next",
+            accessible_name=_("Next ungraded"),
+            on_click=self.next_ungraded,
+        )
+        self.menu = GradingMenu(self, self._save_form, self.open_comment_bank)
+        self.list: Table[GradingRow] = Table(
+            "grading.students",
+            _("Students"),
+            [
+                Column(
+                    _("Student"), lambda student: student.name, strong=True, key=lambda student: student.name
+                ),
+                Column(
+                    "",
+                    lambda student: grading_badge(student)[0],
+                    138,
+                    tone=lambda item: grading_badge(item)[1],
+                ),
+            ],
+            identity=lambda student: student.student,
+        )
+        self.list.row_selected.connect(self._on_select)
+        self._open_files: StoredFiles | None = None  # The set that the displayed file belongs to.
+        self._failed_version: SubmissionRow | None = None  # The row as it was when opening failed.
+        self._working_copy: tuple[FileEntry, Path] | None = None  # of the submitted file that is shown
+        self._upload_lock = asyncio.Lock()
+        self._file_actions = files = FileActions(self, context, self.tasks, lambda: self.file.siblings())
+        more = files.menu(
+            "grading.file", lambda: self.file.export_name, lambda: self.file.data(), _("File actions")
+        )
+        self.chooser = FileChooser("grading.files")
+        self.chooser.chosen.connect(lambda file: self.tasks.start(self._show_file(file), key="open"))
+        self.file = FileView(
+            "grading.pdf",
+            self.tasks,
+            tools=(more,),
+            on_open_externally=lambda: files.open(self.file.export_name, self.file.data),
+        )
+        self.reader = self.file.reader
+        self.form = GradingForm(context.zone)
+        self.list.row_activated.connect(lambda _row: self.form.points.setFocus())
+        self._connect_form()
+        panes = (self.list, wrap_layout(vbox(self.chooser, self.file, stretch=1)), self.form)
+        for pane, min_width in zip(panes, (230, 300, 250), strict=True):
+            pane.setMinimumWidth(min_width)
+        name = _("Students, submission and grade")
+        splitter = make_splitter("grading.split", name, *panes, sizes=[264, 500, 290], gap=12)
+        splitter.setStretchFactor(1, 1)
+        self._claims = Banner("", "accent")
+        self._duplicates_banner = DuplicateFilesBanner(context)
+        content = QWidget()
+        heading = vbox(self._title, self._subtitle, gap=2)
+        header = hbox(heading, self.menu.button, self._next_button, self._release_button, stretch=0)
+        content.setLayout(
+            vbox(
+                header,
+                self._claims,
+                self._duplicates_banner,
+                splitter,
+                gap=12,
+                margins=(20, 16, 20, 16),
+                stretch=3,
+            )
+        )
+        self.set_content(content)
+        for key, action in {
+            "J": lambda: self.move_selection(1),
+            "K": lambda: self.move_selection(-1),
+            "Z": self.next_ungraded,
+            "G": self.form.points.setFocus,
+            "C": self.form.feedback.setFocus,
+            "R": self.release,
+            "Ctrl+Return": self.save_and_next,
+            "/": self.open_comment_bank,
+            "Ctrl+/": self.open_comment_bank,
+            "Ctrl+Shift+K": self.add_selection_to_bank,
+            "Ctrl+Z": self.undo,
+            "M": self.menu.button.showMenu,
+        }.items():
+            shortcut(self, key, action)
+
+    def _connect_form(self) -> None:
+        self.form.edited.connect(self._on_edit)
+        self.form.next_requested.connect(self.save_and_next)
+        self.form.escape_pressed.connect(self.list.setFocus)
+        self.form.undo_requested.connect(self.undo)
+        self.form.regrade_requested.connect(self._regrade)
+        self.form.history_requested.connect(self._show_history)
+        self.form.version_chosen.connect(self._show_version)
+        self.form.attach_requested.connect(self._attach)
+        self.form.return_edited.clicked.connect(self._return_edited)
+        self.form.returned_files_requested.connect(self._show_returned)
+        self.form.conflict_resolved.connect(self._on_conflict_choice)
+
+    async def load(self) -> None:
+        """Reload the roster without overwriting edits in progress."""
+        saves_before = self.autosaver.completed_saves
+        roster = await api.load_grading_roster(
+            self.session, assignment=self._assignment, previous=self._roster
+        )
+        self.show_roster(roster, is_stale=saves_before != self.autosaver.completed_saves)
+        self._duplicates_banner.set_roster(roster, self._row)
+        claims = await claims_api.list_claims(self.session, assignment=self._assignment)
+        header = _("Submissions lost during a system recovery (verified by receipt):")
+        lines = [claims_api.format_claim_for_staff(claim, self.context.zone) for claim in claims]
+        self._claims.set_message("\n".join((header, *lines)) if claims else "", "accent")
+
+    def show_roster(self, roster: api.GradingRoster, *, is_stale: bool = False) -> None:
+        """Update the page. A stale roster, which predates the latest save, leaves the form unchanged."""
+        is_first_load = self._roster is None
+        self._roster = roster
+        self.menu.set_roster(roster)
+        self._title.setText(roster.row.content.title)
+        submitted = sum(bool(student.versions) for student in roster.rows)
+        ungraded = sum(needs_grading(student) for student in roster.rows)
+        drafts = sum(student.has_unreleased_changes or student.has_local_draft for student in roster.rows)
+        self._subtitle.setText(
+            _(
+                "{course_title}  ·  {submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} "
+                "to release"
+            ).format(
+                course_title=roster.course.content.title,
+                submitted=submitted,
+                count=len(roster.rows),
+                waiting=ungraded,
+                drafts=drafts,
+            )
+        )
+        self._release_button.setEnabled(drafts > 0)
+        self._next_button.setEnabled(ungraded > 0)
+        self.list.set_rows(roster.rows)
+        if is_first_load and roster.rows:
+            start = next((student for student in roster.rows if needs_grading(student)), roster.rows[0])
+            start = next(
+                (student for student in roster.rows if student.student == self._initial_student), start
+            )
+            self.list.select(start.student)
+            self.list.setFocus()
+        elif not is_stale:
+            self._update_current_student(roster)
+        self.autosaver.on_roster_loaded(roster.rows, is_stale=is_stale)
+
+    def _update_current_student(self, roster: api.GradingRoster) -> None:
+        """Apply changes to the selected student without overwriting edits in progress."""
+        current, shown = self.list.selected_row(), self._row
+        if current is None or shown is None or current.student != shown.student:
+            return
+        busy = self.form.is_dirty or self.autosaver.is_saving or not self.autosaver.is_flushed
+        if busy:  # The draft must refer to the grade and version that the grader saw.
+            current = replace(current, grade=shown.grade, submission=shown.submission)
+        self._row = current
+        if not busy and grade_content(current) != self.form.value() and not self.form.error_banner.text():
+            self.form.show_row(current)
+            self._check_for_conflict(current)
+        self.form.update_row(current)
+        if current.submission != shown.submission:
+            self._show_version(current.current_version)
+            if current.current_version is not None:
+                text = _("{name} has resubmitted. Now showing version {number}.")
+                self.messages.info(text.format(name=current.name, number=current.current_version.number))
+        # Its key has since been rewrapped for this user.
+        elif self._failed_version not in (None, current.current_version):
+            self._show_version(current.current_version)
+
+    # Navigation
+
+    def move_selection(self, offset: int) -> None:
+        """Select the student `offset` rows down the list, or up if it is negative."""
+        rows = self.list.rows.rows
+        if not rows or self._row is None:
+            return
+        index = next((number for number, item in enumerate(rows) if item.student == self._row.student), 0)
+        self.list.select(rows[min(max(index + offset, 0), len(rows) - 1)].student)
+
+    def save_and_next(self) -> None:
+        """Save the draft and move to the next student's points field."""
+        before = self._row
+        self.move_selection(1)
+        if self._row is before:
+            self._save_form()
+            self.messages.info(_("You have reached the last student"))
+        self.form.points.setFocus()
+
+    def next_ungraded(self) -> None:
+        """Select the next student who needs grading, wrapping around at the end."""
+        rows = self.list.rows.rows
+        index = next(
+            (n for n, item in enumerate(rows) if self._row and item.student == self._row.student), -1
+        )
+        for item in (*rows[index + 1 :], *rows[: index + 1]):
+            if needs_grading(item) and (self._row is None or item.student != self._row.student):
+                self.list.select(item.student)
+                self.form.points.setFocus()
+                return
+        self.messages.info(_("No more submissions to grade"))
+
+    def _on_select(self, student: GradingRow | None) -> None:
+        if student is None or self._roster is None:
+            return
+        if self._row is not None and student.student == self._row.student:
+            return
+        self._save_form()
+        self._row = self.autosaver.with_local_edits(student)
+        self.form.show_row(self._row)
+        self._duplicates_banner.show_student(self._row)
+        self._show_version(student.current_version)
+        self._check_for_conflict(student)
+
+    def _show_version(self, version: SubmissionRow | None) -> None:
+        self._forget_working_copy()
+        self.tasks.start(self._open(version), key="open")
+
+    async def _open(self, version: SubmissionRow | None) -> None:
+        self._failed_version = None
+        if version is None:
+            self._show_no_file(_("No submission"))
+            return
+        if self._cache.peek(version) is None:  # Never show a submission under another student's name.
+            self._show_no_file(_("Loading ..."))
+        try:
+            submission, first, data = await self._cache.get(version)
+        except ClientError:
+            self._failed_version = version
+            self._show_no_file(_("Could not open the submission"))
+            raise
+        self._open_files = submission
+        self.chooser.show_files(submission.files, first)
+        await self._show_file(first, data)
+        self.form.show_note(submission.note)
+        upcoming = self._versions_to_prefetch()
+        self._cache.prefetch(upcoming)
+        if upcoming:
+            with suppress(ClientError):  # Reported when that submission is selected.
+                _submission, first, data = await self._cache.get(upcoming[0])
+                self.file.preload(first.name, data)
+
+    def _versions_to_prefetch(self) -> list[SubmissionRow]:
+        """Return the next submissions in the list and the next ungraded ones."""
+        rows = self.list.rows.rows
+        index = next((n for n, item in enumerate(rows) if self._row and item.student == self._row.student), 0)
+        following = (*rows[index + 1 :], *rows[:index])
+        below = [item.current_version for item in rows[index + 1 :] if item.current_version is not None][
+            :PREFETCH_COUNT
+        ]
+        ungraded = [
+            item.current_version for item in following if item.current_version and needs_grading(item)
+        ][:PREFETCH_COUNT]
+        return [version for version in below + ungraded if version.size <= MAX_PREFETCH_BYTES]
+
+    # Drafts
+
+    def _on_edit(self) -> None:
+        if self._row is not None:
+            self.autosaver.record_edit(self._row, self.form.value())
+            if not self.form.error_banner.text():
+                self.messages.resolved.emit(self._points_error_key(self._row))
+
+    def _points_error_key(self, student: GradingRow) -> str:
+        return f"points/{self._assignment}/{student.student}"
+
+    def _save_form(self) -> None:
+        """Send the form's draft, unless the grade is released and so needs an explicit regrade."""
+        student = self._row
+        if student is None or not self.form.is_dirty or student.released is not None:
+            return
+        if self.form.error_banner.text():
+            self.messages.error(
+                InvalidInputError(f"{student.name}: {self.form.error_banner.text()}"),
+                self._points_error_key(student),
+            )
+            return
+        self.form.mark_clean()
+        self.autosaver.queue_save(student, self.form.value(), undoing=self._undoing)
+        self._undoing = False
+
+    def _on_saved(self, student: GradingRow, conflict: api.GradeConflict | None) -> bool:
+        self.on_changes(Changes.GRADES)
+        if self._row is None or student.student != self._row.student:
+            return False
+        self.form.show_conflict(conflict)
+        return True
+
+    def undo(self) -> None:
+        """Undo the latest grade change and select its student."""
+        self._save_form()
+        step = self.autosaver.undo()
+        if step is None:
+            self.messages.info(_("Nothing to undo"))
+            return
+        self.list.select(step.student)
+        if self._row is not None and self._row.student == step.student:
+            self._undoing = True
+            self.form.fill(step.before)
+            self.messages.info(_("Undid the last change to {name}'s grade").format(name=self._row.name))
+
+    def _check_for_conflict(self, student: GradingRow) -> None:
+        if self._row is not None and student.student == self._row.student:
+            self.tasks.start(self._load_conflict(student), key="conflict")
+
+    async def _load_conflict(self, student: GradingRow) -> None:
+        conflict = await api.find_grade_conflict(
+            self.session, assignment=self._assignment, student=student.student
+        )
+        if self._row is not None and self._row.student == student.student:
+            self.form.show_conflict(conflict)
+
+    def _on_conflict_choice(self, keep_mine: bool) -> None:
+        if self._row is not None:
+            self.tasks.start(self._resolve_conflict(self._row, keep_mine), key="conflict")
+
+    async def _resolve_conflict(self, student: GradingRow, keep_mine: bool) -> None:
+        key = {"assignment": self._assignment}
+        conflict = await api.find_grade_conflict(self.session, student=student.student, **key)
+        if conflict is not None:
+            await api.resolve_grade_conflict(
+                self.session, row=student, conflict=conflict, keep_mine=keep_mine, **key
+            )
+        else:
+            self.messages.info(_("This conflict has already been resolved. Check the current grade."))
+        self.form.show_conflict(None)
+        self.form.is_dirty = False
+        self.refresh()
+
+    # Comment bank and returned files
+
+    def open_comment_bank(self) -> None:
+        """Open the comment bank to insert a comment into the feedback."""
+        if self._roster is not None and self._roster.course.is_staff and self._row is not None:
+            selected = self.form.feedback.textCursor().selection().toPlainText()
+            dialog = CommentBankDialog(self, self.context, self._roster.row.course, selected)
+            dialog.chosen.connect(self._insert)
+            dialog.open()
+
+    def add_selection_to_bank(self) -> None:
+        """Open a dialog that saves the selected feedback text in the comment bank."""
+        selected = self.form.feedback.textCursor().selection().toPlainText().strip()
+        if not selected:
+            self.messages.info(_("Select some feedback text first"))
+        elif self._roster is not None and self._roster.course.is_staff:
+            EditCommentDialog(self, self.context, self._roster.row.course, selected).open()
+
+    def _insert(self, comment: Comment) -> None:
+        if self._roster is not None:
+            points = apply_points_adjustment(
+                self.form.value().points, comment.points, self._roster.row.content.points
+            )
+            self.form.insert_comment(comment.text, points)
+            self.form.feedback.setFocus()
+
+    def _attach(self) -> None:
+        if self._row is not None:
+            student = self._row
+            choose_files(
+                self,
+                _("Files to return to {name}").format(name=student.name),
+                _("All files (*)"),
+                lambda paths: self.context.run_in_background(
+                    self._return_files(student, paths), busy=self.form.attach_button
+                ),
+            )
+
+    def on_files_edited(self) -> None:
+        """Offer to return the current file if the grader has edited it in another program."""
+        self.tasks.start(self._offer_edited(), key="edited")
+
+    async def _offer_edited(self) -> None:
+        if (copy := self._working_copy) is not None:
+            file, path = copy
+            is_edited = await asyncio.to_thread(working_copies.has_changed, path, file.sha256)
+            self.form.return_edited.setVisible(is_edited and copy is self._working_copy)
+
+    def _forget_working_copy(self) -> None:
+        self._working_copy = None
+        self.form.return_edited.hide()
+
+    def _return_edited(self) -> None:
+        if self._row is not None and self._working_copy is not None:
+            file, path = self._working_copy
+            self.context.run_in_background(
+                self._return_files(self._row, [path], file.name), busy=self.form.return_edited
+            )
+
+    async def _return_files(self, student: GradingRow, paths: Sequence[Path], name: str = "") -> None:
+        """Add files to a student's grade, even if the grader moves on. `name` renames a single file."""
+        async with self._upload_lock:  # each upload includes the files of the previous one
+            checked = [await preflight.inspect_file(path) for path in paths]
+            if name:
+                checked = [replace(checked[0], file=replace(checked[0].file, name=name))]
+            await self._add_returned(student, checked)
+        contents = [(chosen.path, chosen.file.sha256) for chosen in checked]
+        await asyncio.to_thread(working_copies.mark_exported, self.session, contents)
+        self.context.refresh_status()
+
+    async def _add_returned(self, student: GradingRow, checked: Sequence[preflight.CheckedFile]) -> None:
+        shown = self._row is not None and self._row.student == student.student
+        earlier = (
+            self.form.returned if shown else grade_content(self.autosaver.with_local_edits(student)).returned
+        )
+        returned = await returned_files.upload_returned_files(
+            self.session, assignment=self._assignment, row=student, files=checked, earlier=earlier
+        )
+        if self._row is not None and self._row.student == student.student:
+            self.form.set_returned(returned)
+            return
+        rows = self._roster.rows if self._roster is not None else ()
+        student = self.autosaver.with_local_edits(
+            next((row for row in rows if row.student == student.student), student)
+        )
+        content = replace(grade_content(student), returned=returned)
+        self.autosaver.record_edit(student, content)
+        await self.autosaver.save(student, content)
+        text = _("Attached {file} to {name}'s grade")
+        text = text.format(file=summarize_names(returned.names), name=student.name)
+        self.messages.success(text, hint=_("The student sees it when you release the grade."))
+
+    def _show_returned(self) -> None:
+        if self.form.returned is not None:
+            self.tasks.start(self._open_returned(), key="open")
+
+    async def _open_returned(self) -> None:
+        if self.form.returned is not None:
+            self._open_files = await returned_files.open_returned_files(self.session, self.form.returned)
+            self.chooser.show_files(self._open_files.files)
+            await self._show_file(default_file(self._open_files.files))
+
+    def _show_no_file(self, reason: str) -> None:
+        self._open_files = None
+        self.chooser.show_files(())
+        self.file.close_file(reason)
+        self.form.show_note("")
+
+    async def _show_file(self, file: FileEntry, data: bytes | None = None) -> None:
+        """Show one of the open files, reading it unless `data` is given."""
+        if self._open_files is None:
+            return
+        self._forget_working_copy()
+        if data is None:
+            data = await self._open_files.read(file)
+        await self.file.show_file(file.name, data, self._with_student_name(file), container=self._open_files)
+        if isinstance(self._open_files, DecryptedSubmission):
+            self._working_copy = (
+                file,
+                await self._file_actions.working_copy(self._with_student_name(file), data),
+            )
+            self.on_files_edited()
+
+    def _with_student_name(self, file: FileEntry) -> FileEntry:
+        """Prefix a submitted file's name with its student, so that an annotated copy can be matched later."""
+        if self._row is None or not isinstance(self._open_files, DecryptedSubmission):
+            return file
+        prefix = student_folder_name(self._row, self._open_files.version)
+        return replace(file, name=f"{prefix} - {PurePosixPath(file.name).name}")
+
+    # Release and regrading
+
+    def release(self) -> None:
+        """Save pending drafts and open the release preview."""
+        self.tasks.start(self._prepare_release(), busy=self._release_button)
+
+    async def _prepare_release(self) -> None:
+        student, saved = self._row, 0
+        if student is not None and self.form.is_dirty and student.released is None:
+            self.form.mark_clean()
+            saved = student.student
+            await self.autosaver.save(student, self.form.value())
+        rows = self._roster.rows if self._roster is not None else ()
+        unsent = [row for row in rows if row.has_local_draft and row.released is None]
+        if unsent and (await self.session.status()).quorum:  # Left over from a crash or a loss of quorum.
+            for row in unsent:
+                if row.student != saved:
+                    await self.autosaver.save(row, grade_content(row))
+        preview = await api.preview_release(self.session, assignment=self._assignment)
+        already_released = {
+            row.student for row in rows if row.released is not None and not row.has_unreleased_changes
+        }
+        ReleaseDialog(self, self.context, preview, already_released, self.refresh).open()
+
+    def _regrade(self) -> None:
+        student, content = self._row, self.form.value()
+        if student is None or content.points is None:
+            self.form.error_banner.set_message(_("Enter a grade first."), "danger")
+            return
+        dialog = RegradeDialog(self, self.context, self._assignment, student, content)
+        dialog.accepted.connect(self._on_regraded)
+        dialog.open()
+
+    def _on_regraded(self) -> None:
+        self.form.is_dirty = False
+        self.refresh()
+
+    def _show_history(self) -> None:
+        if self._row is not None:
+            GradeHistoryDialog(self, self.context, self._assignment, self._row).open()
+
+    def on_leave(self) -> None:
+        """Save the current draft before navigating away."""
+        self._save_form()
+
+    def close_page(self) -> None:
+        """Stop autosaving and drop all decrypted submissions."""
+        super().close_page()
+        self._row = None
+        self.autosaver.close()
+        self._open_files = None
+        self.file.close_file()
+        self._cache.clear()
+
+
+class GradingMenu:
+    """The grading page's More menu. `save_form` is called before any action that reads grades."""
+
+    def __init__(
+        self, page: Page, save_form: Callable[[], None], open_comment_bank: Callable[[], None]
+    ) -> None:
+        self._page = page
+        self._save_form = save_form
+        self.roster: GradingRoster | None = None
+        self.button = menu_button(
+            "grading.more",
+            _("&More"),
+            (
+                ("download", "download", _("&Download all submissions ..."), self.download),
+                ("return", "upload", _("&Return annotated files ..."), self.return_files),
+                ("save_csv", "table", _("&Export grades ..."), self.export_csv),
+                ("import_csv", "table", _("&Import grades ..."), self.import_csv),
+                ("bank", "quote", _("&Comment bank ..."), open_comment_bank),
+            ),
+        )
+
+    def set_roster(self, roster: GradingRoster) -> None:
+        """Set the assignment, and hide the actions that the grader is not allowed to use."""
+        self.roster = roster
+        *_others, bank = self.button.menu().actions()
+        bank.setVisible(roster.course.is_staff)
+
+    def download(self) -> None:
+        """Ask for a folder and download all submissions into it."""
+        roster = self.roster
+        if roster is not None:
+            choose_folder(
+                self._page,
+                _("Choose a download folder"),
+                lambda path: BulkDownloadDialog(self._page, self._page.context, roster, path).open(),
+            )
+
+    def return_files(self) -> None:
+        """Open the dialog for returning annotated files in bulk."""
+        if self.roster is not None:
+            self._save_form()
+            page = self._page
+            ReturnFilesDialog(page, page.context, self.roster.row.assignment, page.refresh).open()
+
+    def export_csv(self) -> None:
+        """Ask for a destination and export the grades as CSV."""
+        roster = self.roster
+        if roster is not None:
+            suggestion = grade_csv.default_csv_name(roster)
+            self._save_form()
+            choose_save_path(
+                self._page,
+                _("Export grades"),
+                suggestion,
+                lambda path: self._page.tasks.start(self._write(roster.row.assignment, path)),
+            )
+
+    async def _write(self, assignment: int, path: Path) -> None:
+        written = await grade_csv.export_grades(self._page.session, assignment=assignment, path=path)
+        text = _("Exported {name}").format(name=written.name)
+        self._page.messages.success(text, hint=str(written.parent))
+
+    def import_csv(self) -> None:
+        """Ask for a CSV file and open the import preview."""
+        roster, page = self.roster, self._page
+        if roster is not None:
+            self._save_form()
+            choose_file(
+                page,
+                _("Import grades"),
+                _("CSV files (*.csv)"),
+                lambda path: GradeImportDialog(
+                    page, page.context, roster.row.assignment, path, page.refresh
+                ).open(),
+            )
+
+
+MAX_CACHE_BYTES = 256_000_000
+MAX_PREFETCH_BYTES = 32_000_000
+
+
+CachedSubmission = tuple[DecryptedSubmission, FileEntry, bytes]
+"""A decrypted submission, the file to show first, and that file's content."""
+
+
+class SubmissionCache:
+    """A size-limited LRU cache of decrypted submissions. Concurrent requests share one fetch."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._entries: OrderedDict[int, CachedSubmission] = OrderedDict()
+        self._in_flight: dict[int, asyncio.Task[CachedSubmission]] = {}
+
+    def peek(self, version: SubmissionRow) -> CachedSubmission | None:
+        """Return the submission if it is cached, without fetching it."""
+        return self._entries.get(version.submission)
+
+    async def get(self, version: SubmissionRow) -> CachedSubmission:
+        """Return a submission, fetching it if necessary.
+
+        Raises CannotDecryptError, NodeRequestError or NodeUnreachableError.
+        """
+        cached = self._entries.get(version.submission)
+        if cached is not None:
+            self._entries.move_to_end(version.submission)
+            return cached
+        return await asyncio.shield(self._fetch(version))
+
+    def prefetch(self, versions: Sequence[SubmissionRow]) -> None:
+        """Start fetching submissions in order. Failures are reported only by `get`."""
+        for version in versions:
+            if version.submission not in self._entries:
+                self._fetch(version)
+
+    def clear(self) -> None:
+        """Cancel all fetches and empty the cache."""
+        for task in self._in_flight.values():
+            task.cancel()
+        self._in_flight.clear()
+        self._entries.clear()
+
+    def _fetch(self, version: SubmissionRow) -> asyncio.Task[CachedSubmission]:
+        task = self._in_flight.get(version.submission)
+        if task is None:
+            task = asyncio.get_event_loop().create_task(self._load(version))
+            self._in_flight[version.submission] = task
+            task.add_done_callback(lambda done: self._on_loaded(version, done))
+        return task
+
+    async def _load(self, version: SubmissionRow) -> CachedSubmission:
+        submission = await open_submission(self._session, version=version)
+        required = (await get_assignment(self._session, version.assignment)).content.required_files
+        first = await asyncio.to_thread(default_file, submission.files, required)
+        return submission, first, await submission.read(first)
+
+    def _on_loaded(self, version: SubmissionRow, task: asyncio.Task[CachedSubmission]) -> None:
+        if self._in_flight.get(version.submission) is task:
+            del self._in_flight[version.submission]
+        if task.cancelled():
+            return
+        error = task.exception()
+        if error is None:
+            self._entries[version.submission] = task.result()
+            while (
+                len(self._entries) > 1
+                and sum(len(data) for *_, data in self._entries.values()) > MAX_CACHE_BYTES
+            ):
+                self._entries.popitem(last=False)
+        elif not isinstance(error, ClientError):
+            asyncio.get_event_loop().call_exception_handler(
+                {"message": "could not open a submission", "exception": error}
+            )

@@ -1,0 +1,224 @@
+"""Dialogs for saving and printing new invitations, and for reinviting people in bulk."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from pathlib import Path
+
+from PySide6.QtWidgets import QWidget
+from shiboken6 import isValid
+
+from lms_desktop.client.files.printouts import PrintableInvitation
+from lms_desktop.client.people import people as api
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.people import AccountRow
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, relabel
+from lms_desktop.views.widgets.dialogs import Dialog, choose_save_path, form_field, was_suspended
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
+from lms_desktop.views.widgets.tables import Column, Table
+
+MAX_REJECTIONS_SHOWN = 3
+
+
+def show_invitations(context: PageContext, invitations: tuple[PrintableInvitation, ...]) -> None:
+    """Show newly created invitations, waiting until the session is unlocked if necessary."""
+    context.presence.run_when_present(lambda shell: InvitationsDialog(shell, context, invitations).open())
+
+
+def show_invitation_result(context: PageContext, result: api.InvitationResult) -> None:
+    """Show the invitations from a bulk operation, with warnings for rejected or pending ones."""
+    context.presence.run_when_present(lambda _shell: _show_invitation_result(context, result))
+
+
+def _show_invitation_result(context: PageContext, result: api.InvitationResult) -> None:
+    for invitation, reason in result.rejected[:MAX_REJECTIONS_SHOWN]:
+        context.messages.warning(
+            _("Could not invite {name} ({username})").format(
+                name=invitation.name, username=invitation.username
+            ),
+            hint=reason,
+        )
+    if len(result.rejected) > MAX_REJECTIONS_SHOWN:
+        more = len(result.rejected) - MAX_REJECTIONS_SHOWN
+        context.messages.warning(
+            ngettext(
+                "{n} more person could not be invited", "{n} more people could not be invited", more
+            ).format(n=more),
+            hint=_("Try again to see who is left."),
+        )
+    if result.pending:
+        context.messages.warning(
+            _("Invitations waiting to sync: {waiting}").format(waiting=result.pending),
+            hint=_("They will work once the school network is available."),
+        )
+    if result.invitations:
+        show_invitations(context, result.invitations)
+
+
+class InvitationsDialog(Dialog):
+    """Displays new invitations for saving or printing. Their codes exist only in memory until then."""
+
+    def __init__(
+        self, parent: QWidget, context: PageContext, invitations: tuple[PrintableInvitation, ...]
+    ) -> None:
+        title = ngettext("Invitation", "{n} invitations", len(invitations)).format(n=len(invitations))
+        super().__init__(parent, "invitations", title, _("&Save as PDF ..."), context.messages, width=860)
+        self._context = context
+        self._invitations = invitations
+        relabel(self.cancel_button, _("&Done"))
+        table: Table[PrintableInvitation] = Table(
+            "invitations.table",
+            _("Invitations"),
+            [
+                Column(_("Name"), lambda invitation: invitation.name, 180, strong=True),
+                Column(_("Username"), lambda invitation: invitation.username, 140, muted=True),
+                Column(_("Invitation code"), lambda invitation: invitation.code),
+            ],
+            identity=lambda invitation: invitation.username,
+        )
+        table.set_rows(invitations)
+        table.fit_to_rows(8)
+        self.per_page = DropDown("invitations.per_page", _("Invitations per page"))
+        for number in (3, 2, 1):
+            self.per_page.addItem(_("{number} per page").format(number=number), number)
+        self._warning = Banner(
+            _(
+                "These codes are shown only once. Save or print them now. If one is lost, create a new "
+                "invitation."
+            ),
+            "warning",
+        )
+        files = FileActions(self, context, self.tasks)
+        print_button = button(
+            _("&Print ..."),
+            "invitations.print",
+            icon_name="print",
+            on_click=lambda: files.print(_("Invitations"), self._render_pdf),
+        )
+        self.add(self._warning, table, hbox(label(_("PDF:"), "muted"), self.per_page, None, print_button))
+        self.submit_button.clicked.disconnect()
+        self.submit_button.clicked.connect(self._choose_save_path)
+        self._saved = self._warned = False
+
+    def reject(self) -> None:
+        """Close the dialog, warning once if the codes are unsaved.
+
+        If it closes because the session locks, unsaved invitations reappear after unlocking.
+        """
+        if was_suspended(self):
+            if not self._saved:
+                show_invitations(self._context, self._invitations)
+        elif not (self._saved or self._warned):
+            self._warned = True
+            self._warning.set_message(
+                _(
+                    "These codes have not been saved and will be lost. Press Done or Esc again to close "
+                    "anyway."
+                ),
+                "danger",
+            )
+            return
+        super().reject()
+
+    async def _render_pdf(self) -> bytes:
+        return await api.render_invitations_pdf(
+            invitations=self._invitations, per_page=self.per_page.currentData()
+        )
+
+    def _choose_save_path(self) -> None:
+        choose_save_path(self, _("Save invitations"), "invitations.pdf", self.save_to)
+
+    def save_to(self, path: Path) -> None:
+        """Write the invitations to a PDF at `path` in the background."""
+        self.tasks.start(self._save(path), busy=self.submit_button, on_error=self.show_error)
+
+    async def _save(self, path: Path) -> None:
+        written = await api.save_invitations(
+            self._context.session,
+            invitations=self._invitations,
+            destination=path,
+            per_page=self.per_page.currentData(),
+        )
+        self._saved = True
+        self._warning.set_message(
+            _("Saved to {written}. Print and distribute the invitations, then delete the file.").format(
+                written=written
+            ),
+            "success",
+        )
+
+
+class ReinviteDialog(Dialog):
+    """Issues new invitations to a selection of `people`, who can be filtered by course."""
+
+    def __init__(self, parent: QWidget, context: PageContext, people: Sequence[AccountRow]) -> None:
+        title = _("Reinvite people who have not signed in")
+        super().__init__(parent, "new_invitations", title, "", context.messages, width=560)
+        self._context = context
+        self._people = tuple(people)
+        self._banner = Banner(
+            _("Each selected person gets a new invitation. Their previous invitation will stop working."),
+            "warning",
+        )
+        self.course = DropDown("new_invitations.course", _("Course"))
+        self.course.addItem(_("Everyone"), "")
+        for course in sorted({title for person in people for title in person.courses}, key=str.casefold):
+            self.course.addItem(course, course)
+        self.course.currentIndexChanged.connect(lambda _index: self._apply_course_filter())
+        self.choices = PeoplePicker(
+            "new_invitations", _("People who have not signed in"), _("Everyone has signed in.")
+        )
+        self.choices.changed.connect(self._on_selection_changed)
+        self.add(self._banner)
+        if self.course.count() > 1:
+            self.add(form_field(_("C&ourse"), self.course))
+        self.add(self.choices)
+        self.on_submit = self._start_reinvite
+        self._apply_course_filter()
+        FormAutosave(self, context, str([person.person for person in people]))
+
+    def _apply_course_filter(self) -> None:
+        course = self.course.currentData()
+        self.choices.set_choices(
+            [
+                PersonChoice(
+                    person.person, person.name, person.username, ", ".join(person.courses), checked=True
+                )
+                for person in self._people
+                if not course or course in person.courses
+            ]
+        )
+
+    def _on_selection_changed(self) -> None:
+        count = len(self.choices.selected_people())
+        relabel(
+            self.submit_button,
+            ngettext("Create {n} &invitation", "Create {n} &invitations", count).format(n=count),
+        )
+        self.submit_button.setEnabled(count > 0)
+
+    async def _start_reinvite(self) -> None:
+        """Run as a shell task, so that closing the dialog does not lose the invitation codes."""
+        selected = set(self.choices.selected_people())
+        people = [person for person in self._people if person.person in selected]
+        relabel(self.cancel_button, _("&Close"))
+        await asyncio.wait([self._context.run_in_background(self._invite(people))])
+
+    async def _invite(self, people: Sequence[AccountRow]) -> None:
+        def on_progress(committed: int) -> None:
+            if isValid(self):
+                text = _(
+                    "Created {done} of {total}. You can close this window. The invitations will appear "
+                    "when they are ready."
+                )
+                self._banner.set_message(text.format(done=committed, total=len(people)), "accent")
+
+        session = self._context.session
+        show_invitation_result(
+            self._context, await api.reinvite_all(session, people=people, on_progress=on_progress)
+        )

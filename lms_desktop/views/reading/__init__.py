@@ -1,1 +1,0 @@
-"""Reading files in the app: pages, quoted passages, printing and saving."""

@@ -1,0 +1,1 @@
+"""The main window and the application shell: header, sidebar, inbox, settings and screen locking."""

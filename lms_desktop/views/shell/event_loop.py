@@ -1,0 +1,49 @@
+"""The asyncio event loop that runs on top of Qt's."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from contextvars import Context
+from typing import Any, Final
+
+import qasync
+from PySide6 import QtCore  # qasync uses whichever Qt binding is already imported
+
+MAX_TIMER_S: Final = 86_400.0
+"""Qt stores timer intervals as 31-bit milliseconds, so qasync raises OverflowError at 25 days."""
+
+
+class QtEventLoop(qasync.QEventLoop):
+    """A qasync loop that supports delays of any length.
+
+    To wait for a wall-clock time use `DeadlineTimer` instead, because the computer may sleep in between.
+    """
+
+    def __init__(
+        self, app: QtCore.QCoreApplication, *, max_timer_s: float = MAX_TIMER_S, already_running: bool = False
+    ) -> None:
+        """Delays above `max_timer_s` are split over several timers. `already_running` goes to qasync."""
+        self._max_timer_s = max_timer_s
+        super().__init__(app, already_running=already_running)
+
+    def call_later(
+        self, delay: float, callback: Callable[..., Any], *args: Any, context: Context | None = None
+    ) -> asyncio.Handle:
+        """Schedule a callback. `call_at`, `asyncio.sleep` and `asyncio.timeout` all go through this."""
+        handle = asyncio.Handle(callback, args, self, context)
+        if delay <= self._max_timer_s:
+            return self._add_callback(handle, delay)  # skips qasync's inspection and logging
+        self._schedule_next_timer(handle, self.time() + delay)
+        return handle
+
+    def _schedule_next_timer(self, handle: asyncio.Handle, when: float) -> None:
+        remaining_s = when - self.time()
+        if remaining_s <= self._max_timer_s:
+            super().call_later(remaining_s, self._run_handle, handle)
+        elif not handle.cancelled():
+            super().call_later(self._max_timer_s, self._schedule_next_timer, handle, when)
+
+    def _run_handle(self, handle: asyncio.Handle) -> None:
+        if not handle.cancelled():
+            handle._run()

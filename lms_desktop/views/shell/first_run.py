@@ -1,0 +1,110 @@
+"""First-run setup: create a school, join one, or restore one from a backup."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from pathlib import Path
+from typing import Any, Protocol
+
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.client.machines import restore, setup
+from lms_desktop.client.machines.setup import CreatedSchool
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.views.signin.restore import RestoreFormData
+from lms_desktop.views.signin.signin import PassphraseView
+from lms_desktop.views.signin.welcome import RecoveryKitView, WelcomeView
+from lms_desktop.views.widgets.notifications import Notifier
+
+
+class WizardHost(Protocol):
+    """The part of the main window that the wizard drives."""
+
+    link: NodeClient | None
+    messages: Notifier
+    user_data: Path
+
+    def show_view(self, view: QWidget) -> None: ...
+
+    def show_stage(self, status: setup.SetupStatus) -> None: ...
+
+    def set_school_name(self, school: str) -> None: ...
+
+    def open_session(self, session: Session) -> None: ...
+
+    def run_for_view(self, work: Callable[[], Coroutine[Any, Any, None]], view: Any) -> asyncio.Task[Any]: ...
+
+
+class FirstRunWizard:
+    """Shows the welcome screen in a window and carries out the setup that the user chooses."""
+
+    def __init__(self, window: WizardHost, machine: str) -> None:
+        self._window = window
+        self._view = WelcomeView(machine)
+        self._view.create_requested.connect(self._create_school)
+        self._view.join_requested.connect(self._join)
+        self._view.restore_view.folder_selected.connect(self._find_backups)
+        self._view.restore_view.restore_requested.connect(self._restore)
+        window.show_view(self._view)
+
+    def _create_school(self, school: str, zone: str, name: str, username: str, kit: Path) -> None:
+        async def work() -> None:
+            created = await setup.create_school(
+                self._window.link,
+                school=school,
+                zone=zone,
+                administrator_name=name,
+                administrator_username=username,
+                kit=kit,
+                user_data=self._window.user_data,
+            )
+            self._window.set_school_name(school)
+            view = RecoveryKitView(created.kit)
+            view.confirmed.connect(lambda: self._show_passphrase(created))
+            self._window.show_view(view)
+
+        self._window.run_for_view(work, self._view)
+
+    def _show_passphrase(self, created: CreatedSchool) -> None:
+        person = created.session.person
+        view = PassphraseView(person.name, person.username, created.passphrase)
+        view.confirmed.connect(lambda: self._window.open_session(created.session))
+        self._window.show_view(view)
+
+    def _join(self, path: Path) -> None:
+        async def work() -> None:
+            self._window.show_stage(await setup.join_school(self._window.link, provisioning=path))
+
+        self._window.run_for_view(work, self._view)
+
+    def _find_backups(self, folder: Path) -> None:
+        async def work() -> None:
+            self._view.restore_view.show_backups(folder, await restore.find_backups(folder))
+
+        self._window.run_for_view(work, self._view)
+
+    def _restore(self, request: RestoreFormData) -> None:
+        form = self._view.restore_view
+
+        async def work() -> None:
+            try:
+                restored = await restore.restore_school(
+                    self._window.link,
+                    backup=request.backup,
+                    recovery_key=request.recovery_key,
+                    username=request.username,
+                    passphrase=request.passphrase,
+                    on_progress=form.show_progress,
+                )
+            finally:
+                form.on_finished()
+            self._window.messages.success(
+                _("{school} has been restored on this computer.").format(school=restored.school),
+                hint=_("Sign in, then add the other computers with a new provisioning file."),
+            )
+            self._window.show_stage(await setup.get_setup_status(self._window.link))
+
+        form.stop_requested.connect(self._window.run_for_view(work, self._view).cancel)

@@ -1,0 +1,262 @@
+"""The inbox dialog and desktop notifications.
+
+New items trigger a desktop notification while the window is in the background. Without a system tray, only
+the badge in the header shows them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Hashable
+
+from PySide6.QtCore import QObject, Signal
+from PySide6.QtWidgets import QApplication, QSystemTrayIcon, QTabWidget, QWidget
+
+from lms_desktop.client.home.inbox import InboxItem, InboxKind
+from lms_desktop.client.session import Role
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
+from lms_desktop.views.widgets.common import EmptyState, named, vbox
+from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.formatting import format_time_ago, now_ms
+from lms_desktop.views.widgets.notifications import Notification, Notifier
+from lms_desktop.views.widgets.preferences import Preferences
+from lms_desktop.views.widgets.tables import Column, Table
+
+VISIBLE_ROWS = 10
+
+# The label and colour of each kind of item.
+KIND_LABELS = {
+    InboxKind.FEEDBACK: (N_("Feedback"), "success"),
+    InboxKind.REPLY: (N_("Reply"), "accent"),
+    InboxKind.CLASS_ANSWER: (N_("Answer"), "accent"),
+    InboxKind.ANNOUNCEMENT: (N_("Announcement"), "accent"),
+    InboxKind.MATERIAL: (N_("Material"), ""),
+    InboxKind.REJECTED: (N_("Rejected"), "danger"),
+    InboxKind.UNSYNCED: (N_("Pending"), "warning"),
+    InboxKind.PENDING_REWRAP: (N_("Locked"), ""),
+    InboxKind.CONFLICT: (N_("Review"), "warning"),
+    InboxKind.QUESTION: (N_("Question"), "accent"),
+    InboxKind.LATE: (N_("Late"), "warning"),
+    InboxKind.CLAIM: (N_("Lost work"), "warning"),
+    InboxKind.BACKUP: (N_("Backup"), "danger"),
+    InboxKind.MACHINE: (N_("Computer"), "warning"),
+    InboxKind.ALARM: (N_("Alert"), "danger"),
+}
+SEVERITY_LABELS = {"success": N_("Done"), "warning": N_("Notice"), "danger": N_("Error")}
+
+
+def route_for_item(item: InboxItem, role: Role) -> Route | None:
+    """Return the page that an inbox item opens, or None if it opens the sync status dialog."""
+    match item.kind:
+        case InboxKind.FEEDBACK:
+            return Route("assignment", item.number, item.subtitle)
+        case InboxKind.CONFLICT if role is Role.STUDENT:
+            return Route("assignment", item.number, item.subtitle)
+        case InboxKind.REPLY | InboxKind.CLASS_ANSWER:
+            return Route("questions", 0, _("Discussions"), item.number)
+        case InboxKind.MATERIAL:
+            return Route("material", item.number, item.subtitle, item.course)
+        case InboxKind.QUESTION:
+            return Route("staff_questions", 0, _("Discussions"), item.number)
+        case InboxKind.LATE | InboxKind.CLAIM:
+            return Route("grading", item.number, item.subtitle)
+        case InboxKind.ANNOUNCEMENT if item.course:
+            return Route("course", item.course, item.subtitle, "announcements")
+        case InboxKind.CONFLICT if item.number:
+            return Route("roster", item.number, item.subtitle)
+        case InboxKind.ANNOUNCEMENT | InboxKind.CONFLICT if not item.course:
+            return Route(ANNOUNCEMENT_ROUTES[role])
+        case InboxKind.PENDING_REWRAP | InboxKind.CONFLICT:
+            return Route("course", item.course, item.subtitle)
+        case InboxKind.BACKUP:
+            return Route("backup")
+        case InboxKind.MACHINE | InboxKind.ALARM:
+            return Route("machines")
+    return None
+
+
+class InboxDialog(Dialog):
+    """Lists the user's inbox items and, on a second tab, the app's messages since sign-in."""
+
+    def __init__(
+        self,
+        parent: QWidget,
+        messages: Notifier,
+        zone: str,
+        items: tuple[InboxItem, ...],
+        on_open: Callable[[InboxItem], None],
+        load: Callable[[], Awaitable[tuple[InboxItem, ...]]],
+    ) -> None:
+        super().__init__(parent, "inbox", _("Inbox"), _("&Open"), messages, width=820)
+        self._on_open = on_open
+        self._load = load
+        self.cancel_button.setText(_("&Close"))
+        self.cancel_button.setAccessibleName(_("Close"))
+        self.items: Table[InboxItem] = Table(
+            "inbox.items",
+            _("Inbox items"),
+            [
+                Column(
+                    "",
+                    lambda item: _(KIND_LABELS[item.kind][0]),
+                    120,
+                    tone=lambda item: KIND_LABELS[item.kind][1],
+                ),
+                Column(
+                    _("Subject"),
+                    lambda item: item.title,
+                    strong=True,
+                    tip=lambda item: f"{item.title}  ·  {item.subtitle}",
+                ),
+                Column(
+                    _("Related to"),
+                    lambda item: item.subtitle,
+                    170,
+                    muted=True,
+                    tip=lambda item: item.subtitle,
+                ),
+                Column(
+                    _("Date"),
+                    lambda item: (
+                        format_time_ago(item.timestamp_ms, zone, now_ms()) if item.timestamp_ms else _("now")
+                    ),
+                    110,
+                    muted=True,
+                    key=lambda item: item.timestamp_ms,
+                ),
+            ],
+            identity=lambda item: item.key,
+        )
+        self.items.row_activated.connect(lambda _item: self.submit())
+        self._empty = EmptyState(
+            "inbox",
+            _("You're all caught up"),
+            _("New activity and items that need your attention appear here."),
+        )
+        self.tabs = named(QTabWidget(), "inbox.tabs", _("Inbox tabs"))
+        self.tabs.tabBar().setObjectName("inbox.tab_bar")
+        self.tabs.tabBar().setAccessibleName(_("Inbox tabs"))
+        items_tab, messages_tab = QWidget(), QWidget()
+        items_tab.setLayout(vbox(self.items, self._empty, None, margins=(0, 10, 0, 0)))
+        messages_tab.setLayout(vbox(*_build_message_history(messages, zone), None, margins=(0, 10, 0, 0)))
+        self.tabs.addTab(items_tab, "")
+        self.tabs.addTab(messages_tab, _("Messages"))
+        self.tabs.currentChanged.connect(lambda tab: self.submit_button.setVisible(tab == 0))
+        self.cancel_button.setObjectName("inbox.close")
+        self.add(self.tabs)
+        self.on_submit = self._open_selected
+        self.show_items(items)
+        self.items.setFocus()
+        self.tasks.start(self._reload(), key="load")
+
+    def show_items(self, items: tuple[InboxItem, ...]) -> None:
+        """Show the items, and select the first if none is selected."""
+        self.items.set_rows(items)
+        self.items.fit_to_rows(VISIBLE_ROWS)
+        if items and self.items.selected_row() is None:
+            self.items.select(items[0].key)
+        self.items.setVisible(bool(items))
+        self._empty.setVisible(not items)
+        self.submit_button.setEnabled(bool(items))
+        self.tabs.setTabText(0, _("Inbox ({n})").format(n=len(items)) if items else _("Inbox"))
+
+    async def _reload(self) -> None:
+        self.show_items(await self._load())
+        self.fit_to_content()
+
+    async def _open_selected(self) -> None:
+        item = self.items.selected_row()
+        if item is not None:
+            self._on_open(item)
+
+
+def _build_message_history(messages: Notifier, zone: str) -> tuple[QWidget, QWidget]:
+    """Return the table of past messages, newest first, and its empty state."""
+
+    def at_ms(message: Notification) -> int:
+        return round(message.at.timestamp() * 1000) if message.at is not None else 0
+
+    table: Table[Notification] = Table(
+        "inbox.messages",
+        _("Messages"),
+        [
+            Column(
+                "",
+                lambda message: _(SEVERITY_LABELS.get(message.tone, SEVERITY_LABELS["warning"])),
+                90,
+                tone=lambda message: message.tone,
+            ),
+            Column(
+                _("Message"),
+                lambda message: f"{message.text} {message.hint}".strip(),
+                tip=lambda message: f"{message.text} {message.hint}".strip(),
+            ),
+            Column(
+                _("Date"),
+                lambda message: format_time_ago(at_ms(message), zone, now_ms()),
+                130,
+                muted=True,
+                key=at_ms,
+            ),
+        ],
+        identity=at_ms,
+    )
+    table.set_rows(tuple(reversed(messages.history)))
+    table.fit_to_rows(VISIBLE_ROWS)
+    empty = EmptyState("inbox", _("No messages"), _("Messages from the app appear here until you sign out."))
+    table.setVisible(bool(messages.history))
+    empty.setVisible(not messages.history)
+    return table, empty
+
+
+NOTIFICATION_DURATION_MS = 8000
+MARKUP_ESCAPES = str.maketrans(
+    "<>", "\N{SINGLE LEFT-POINTING ANGLE QUOTATION MARK}\N{SINGLE RIGHT-POINTING ANGLE QUOTATION MARK}"
+)
+
+
+class DesktopNotifier(QObject):
+    """Notifies the user once of each new inbox item. Items already present at sign-in are skipped."""
+
+    opened = Signal()
+
+    def __init__(self, window: QWidget, preferences: Preferences) -> None:
+        super().__init__(window)
+        self._window = window
+        self._preferences = preferences
+        self._known: set[Hashable] | None = None
+        self._tray: QSystemTrayIcon | None = None
+
+    def update_items(self, items: tuple[InboxItem, ...]) -> None:
+        """Notify the user of items added since the last call, if the window is in the background."""
+        known, self._known = self._known, {item.key for item in items}
+        if known is None:
+            return
+        new = [item for item in items if item.key not in known]
+        if new and self._preferences.desktop_notifications and not self._window.window().isActiveWindow():
+            self._notify(new)
+
+    def _notify(self, new: list[InboxItem]) -> None:
+        if not QSystemTrayIcon.isSystemTrayAvailable():
+            return
+        if self._tray is None:
+            self._tray = QSystemTrayIcon(QApplication.windowIcon(), self)
+            self._tray.setToolTip(_("LMS Desktop"))
+            self._tray.messageClicked.connect(self.opened)
+            self._tray.activated.connect(lambda _reason: self.opened.emit())
+            self._tray.show()
+        first, count = new[0], len(new)
+        title = (
+            first.title if count == 1 else ngettext("{n} new item", "{n} new items", count).format(n=count)
+        )
+        text = first.subtitle if count == 1 else "\n".join(item.title for item in new[:3])
+        # Desktops parse the body (but not the title) as markup, so escape user-supplied names.
+        self._tray.showMessage(
+            title, text.translate(MARKUP_ESCAPES), QApplication.windowIcon(), NOTIFICATION_DURATION_MS
+        )
+
+    def stop(self) -> None:
+        """Remove the tray icon."""
+        if self._tray is not None:
+            self._tray.hide()

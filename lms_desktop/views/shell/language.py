@@ -1,0 +1,28 @@
+"""Selects the UI language for the app and for Qt's built-in dialogs, numbers and dates."""
+
+from __future__ import annotations
+
+from PySide6.QtCore import QLibraryInfo, QLocale, QTranslator
+from PySide6.QtWidgets import QApplication
+
+from lms_desktop.i18n import set_language
+
+
+def apply_language(app: QApplication, language: str) -> str:
+    """Install translations and the default locale. Call before creating the first window.
+
+    Args:
+        language: A language tag, or "" for the system language.
+
+    Returns:
+        The tag of the language in use.
+    """
+    system = QLocale.system()
+    requested = language or next(iter(system.uiLanguages()), "")
+    tag = set_language(requested)
+    locale = system if QLocale(tag).language() == system.language() else QLocale(tag)
+    QLocale.setDefault(locale)
+    translator = QTranslator(app)
+    if translator.load(locale, "qtbase", "_", QLibraryInfo.path(QLibraryInfo.LibraryPath.TranslationsPath)):
+        app.installTranslator(translator)
+    return tag

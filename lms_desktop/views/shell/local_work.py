@@ -1,0 +1,182 @@
+"""Dialogs about work that exists only on this computer: edited files, and the reminder at sign-out."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from PySide6.QtWidgets import QListWidget, QWidget
+
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.files.open_files import probably_open
+from lms_desktop.client.session import Role, Session
+from lms_desktop.client.submissions import unsubmitted, working_copies
+from lms_desktop.client.submissions.working_copies import EditedFile
+from lms_desktop.i18n import _
+from lms_desktop.views.screen.page import PageContext, Route
+from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, choose_folder, confirm
+from lms_desktop.views.widgets.formatting import format_datetime, now_ms
+
+NODE_TIMEOUT_S = 5.0
+
+
+@dataclass(frozen=True, slots=True)
+class Reminders:
+    """Titles of unsubmitted assignments by number, and names of open and of edited files."""
+
+    assignments: dict[int, str]
+    open_files: list[str]
+    edited_files: list[str]
+    has_edits: bool  # some changes, in open or closed files, exist only on this computer
+
+    def __bool__(self) -> bool:
+        return bool(self.assignments or self.open_files or self.edited_files)
+
+
+async def load_reminders(session: Session) -> Reminders:
+    """Return what the user should know before leaving. An unreachable node does not prevent sign-out."""
+    assignments = {}
+    with contextlib.suppress(ClientError, TimeoutError):
+        async with asyncio.timeout(NODE_TIMEOUT_S):
+            assignments = await unsubmitted.assignment_titles(session)
+    still_open = await asyncio.to_thread(lambda: probably_open(working_copies.modification_times(session)))
+    edited = await asyncio.to_thread(working_copies.list_edited_files, session)
+    return Reminders(
+        assignments,
+        sorted(path.name for path in still_open),
+        [file.name for file in edited if file.needs_reminder and file.path not in still_open],
+        any(file.needs_reminder for file in edited),
+    )
+
+
+def _next_step(session: Session) -> str:
+    if session.person.role is Role.STUDENT:
+        return _("Saving a file does not submit it. Use “Add edited file” on the assignment.")
+    return _(
+        "Students do not see your changes. To return annotated work, use “Return edited file” when grading."
+    )
+
+
+class ReminderDialog(Dialog):
+    """Accepted if the user leaves anyway; `action` is the text of that button."""
+
+    def __init__(self, parent: QWidget, context: PageContext, pending: Reminders, action: str) -> None:
+        super().__init__(parent, "reminder", _("Before you leave"), action, context.messages)
+        relabel(self.cancel_button, _("Go &back"))
+        for text, names in (
+            (
+                _("Not submitted yet: {names}. Your instructor cannot see this work."),
+                list(pending.assignments.values()),
+            ),
+            (
+                _(
+                    "Still open in another program: {names}. Save and close it first, or the next person at "
+                    "this computer can read it."
+                ),
+                pending.open_files,
+            ),
+            (
+                _("Edited on this computer only: {names}. Save and close it if it is still open."),
+                pending.edited_files,
+            ),
+        ):
+            if names:
+                self.add(Banner(text.format(names=summarize_names(names)), "warning"))
+        if pending.has_edits:
+            self.add(label(_next_step(context.session), wrap=True))
+        self.add(label(_("You can continue the next time you sign in on this computer."), wrap=True))
+        if pending.assignments:
+            route = Route("assignment", *next(iter(pending.assignments.items())))
+            self.cancel_button.clicked.connect(lambda: context.navigate(route))
+        self.cancel_button.setFocus()
+
+
+class EditedFilesDialog(Dialog):
+    """Open, save or delete edited working copies. Closing it keeps them."""
+
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        files: Sequence[EditedFile],
+        on_change: Callable[[], None],
+    ) -> None:
+        super().__init__(parent, "edited", _("Edited files"), _("&Close"), context.messages, width=620)
+        self.cancel_button.hide()
+        self._context = context
+        self._on_change = on_change
+        self.list = named(QListWidget(), "edited.files", _("Edited files"))
+        self.list.setSelectionMode(QListWidget.SelectionMode.ExtendedSelection)
+        self.list.itemSelectionChanged.connect(self._update_buttons)
+        actions = FileActions(self, context, self.tasks)
+        self._open = button(
+            _("&Open"),
+            "edited.open",
+            icon_name="open",
+            on_click=lambda: actions.reopen(self._selected()[0].path),
+        )
+        self._save = button(
+            _("&Save a copy ..."), "edited.save", icon_name="download", on_click=self._choose_folder
+        )
+        self._delete = button(
+            _("&Delete ..."), "edited.delete", icon_name="close", on_click=self._confirm_delete
+        )
+        text = _("Files that you edit in another program stay on this computer until you delete them.")
+        self.add(label(f"{text} {_next_step(context.session)}", wrap=True))
+        self.add(self.list, hbox(self._open, self._save, self._delete, None))
+        self._show(files)
+
+    def _show(self, files: Sequence[EditedFile]) -> None:
+        self.list.clear()
+        self._files = files
+        for file in files:
+            self.list.addItem(
+                f"{file.name}  ·  {format_datetime(int(file.saved_at * 1000), self._context.zone, now_ms())}"
+            )
+        self.list.setCurrentRow(0)
+        self._update_buttons()
+
+    def _selected(self) -> list[EditedFile]:
+        return [self._files[index.row()] for index in self.list.selectedIndexes()]
+
+    def _update_buttons(self) -> None:
+        count = len(self.list.selectedIndexes())
+        self._open.setEnabled(count == 1)
+        self._save.setEnabled(count > 0)
+        self._delete.setEnabled(count > 0)
+
+    def _choose_folder(self) -> None:
+        choose_folder(
+            self,
+            _("Choose a folder"),
+            lambda folder: self.tasks.start(self._export(folder), busy=self._save, on_error=self.show_error),
+        )
+
+    async def _export(self, folder: Path) -> None:
+        files = self._selected()
+        await asyncio.to_thread(working_copies.export, self._context.session, files, folder)
+        self.error_banner.set_message(
+            _("Saved a copy: {name}").format(name=summarize_names([file.name for file in files])), "success"
+        )
+        self._on_change()
+
+    def _confirm_delete(self) -> None:
+        files = self._selected()
+
+        async def delete() -> None:
+            await asyncio.to_thread(working_copies.delete, files)
+            self._show([file for file in self._files if file not in files])
+            self._on_change()
+
+        text = _("Your changes to {names} will be deleted from this computer.")
+        names = summarize_names([file.name for file in files])
+        question = ConfirmPrompt(
+            _("Delete your changes?"), text.format(names=names), _("&Delete"), danger=True
+        )
+        confirm(self, "delete_edited", question, self.messages, delete)

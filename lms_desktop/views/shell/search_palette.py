@@ -1,0 +1,164 @@
+"""The Ctrl+K palette: search for a page, course, assignment, material, discussion or person."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from PySide6.QtCore import QEvent, QObject, QSize, Qt
+from PySide6.QtGui import QKeyEvent
+from PySide6.QtWidgets import QLineEdit, QListWidget, QListWidgetItem, QWidget
+
+from lms_desktop.client.home import search as api
+from lms_desktop.client.session import Role, Session
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
+from lms_desktop.views.widgets.common import label, named, plain_tooltip
+from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.icons import icon
+from lms_desktop.views.widgets.notifications import Notifier
+
+VISIBLE_ROWS = 9
+KIND_LABELS = {
+    api.SearchKind.COURSE: (N_("Course"), "book"),
+    api.SearchKind.ASSIGNMENT: (N_("Assignment"), "assignment"),
+    api.SearchKind.MATERIAL: (N_("Material"), "file"),
+    api.SearchKind.ANNOUNCEMENT: (N_("Announcement"), "inbox"),
+    api.SearchKind.QUESTION: (N_("Question"), "question"),
+    api.SearchKind.ANSWER: (N_("Class answer"), "question"),
+    api.SearchKind.PERSON: (N_("Person"), "people"),
+}
+_KEY_STEPS = {
+    Qt.Key.Key_Down: 1,
+    Qt.Key.Key_Up: -1,
+    Qt.Key.Key_PageDown: VISIBLE_ROWS,
+    Qt.Key.Key_PageUp: -VISIBLE_ROWS,
+}
+
+
+@dataclass(frozen=True, slots=True)
+class PaletteItem:
+    """One row of the palette and the route that it opens."""
+
+    route: Route
+    title: str
+    subtitle: str
+    icon_name: str
+
+
+class PaletteDialog(Dialog):
+    """A search field with a list of results. The query never leaves this computer."""
+
+    def __init__(
+        self,
+        parent: QWidget,
+        session: Session,
+        messages: Notifier,
+        pages: Sequence[PaletteItem],
+        navigate: Callable[[Route], None],
+    ) -> None:
+        super().__init__(parent, "palette", _("Go to"), _("&Go"), messages, width=640)
+        self._session = session
+        self._pages = tuple(pages)
+        self._navigate = navigate
+        self._entries: tuple[api.IndexedEntry, ...] = ()
+        self.field = named(QLineEdit(), "palette.query", _("Search"))
+        self.field.setPlaceholderText(
+            _("Courses, assignments, materials, announcements, discussions, people")
+        )
+        self.field.setMaxLength(api.MAX_QUERY_CHARS)
+        self.field.textChanged.connect(self._update_results)
+        self.field.installEventFilter(self)
+        self.list = named(QListWidget(), "palette.results", _("Results"))
+        self.list.setTextElideMode(Qt.TextElideMode.ElideRight)
+        self.list.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
+        self.list.setIconSize(QSize(18, 18))
+        self.list.itemActivated.connect(lambda _item: self.submit())
+        self._count = label("", "muted")
+        self.add(self.field, self.list, self._count)
+        line = self.fontMetrics().lineSpacing() + 12
+        self.list.setMinimumHeight(VISIBLE_ROWS * line)
+        self.on_submit = self._open_selected
+        self._update_results()
+        self.tasks.start(self._load(), key="load")
+
+    @property
+    def selected(self) -> PaletteItem | None:
+        """The highlighted result, which Enter opens."""
+        item = self.list.currentItem()
+        return item.data(Qt.ItemDataRole.UserRole) if item is not None else None
+
+    async def _load(self) -> None:
+        self._entries = await api.build_index(self._session)
+        self._update_results()
+
+    def _update_results(self) -> None:
+        query = self.field.text()
+        terms = api.normalize_text(query).split()
+        choices = [
+            page for page in self._pages if all(word in api.normalize_text(page.title) for word in terms)
+        ]
+        matches = api.find_matches(self._entries, query)
+        choices += [to_palette_item(match, self._session.person.role) for match in matches]
+        previous = self.selected
+        self.list.clear()
+        for choice in choices:
+            text = f"{choice.title}   ·   {choice.subtitle}" if choice.subtitle else choice.title
+            item = QListWidgetItem(icon(choice.icon_name), " ".join(text.split()))
+            item.setData(Qt.ItemDataRole.UserRole, choice)
+            item.setToolTip(plain_tooltip(text))
+            self.list.addItem(item)
+        routes = [choice.route for choice in choices]
+        self.list.setCurrentRow(routes.index(previous.route) if previous and previous.route in routes else 0)
+        self.submit_button.setEnabled(bool(choices))
+        summary = ngettext("{n} result", "{n} results", len(choices)).format(n=len(choices))
+        if len(matches) == api.MAX_RESULTS:
+            summary = _("More than {n} results. Keep typing to narrow them down.").format(n=api.MAX_RESULTS)
+        self._count.setText(summary if terms else "")
+
+    async def _open_selected(self) -> None:
+        choice = self.selected
+        if choice is not None:
+            self._navigate(choice.route)
+
+    def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        if isinstance(event, QKeyEvent) and event.type() == QEvent.Type.KeyPress:
+            step = _KEY_STEPS.get(Qt.Key(event.key()))
+            if step is not None and self.list.count():
+                line = min(max(self.list.currentRow() + step, 0), self.list.count() - 1)
+                self.list.setCurrentRow(line)
+                return True
+        return super().eventFilter(watched, event)
+
+
+def to_palette_item(match: api.SearchResult, role: Role) -> PaletteItem:
+    """Convert a search match to a palette row."""
+    entry = match.entry
+    kind, icon_name = KIND_LABELS[entry.kind]
+    course = entry.course_title if entry.kind != api.SearchKind.COURSE else ""
+    parts = [part for part in (match.excerpt, course, _(kind)) if part]
+    return PaletteItem(route_for_entry(entry, role), entry.title, "  ·  ".join(parts), icon_name)
+
+
+def route_for_entry(entry: api.SearchEntry, role: Role) -> Route:
+    """Return the page on which a user with this role sees a search entry."""
+    course = Route("course", entry.course, entry.course_title)
+    match entry.kind:
+        case api.SearchKind.MATERIAL:
+            return Route("material", entry.number, entry.title, entry.course)
+        case api.SearchKind.ASSIGNMENT if role == Role.STUDENT:
+            return Route("assignment", entry.number, entry.course_title)
+        case api.SearchKind.ASSIGNMENT if entry.is_staff:
+            return Route("grading", entry.number, entry.course_title)
+        case api.SearchKind.QUESTION | api.SearchKind.ANSWER if role == Role.STUDENT:
+            return Route("questions", 0, "", entry.number)
+        case api.SearchKind.QUESTION if entry.is_staff:
+            return Route("staff_questions", 0, "", entry.number)
+        case api.SearchKind.PERSON if not entry.course:
+            return Route("people", 0, "", entry.number)
+        case api.SearchKind.PERSON if entry.is_staff:
+            return Route("course", entry.course, entry.course_title, entry.number)
+        case api.SearchKind.ANNOUNCEMENT if not entry.course:
+            return Route(ANNOUNCEMENT_ROUTES[role])
+    return course

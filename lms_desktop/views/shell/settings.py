@@ -1,0 +1,346 @@
+"""The Settings page, with dialogs for the unlock PIN and for school-wide settings."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from PySide6.QtCore import Qt
+from PySide6.QtWidgets import QCheckBox, QLabel, QLineEdit, QWidget
+
+from lms_desktop import __version__
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.people.people import edit_school
+from lms_desktop.client.pin import PIN_LENGTH_RANGE
+from lms_desktop.client.session import Role, Session
+from lms_desktop.i18n import _, available_languages
+from lms_desktop.school import limits
+from lms_desktop.school.lifecycle import DEFAULT_SAFETY_MESSAGE
+from lms_desktop.views.questions.safety import SafetyCard
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
+from lms_desktop.views.shell.shortcuts import ShortcutsDialog
+from lms_desktop.views.signin.signin import secret_field
+from lms_desktop.views.widgets.common import Card, ScrollPage, button, hbox, label, named, relabel, vbox
+from lms_desktop.views.widgets.dialogs import Dialog, form_field, text_edit
+from lms_desktop.views.widgets.fields import DropDown, time_zone_combo
+from lms_desktop.views.widgets.layouts import MasonryLayout
+from lms_desktop.views.widgets.notifications import Notifier
+from lms_desktop.views.widgets.preferences import IDLE_MINUTES, SCALE_PERCENTAGES, SCHEMES
+from lms_desktop.views.widgets.theme import theme
+
+MIN_CARD_WIDTH = 440  # pixels, when cards are side by side
+
+
+class SettingsPage(Page):
+    """User preferences. Changes apply immediately, except for display size and language."""
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        preferences = context.preferences
+        self.scheme = DropDown("settings.scheme", _("Theme"))
+        for scheme, text in zip(SCHEMES, (_("System default"), _("Light"), _("Dark")), strict=True):
+            self.scheme.addItem(text, scheme)
+        self.scheme.setCurrentIndex(SCHEMES.index(preferences.scheme))
+        self.scheme.currentIndexChanged.connect(self._on_scheme)
+        self.idle = DropDown("settings.idle", _("Lock when idle"))
+        for minutes in IDLE_MINUTES:
+            self.idle.addItem(_("After {minutes} minutes").format(minutes=minutes), minutes)
+        self.idle.setCurrentIndex(IDLE_MINUTES.index(preferences.idle_minutes))
+        self.idle.currentIndexChanged.connect(self._on_idle)
+        self.scale = DropDown("settings.size", _("Display size"))
+        for size in SCALE_PERCENTAGES:
+            self.scale.addItem(f"{size} %", size)
+        self.scale.setCurrentIndex(SCALE_PERCENTAGES.index(preferences.scale_percent))
+        self.scale.currentIndexChanged.connect(self._on_size)
+        self.language = DropDown("settings.language", _("Language"))
+        self.language.addItem(_("System default"), "")
+        for tag, native_name in available_languages().items():
+            self.language.addItem(native_name, tag)
+        self.language.setCurrentIndex(self.language.findData(preferences.language))
+        self.language.currentIndexChanged.connect(self._on_language)
+        self.notifications = named(
+            QCheckBox(_("Show &desktop notifications")),
+            "settings.notifications",
+            _("Show desktop notifications"),
+        )
+        self.notifications.setChecked(preferences.desktop_notifications)
+        self.notifications.toggled.connect(self._on_notifications_toggled)
+        for combo in (self.scheme, self.scale, self.idle, self.language):
+            combo.setFixedWidth(240)
+        keys = button(
+            _("&Keyboard shortcuts (?)"), "settings.keys", icon_name="keyboard", on_click=self._show_shortcuts
+        )
+        self._unlock_hint = label("", "small", wrap=True)
+        self.pin = button("", "settings.pin", icon_name="lock", on_click=self._on_pin)
+        self._show_pin()
+        person = context.session.person
+        self._school = label("", selectable=True)
+        self._zone = label("", selectable=True)
+        self._show_school()
+        about = (
+            (_("Signed in as"), label(f"{person.name} ({person.username})", selectable=True)),
+            (_("School"), self._school),
+            (_("Time zone"), self._zone),
+            (
+                _("Version"),
+                label(_("LMS Desktop {version}").format(version=__version__), selectable=True),
+            ),
+        )
+        school = button(
+            _("Sch&ool settings ..."),
+            "settings.school",
+            icon_name="edit",
+            on_click=self._edit_school,
+        )
+        school.setVisible(person.role == Role.ADMINISTRATOR)
+        check = button(
+            _("Check this com&puter ..."),
+            "settings.doctor",
+            icon_name="search",
+            on_click=self._show_diagnostics,
+        )
+        self.set_content(
+            ScrollPage(
+                label(_("Settings"), "display"),
+                MasonryLayout(
+                    Card(
+                        label(_("Appearance"), "section"),
+                        form_field(_("&Theme"), self.scheme),
+                        form_field(
+                            _("Display &size"),
+                            self.scale,
+                            _("Takes effect after you restart LMS Desktop."),
+                        ),
+                        form_field(
+                            _("Lan&guage"),
+                            self.language,
+                            _("Takes effect after you restart LMS Desktop."),
+                        ),
+                        gap=12,
+                    ),
+                    Card(
+                        label(_("Security"), "section"),
+                        form_field(_("&Lock when idle"), self.idle),
+                        self._unlock_hint,
+                        hbox(self.pin, None),
+                        gap=12,
+                    ),
+                    Card(
+                        label(_("Notifications"), "section"),
+                        self.notifications,
+                        label(
+                            _(
+                                "Shown while the app is in the background. They never reveal grades or "
+                                "feedback."
+                            ),
+                            "small",
+                            wrap=True,
+                        ),
+                        gap=8,
+                    ),
+                    Card(label(_("Keyboard"), "section"), hbox(keys, None), gap=12),
+                    Card(
+                        label(_("This computer"), "section"),
+                        hbox(check, None),
+                        label(
+                            _("Checks the disk, network, clock, versions and backups, and suggests fixes."),
+                            "small",
+                            wrap=True,
+                        ),
+                        gap=8,
+                    ),
+                    Card(
+                        label(_("About"), "section"),
+                        *(_info_row(name, value) for name, value in about),
+                        hbox(school, None),
+                    ),
+                    min_width=MIN_CARD_WIDTH,
+                ),
+                None,
+            )
+        )
+
+    def _on_scheme(self, index: int) -> None:
+        self.context.preferences.scheme = SCHEMES[index]
+        theme.apply(SCHEMES[index])
+
+    def _on_size(self, index: int) -> None:
+        self.context.preferences.scale_percent = SCALE_PERCENTAGES[index]
+
+    def _on_language(self) -> None:
+        self.context.preferences.language = self.language.currentData()
+
+    def _on_idle(self, index: int) -> None:
+        self.context.preferences.idle_minutes = IDLE_MINUTES[index]
+
+    def _on_pin(self) -> None:
+        if self.session.has_pin:
+            self.session.set_pin("")
+            self._show_pin()
+        else:
+            dialog = PinDialog(self, self.session, self.messages)
+            dialog.accepted.connect(self._show_pin)
+            dialog.open()
+
+    def _show_pin(self) -> None:
+        relabel(self.pin, _("Remove P&IN") if self.session.has_pin else _("Set a P&IN ..."))
+        self.pin.setVisible(self.session.can_use_pin)
+        self._unlock_hint.setText(
+            _("Unlock with your passphrase or a PIN.")
+            if self.session.can_use_pin
+            else _("Unlock with your passphrase.")
+        )
+
+    def _on_notifications_toggled(self, enabled: bool) -> None:
+        self.context.preferences.desktop_notifications = enabled
+
+    async def load(self) -> None:
+        """Refresh the school's name, time zone and PIN policy."""
+        self._show_school()
+        self._show_pin()
+
+    def _show_school(self) -> None:
+        self._school.setText(self.session.school)
+        self._zone.setText(self.context.zone.replace("_", " "))
+
+    def _edit_school(self) -> None:
+        SchoolSettingsDialog(self, self.context, self._show_school).open()
+
+    def _show_diagnostics(self) -> None:
+        DiagnosticsDialog(self, self.context).open()
+
+    def _show_shortcuts(self) -> None:
+        ShortcutsDialog(self, self.messages, ()).open()
+
+
+def _info_row(name: str, value: QLabel):
+    title = label(name, "muted")
+    title.setFixedWidth(120)
+    return hbox(title, value, None)
+
+
+class SchoolSettingsDialog(Dialog):
+    """Edits the school's name, time zone, PIN policy and safety message."""
+
+    def __init__(self, parent: QWidget, context: PageContext, on_saved: Callable[[], None]) -> None:
+        super().__init__(
+            parent,
+            "school",
+            _("School settings"),
+            _("&Save for everyone"),
+            context.messages,
+            risk="visible",
+            width=900,
+        )
+        self._session = context.session
+        self._on_saved = on_saved
+        self.name = named(QLineEdit(context.session.school), "school.name", _("School name"))
+        self.name.setMaxLength(limits.MAX_NAME_LENGTH)
+        self.zone = time_zone_combo("school.zone", _("School time zone"), context.zone)
+        self.pins = named(
+            QCheckBox(_("Allow students to unlock with a &PIN")),
+            "school.pins",
+            _("Allow students to unlock with a PIN"),
+        )
+        self.pins.setChecked(context.session.student_pins)
+        accessible_name = _("Safety message for students at risk")
+        height = self.fontMetrics().lineSpacing() * 7
+        self.safety_message = text_edit(
+            "school.safety_message", accessible_name, context.session.safety_message, height
+        )
+        self.safety_message.setMaximumHeight(height)
+        self.safety_message.setPlaceholderText(
+            _("Emergency contacts and phone numbers. Leave blank to use the default below.")
+        )
+        self.safety_message.textChanged.connect(self._update_preview)
+        self.preview = SafetyCard("school.safety_preview")
+        self._update_preview()
+        settings = vbox(
+            form_field(_("&Name"), self.name),
+            form_field(
+                _("&Time zone"),
+                self.zone,
+                _("Existing due dates do not move. They are shown in the new time zone."),
+            ),
+            self.pins,
+            label(
+                _("Each student sets a PIN that works until they sign out. Staff can always use one."),
+                "small",
+                wrap=True,
+            ),
+            None,
+            gap=12,
+        )
+        safety_column = vbox(
+            form_field(
+                _("Safety &message"),
+                self.safety_message,
+                _(
+                    "Shown when a message to the tutor suggests danger. Detection is incomplete and notifies "
+                    "nobody: it is not a safeguarding system. This text stays in the school's records, so "
+                    "name a role, such as the school nurse, rather than a person."
+                ),
+            ),
+            form_field(_("Preview"), self.preview),
+            None,
+            gap=12,
+        )
+        self.add(hbox(settings, safety_column, gap=32, stretch=1))
+        self.on_submit = self._save
+        FormAutosave(self, context, "settings")
+
+    def _update_preview(self) -> None:
+        self.preview.set_text(self.safety_message.toPlainText().strip() or _(DEFAULT_SAFETY_MESSAGE))
+
+    async def _save(self) -> None:
+        await edit_school(
+            self._session,
+            name=self.name.text(),
+            zone=self.zone.currentText(),
+            student_pins=self.pins.isChecked(),
+            safety_message=self.safety_message.toPlainText(),
+        )
+        self._on_saved()
+
+
+class PinDialog(Dialog):
+    """Lets the user set and confirm an unlock PIN."""
+
+    def __init__(self, parent: QWidget, session: Session, messages: Notifier) -> None:
+        title = _("Unlock faster with a PIN?")
+        super().__init__(parent, "pin", title, _("&Use this PIN"), messages, width=440)
+        self._session = session
+        relabel(self.cancel_button, _("Not now"))
+        self.pin = _create_pin_field("pin.first", _("PIN"))
+        self.confirmation = _create_pin_field("pin.confirm", _("Confirm PIN"))
+        text = _(
+            "The PIN unlocks this computer until you sign out, and is never stored. You will need your "
+            "passphrase on other computers or after five incorrect attempts."
+        )
+        self.add(
+            label(text, "muted", wrap=True),
+            form_field(
+                _("&PIN ({fewest} to {most} digits)").format(
+                    fewest=PIN_LENGTH_RANGE[0], most=PIN_LENGTH_RANGE[1]
+                ),
+                self.pin,
+            ),
+            form_field(_("&Confirm PIN"), self.confirmation),
+        )
+        self.on_submit = self._set_pin
+
+    async def _set_pin(self) -> None:
+        if self.pin.text() != self.confirmation.text():
+            self.confirmation.clear()
+            self.confirmation.setFocus()
+            raise InvalidInputError(_("The PINs do not match."), hint=_("Enter the PIN again."))
+        self._session.set_pin(self.pin.text())
+        self.messages.success(_("Your PIN unlocks this computer until you sign out"))
+
+
+def _create_pin_field(object_name: str, accessible: str) -> QLineEdit:
+    edit = secret_field(object_name, accessible)
+    edit.setMaxLength(PIN_LENGTH_RANGE[1])
+    edit.setInputMethodHints(edit.inputMethodHints() | Qt.InputMethodHint.ImhDigitsOnly)
+    return edit

@@ -1,0 +1,566 @@
+"""The application shell around every page: navigation, account menu, inbox badge and sync status."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from importlib import import_module
+
+from PySide6.QtCore import Qt, QTimer, Signal
+from PySide6.QtGui import QAction, QResizeEvent
+from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QWidget
+
+from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.home import inbox as inbox_api
+from lms_desktop.client.node_client import ConnectionChanged, Event
+from lms_desktop.client.questions import discussions as discussions_api
+from lms_desktop.client.recovery import changes as lost_changes
+from lms_desktop.client.session import Role, Session
+from lms_desktop.client.submissions import submit, unsubmitted, working_copies
+from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.protocol.local import Changed, ItemChanged, NodeStatus, StatusChanged
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.screen.autosave import flush_drafts
+from lms_desktop.views.screen.intervals import Intervals
+from lms_desktop.views.screen.page import Page, PageContext, Presence, Route
+from lms_desktop.views.shell.inbox import DesktopNotifier, InboxDialog, route_for_item
+from lms_desktop.views.shell.pending_saves import PendingSaves
+from lms_desktop.views.shell.search_palette import PaletteDialog, PaletteItem
+from lms_desktop.views.shell.shortcuts import ShortcutsDialog
+from lms_desktop.views.shell.sidebar import NAV_ICONS, NAV_ITEMS, PAGES, Sidebar
+from lms_desktop.views.submissions.sync_status import (
+    SyncStatusDialog,
+    global_warning_text,
+    list_pending_items,
+    min_replica_count,
+    stored_text,
+)
+from lms_desktop.views.widgets.common import (
+    Banner,
+    ElidedLabel,
+    FillScrollArea,
+    badge,
+    button,
+    escape_mnemonics,
+    hbox,
+    icon_button,
+    label,
+    named,
+    relabel,
+    restyle,
+    scroll_into_view,
+    shortcut,
+    vbox,
+)
+from lms_desktop.views.widgets.dialogs import SESSION_SHORTCUTS
+from lms_desktop.views.widgets.focus import recover_lost_focus, tab_order
+from lms_desktop.views.widgets.formatting import set_cluster_clock_offset
+from lms_desktop.views.widgets.icons import IconLabel, icon
+from lms_desktop.views.widgets.notifications import CONNECTION_SOURCE, Notifier
+from lms_desktop.views.widgets.preferences import Preferences
+from lms_desktop.views.widgets.tasks import ReloadTimer, TaskScope
+from lms_desktop.views.widgets.unsynced_banner import EventBridge
+
+MAX_HISTORY = 50
+INBOX_WIDTH = 58
+NARROW_WIDTH = 1000  # pixels; in a narrower window the sidebar collapses into a menu button
+MAX_BADGE_COUNT = 99
+REFRESH_INTERVAL_MS = 10 * 60 * 1000  # no event reports an overdue backup or an offline machine
+
+
+class Shell(QWidget):
+    """The window's content while a user is signed in.
+
+    `leave_requested` is emitted with "lock", "switch" or "sign_out".
+    """
+
+    leave_requested = Signal(str)
+
+    def __init__(
+        self,
+        session: Session,
+        messages: Notifier,
+        preferences: Preferences,
+        *,
+        machine_name: str,
+        intervals: Intervals,
+    ) -> None:
+        super().__init__()
+        self.session = session
+        self.messages = messages
+        self.tasks = TaskScope(messages)
+        self.pending_saves = PendingSaves(self.tasks)
+        self.context = PageContext(
+            session,
+            messages,
+            navigate=self.navigate,
+            refresh_status=self.refresh_status,
+            preferences=preferences,
+            run_in_background=self.tasks.start,
+            run_save=self.pending_saves.start,
+            tutor_chats={},
+            presence=Presence(self),
+            rewrapper=Rewrapper(session),
+            intervals=intervals,
+        )
+        self._lost_work = LostSubmissionMonitor(session)
+        self.page: Page | None = None
+        self.inbox: tuple[inbox_api.InboxItem, ...] = ()
+        self._notifier = DesktopNotifier(self, preferences)
+        self._notifier.opened.connect(self._on_notification_clicked)
+        self._route = Route("")
+        self._history: list[Route] = []
+        self._unsubmitted: dict[int, str] = {}
+        self._edited_count = 0  # files whose changes exist only on this computer
+        self._connected = True
+        self._status_is_edited = False
+        self._replica_count = 0
+        self._has_quorum, self._is_removed, self._has_lost_entries = True, False, False
+        self._pages = QStackedWidget()
+        self.sidebar = Sidebar(session.school, session.person.role, self.navigate)
+        self._header = self._build_header(machine_name)
+        body = vbox(gap=0)
+        body.addWidget(self._header)
+        self.status_banner = Banner("", "warning")
+        review = button(_("Review"), "header.lost_changes", on_click=self.show_lost_changes)
+        self.lost_changes = Banner("", "warning", review)
+        body.addLayout(vbox(self.status_banner, self.lost_changes, margins=(16, 8, 16, 0)))
+        body.addWidget(FillScrollArea(self._pages), 1)
+        self.setLayout(hbox(self.sidebar, body, gap=0, stretch=1))
+        self._bridge = EventBridge(self)
+        self._bridge.received.connect(self._on_event)
+        self._unsubscribe = session.subscribe(self._bridge.received.emit)
+        shortcut(self, "Alt+Left", self.go_back)
+        for keys, mode in SESSION_SHORTCUTS:
+            shortcut(self, keys, lambda mode=mode: self.leave_requested.emit(mode))
+        shortcut(self, "F5", self.refresh)
+        shortcut(self, "F6", self._focus_next_pane)
+        shortcut(self, "Ctrl+K", self.show_palette)
+        shortcut(self, "Ctrl+I", self.show_inbox)
+        shortcut(self, "?", self.show_shortcuts)
+        for number in range(1, 10):
+            shortcut(self, f"Ctrl+{number}", lambda number=number: self.sidebar.activate_item(number))
+        self._refresh_timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
+        self._refresh_timer.timeout.connect(self._refresh_if_unlocked)
+        self._refresh_timer.start()
+        self._refresh_debouncer = ReloadTimer(
+            self, self.tasks, "navigation", self._refresh_if_unlocked, intervals.sidebar_debounce_ms
+        )
+        self.refresh_navigation()
+        self.navigate(Route(NAV_ITEMS[session.person.role][0][0]))
+
+    # Layout
+
+    def _build_header(self, machine_name: str) -> QFrame:
+        frame = QFrame()
+        frame.setObjectName("header")
+        frame.setFixedHeight(56)
+        self._menu = icon_button("menu", "header.menu", _("Navigation menu (F6)"))
+        self._menu.setCheckable(True)
+        self._menu.toggled.connect(self._fit_sidebar)
+        self._menu.hide()
+        self._back = icon_button("back", "header.back", _("Back (Alt+Left)"), self.go_back)
+        self._title = ElidedLabel("", "muted")
+        self.status = button("...", "header.status", kind="pill", on_click=self._on_status_clicked)
+        person = self.session.person
+        self.account_button = button(
+            escape_mnemonics(person.name),
+            "header.person",
+            kind="quiet",
+            icon_name="person",
+            accessible_name=_("Account menu for {name}").format(name=person.name),
+        )
+        menu = named(QMenu(self.account_button), "header.person_menu", _("Account menu"))
+        texts = (_("&Lock"), _("S&witch user"), _("Sign &out"))
+        for text, icon_name, (keys, mode) in zip(
+            texts, ("lock", "switch", "sign-out"), SESSION_SHORTCUTS, strict=True
+        ):
+            action = QAction(icon(icon_name), f"{text}\t{keys}", menu)
+            action.setObjectName(f"header.{mode}")
+            action.triggered.connect(lambda _=False, mode=mode: self.leave_requested.emit(mode))
+            menu.addAction(action)
+        menu.addSeparator()
+        edited = menu.addAction(icon("file"), _("&Edited files ..."))
+        edited.setObjectName("header.edited")
+        edited.triggered.connect(lambda: self.show_edited_files(always=True))
+        self.account_button.setMenu(menu)
+        self._machine_label = label(machine_name, "muted")
+        self._machine_label.setToolTip(_("This computer"))
+        search = icon_button("search", "header.search", _("Search (Ctrl+K)"), self.show_palette)
+        self.inbox_badge = badge(0)
+        self.inbox_button = icon_button("inbox", "header.inbox", _("Inbox"), self.show_inbox)
+        self.inbox_button.setFixedWidth(INBOX_WIDTH)
+        self.inbox_button.setProperty("role", "badged")
+        self.inbox_button.setLayout(hbox(None, self.inbox_badge, margins=(0, 0, 4, 0)))
+        line = hbox(
+            self._menu,
+            self._back,
+            self._title,
+            search,
+            self.inbox_button,
+            self.status,
+            8,
+            IconLabel("machine", "muted", 16),
+            self._machine_label,
+            8,
+            self.account_button,
+            margins=(20, 0, 12, 0),
+            stretch=2,
+        )
+        frame.setLayout(line)
+        return frame
+
+    # Navigation
+
+    def navigate(self, route: Route) -> None:
+        """Open a page and add the current one to the history. Sidebar destinations clear the history."""
+        self._menu.setChecked(False)
+        if route == self._route:
+            self.sidebar.set_current(route)  # the click has unchecked its button
+            self.refresh()
+            return
+        if self._route.name:
+            self._history = [*self._history, self._route][-MAX_HISTORY:]
+        if self.sidebar.has_route(route):
+            self._history = []
+        self._show_page(route)
+
+    def go_back(self) -> None:
+        """Return to the previous page, if any."""
+        if self._history:
+            self._show_page(self._history.pop())
+
+    def _show_page(self, route: Route) -> None:
+        module, class_name = PAGES[route.name]
+        page_class: Callable[[PageContext, Route], Page] = getattr(
+            import_module(f"lms_desktop.views.{module}"), class_name
+        )
+        flush_drafts(self)
+        old, self.page = self.page, page_class(self.context, route)
+        self.page.setObjectName(f"page.{route.name}")
+        self._route = route
+        self._update_title()
+        self._pages.addWidget(self.page)
+        self._pages.setCurrentWidget(self.page)
+        if old is None or old.isAncestorOf(self.focusWidget() or self):
+            self.page.setFocus()
+        if old is not None:
+            old.close_page()
+            self._pages.removeWidget(old)
+            old.deleteLater()
+        self._title.set_full_text(route.title)
+        self._back.setVisible(bool(self._history))
+        self.sidebar.set_current(route)
+        self.page.refresh()
+
+    def _update_title(self) -> None:
+        """Set the window title and the page's accessible name."""
+        title = self._route.title or self.sidebar.title_for(self._route)
+        self.setWindowTitle(title)
+        if self.page is not None:
+            self.page.setAccessibleName(title)
+
+    def _focus_next_pane(self) -> None:
+        inside = self.sidebar.isAncestorOf(self.focusWidget() or self)
+        if inside and self.page is not None:
+            self._menu.setChecked(False)
+            self.page.setFocus()
+            self.page.focusNextChild()
+        else:
+            if self.sidebar.isHidden():
+                self._menu.setChecked(True)
+            self.sidebar.focus_first_item()
+
+    def recover_focus(self) -> bool:
+        """Move keyboard focus back to the page if it was lost. Return whether it was."""
+        return recover_lost_focus(self.window(), self.page or self)
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        super().resizeEvent(event)
+        self.sidebar.fit_width(self.width())
+        self._fit_sidebar()
+
+    def _fit_sidebar(self) -> None:
+        narrow = self.width() < NARROW_WIDTH
+        shown = not narrow or self._menu.isChecked()
+        if not shown and self.page is not None and self.sidebar.isAncestorOf(self.focusWidget() or self):
+            self.page.setFocus()
+        self._menu.setVisible(narrow)
+        self.sidebar.setVisible(shown)
+
+    def focusNextPrevChild(self, forward: bool) -> bool:
+        if self.recover_focus():
+            return True
+        current = self.window().focusWidget()
+        order = list(tab_order(self.window(), current))  # includes the toasts
+        if not order:
+            return False
+        index = order.index(current) if current in order else -1 if forward else 0
+        reason = Qt.FocusReason.TabFocusReason if forward else Qt.FocusReason.BacktabFocusReason
+        target = order[(index + (1 if forward else -1)) % len(order)]
+        target.setFocus(reason)
+        scroll_into_view(self, target)
+        return True
+
+    # Refreshing
+
+    def refresh(self) -> None:
+        """Reload the sidebar, the header and the current page."""
+        self.refresh_navigation()
+        if self.page is not None:
+            self.page.refresh()
+
+    def refresh_navigation(self) -> None:
+        """Reload the sidebar's courses, the badges and the sync status."""
+        self.tasks.start(self._load_navigation(), key="navigation")
+
+    def _refresh_if_unlocked(self) -> None:
+        if not self.session.locked:
+            self.refresh_navigation()
+
+    def refresh_status(self) -> None:
+        """Reload the sync status in the header."""
+        self.tasks.start(self._load_status(), key="status")
+
+    def refresh_edited_files(self) -> None:
+        """Update the status after another program has saved a working copy."""
+        self.tasks.start(self._load_edited(), key="edited")
+        if self.page is not None:
+            self.page.on_files_edited()
+
+    def show_edited_files(self, *, always: bool = False) -> None:
+        """List the edited working copies, by default only if one exists nowhere else."""
+        self.tasks.start(self._show_edited_files(always), key="offer")
+
+    async def _load_edited(self) -> list[working_copies.EditedFile]:
+        files = await asyncio.to_thread(working_copies.list_edited_files, self.session)
+        before, self._edited_count = self._edited_count, sum(file.needs_reminder for file in files)
+        if before != self._edited_count:
+            self.refresh_status()
+        return files
+
+    async def _show_edited_files(self, always: bool) -> None:
+        files = await self._load_edited()
+        if always or self._edited_count:
+            from lms_desktop.views.shell.local_work import EditedFilesDialog  # loads Qt's print support
+
+            self.context.presence.run_when_present(
+                lambda shell: EditedFilesDialog(shell, self.context, files, self.refresh_edited_files).open()
+            )
+
+    async def _load_navigation(self) -> None:
+        self.sidebar.set_courses(await courses_api.list_courses(self.session, archived=True))
+        self._update_title()
+        await self.session.wait_for_keys()  # do not notify, sign or store anything before authentication
+        await self._load_inbox()
+        if self.session.person.role == Role.STUDENT:
+            grades = sum(item.kind == inbox_api.InboxKind.FEEDBACK for item in self.inbox)
+            self.sidebar.set_badge("grades", grades, _("unread"))
+            counts = await discussions_api.load_counts(self.session)
+            self.sidebar.set_badge("questions", counts.unread, _("unread"))
+            self.tasks.start(self._recover_lost_submissions())
+        else:
+            counts = await discussions_api.load_counts(self.session)
+            self.sidebar.set_badge("staff_questions", counts.unanswered, _("unanswered"))
+            self.tasks.start(self.context.rewrapper.run())
+        await self._count_lost_changes()
+        await self._load_status()
+
+    async def _count_lost_changes(self) -> None:
+        count = await lost_changes.count_lost_changes(self.session)
+        text = ngettext(
+            "{n} of your changes was left out when the school's records were recovered.",
+            "{n} of your changes were left out when the school's records were recovered.",
+            count,
+        )
+        self.lost_changes.set_message(text.format(n=count) if count else "", "warning")
+
+    def show_lost_changes(self) -> None:
+        """Open the list of the person's changes that a recovery left out."""
+        from lms_desktop.views.shell.lost_changes import LostChangesDialog  # rarely needed, slow to import
+
+        LostChangesDialog(self, self.session, self.messages).open()
+
+    async def _recover_lost_submissions(self) -> None:
+        for warning in await self._lost_work.run():
+            self.messages.warning(warning)
+
+    async def _load_inbox(self) -> tuple[inbox_api.InboxItem, ...]:
+        self.inbox = await inbox_api.load_inbox(self.session)
+        count = len(self.inbox)
+        self.inbox_badge.setText(str(count) if count <= MAX_BADGE_COUNT else f"{MAX_BADGE_COUNT}+")
+        self.inbox_badge.setVisible(count > 0)
+        unread = ngettext("Inbox, {n} unread", "Inbox, {n} unread", count).format(n=count)
+        self.inbox_button.setAccessibleName(unread if count else _("Inbox"))
+        self.inbox_button.setToolTip(_("{inbox} (Ctrl+I)").format(inbox=self.inbox_button.accessibleName()))
+        self._notifier.update_items(self.inbox)
+        return self.inbox
+
+    async def _load_status(self) -> None:
+        await self.session.checkpoints.check()
+        await self.session.sign_checkpoint()
+        self._replica_count = await min_replica_count(self.session)
+        self.show_node_status(await self.session.status())
+        if self.session.person.role is Role.STUDENT:
+            self._unsubmitted = await unsubmitted.assignment_titles(self.session)
+        if self._edited_count:  # they may have been submitted
+            self.tasks.start(self._load_edited(), key="edited")
+        items = await list_pending_items(self.session)
+        accepted = sum(item.accepted for item in items)
+        self._show_status(
+            len(items) - accepted, len(await submit.list_rejected_submissions(self.session)), accepted
+        )
+
+    def _on_event(self, event: Event) -> None:
+        if isinstance(event, ConnectionChanged):
+            self._connected = event.connected
+        if self.page is None:
+            return  # locked: nothing can be decrypted, and unlocking reloads everything
+        match event:
+            case Changed(flags=flags):
+                if flags & inbox_api.INBOX_CHANGES:
+                    self._refresh_debouncer.schedule()
+                if flags & Changes.SCHOOL:
+                    self.tasks.start(self._reload_school_settings(), key="school")
+                if self.page is not None:
+                    self.page.on_changes(Changes(flags))
+            case ItemChanged():
+                self.refresh_status()
+                if self.page is not None:
+                    self.page.on_outbox_item(event.item)
+            case StatusChanged(status=status):
+                self.show_node_status(status)
+                self.refresh_status()
+            case ConnectionChanged(connected=connected):
+                if connected:
+                    self.messages.resolved.emit(CONNECTION_SOURCE)
+                    self.refresh()
+                else:
+                    self._show_status(0)
+
+    async def _reload_school_settings(self) -> None:
+        await self.session.refresh_settings()
+        self.sidebar.set_school_name(self.session.school)
+        if self.page is not None:
+            self.page.refresh()
+
+    def show_node_status(self, status: NodeStatus) -> None:
+        """Apply the node's status: update the clock offset and the warning banner."""
+        set_cluster_clock_offset(status.ahead_ms)
+        self._has_quorum, self._is_removed = status.quorum, status.is_removed
+        self._has_lost_entries = status.majority_rollback is not None
+        role = self.session.person.role
+        self.status_banner.set_message(
+            global_warning_text(self.session.checkpoints.warning(), status, role), "warning"
+        )
+
+    def _show_status(self, pending: int, rejected: int = 0, accepted: int = 0) -> None:
+        self._status_is_edited = False
+        if not self._connected:
+            text, tone = _("Reconnecting ..."), "warning"
+        elif pending:
+            text = ngettext("{n} item waiting to sync", "{n} items waiting to sync", pending).format(
+                n=pending
+            )
+            tone = "warning"
+        elif self._is_removed:
+            text, tone = _("Computer removed"), "warning"
+        elif not self._has_quorum:
+            text, tone = _("Waiting for network"), "warning"
+        elif self._has_lost_entries or self.lost_changes.text():
+            text, tone = _("Some work is missing"), "warning"
+        elif rejected:
+            text = ngettext("{n} submission rejected", "{n} submissions rejected", rejected).format(
+                n=rejected
+            )
+            tone = "danger"
+        elif self._unsubmitted:
+            text, tone = _("Not submitted yet"), "warning"
+        elif accepted:
+            text = ngettext("{n} item syncing", "{n} items syncing", accepted)
+            text, tone = text.format(n=accepted), "warning"
+        elif self._edited_count:
+            self._status_is_edited = True
+            text = ngettext("{n} edited file", "{n} edited files", self._edited_count)
+            text, tone = text.format(n=self._edited_count), "warning"
+        elif self._replica_count:
+            text, tone = stored_text(self._replica_count), "success" if self._replica_count > 1 else "warning"
+        else:
+            text, tone = _("All work synced"), "success"
+        self.status.setIcon(icon("check-circle" if tone == "success" else "clock", tone))
+        relabel(self.status, text, _("Status: {text}").format(text=text))
+        restyle(self.status, tone=tone)
+
+    def show_inbox(self) -> None:
+        """Open the inbox dialog."""
+        InboxDialog(
+            self, self.messages, self.session.zone, self.inbox, self._open_item, self._load_inbox
+        ).open()
+
+    def _open_item(self, item: inbox_api.InboxItem) -> None:
+        route = route_for_item(item, self.session.person.role)
+        if route is not None:
+            self.navigate(route)
+        else:
+            self.show_sync_status()
+
+    def _on_notification_clicked(self) -> None:
+        self.window().show()
+        self.window().raise_()
+        self.window().activateWindow()
+        if not self.session.locked:
+            self.show_inbox()
+
+    def _on_status_clicked(self) -> None:
+        if self._status_is_edited:
+            self.show_edited_files(always=True)
+        else:
+            self.show_sync_status()
+
+    def show_sync_status(self) -> None:
+        """Open the list of the user's items that are not yet durable."""
+        SyncStatusDialog(self, self.session, self.messages).open()
+
+    def show_palette(self) -> None:
+        """Open the search palette."""
+        pages = [
+            PaletteItem(route, text, "", NAV_ICONS.get(route.name, "book"))
+            for route, text in self.sidebar.visible_pages()
+        ]
+        PaletteDialog(self, self.session, self.messages, pages, self.navigate).open()
+
+    def show_shortcuts(self) -> None:
+        """Open the list of keyboard shortcuts, including those of the current page."""
+        ShortcutsDialog(self, self.messages, self.page.shortcut_help if self.page is not None else ()).open()
+
+    async def suspend(self, timeout_s: float = 2.0) -> None:
+        """Close the page, cancel tutor requests and wait for running tasks. Call before wiping the keys."""
+        flush_drafts(self)
+        if self.page is not None:
+            self.page.close_page()
+            self._pages.removeWidget(self.page)
+            self.page.deleteLater()
+            self.page = None
+        for conversation in self.context.tutor_chats.values():
+            self.tasks.start(conversation.cancel())
+        self.context.tutor_chats.clear()
+        if self.tasks.running:
+            await asyncio.wait(self.tasks.running, timeout=timeout_s)
+
+    def resume(self) -> None:
+        """Reopen the page that `suspend` closed."""
+        self._show_page(self._route)
+        self.refresh_navigation()
+        self.context.presence.mark_present()
+
+    def shutdown(self) -> None:
+        """Stop all timers, subscriptions and tasks. Call before signing out."""
+        self._unsubscribe()
+        self._refresh_timer.stop()
+        self._refresh_debouncer.stop()
+        self._notifier.stop()
+        if self.page is not None:
+            self.page.close_page()
+        self.tasks.cancel()

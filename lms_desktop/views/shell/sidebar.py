@@ -1,0 +1,226 @@
+"""The navigation sidebar and the table that maps routes to pages."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from PySide6.QtCore import Qt
+from PySide6.QtGui import QFontMetrics
+from PySide6.QtWidgets import QFrame, QLabel, QPushButton, QWidget
+
+from lms_desktop.client.session import Role
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.courses import CourseRow
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.widgets.common import (
+    FillScrollArea,
+    badge,
+    button,
+    clear_layout,
+    escape_mnemonics,
+    hbox,
+    label,
+    plain_tooltip,
+    relabel,
+    strong_font,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.icons import IconLabel
+
+# Route name -> (module, class). Modules are imported on first use, so that the window opens sooner.
+PAGES = {
+    "student": ("home.dashboard", "StudentDashboard"),
+    "instructor": ("home.dashboard", "InstructorDashboard"),
+    "administrator": ("home.dashboard", "AdministratorDashboard"),
+    "courses": ("courses.course", "CoursesPage"),
+    "course": ("courses.course", "CoursePage"),
+    "roster": ("courses.roster", "RosterPage"),
+    "read_status": ("courses.roster", "ReadStatusPage"),
+    "announcements": ("courses.announcements", "AnnouncementsPage"),
+    "revision": ("courses.versions", "RevisionPage"),
+    "material": ("viewer.file_pages", "MaterialPage"),
+    "attachments": ("viewer.file_pages", "AssignmentFilesPage"),
+    "version": ("viewer.file_pages", "SubmissionFilesPage"),
+    "returned": ("viewer.file_pages", "ReturnedFilesPage"),
+    "assignment": ("submissions.assignment_page", "AssignmentPage"),
+    "grades": ("submissions.grades", "GradesPage"),
+    "my_submissions": ("submissions.history", "SubmissionHistoryPage"),
+    "grading": ("grading.grading_page", "GradingPage"),
+    "gradebook": ("grading.gradebook", "GradebookPage"),
+    "ask": ("questions.tutor_chat", "TutorChatPage"),
+    "questions": ("questions.student_discussions", "StudentDiscussionsPage"),
+    "staff_questions": ("questions.staff_discussions", "StaffDiscussionsPage"),
+    "tutor": ("questions.tutor_management", "TutorManagementPage"),
+    "people": ("people.people", "PeoplePage"),
+    "machines": ("machines.machines", "MachinesPage"),
+    "audit": ("people.audit", "AuditPage"),
+    "backup": ("machines.backup", "BackupPage"),
+    "settings": ("shell.settings", "SettingsPage"),
+}
+ANNOUNCEMENT_ROUTES = {
+    Role.STUDENT: "student",
+    Role.INSTRUCTOR: "instructor",
+    Role.ADMINISTRATOR: "announcements",
+}
+"""The page on which each role reads school-wide announcements."""
+NAV_ITEMS = {
+    Role.STUDENT: (
+        ("student", N_("Dashboard"), "today"),
+        ("grades", N_("Grades"), "grades"),
+        ("my_submissions", N_("My submissions"), "receipt"),
+        ("questions", N_("Discussions"), "question"),
+    ),
+    Role.INSTRUCTOR: (
+        ("instructor", N_("Dashboard"), "today"),
+        ("staff_questions", N_("Discussions"), "question"),
+    ),
+    Role.ADMINISTRATOR: (
+        ("administrator", N_("Dashboard"), "today"),
+        ("people", N_("People"), "people"),
+        ("machines", N_("Computers"), "machine"),
+        ("backup", N_("Backups"), "shield"),
+        ("audit", N_("Audit log"), "history"),
+        ("announcements", N_("Announcements"), "inbox"),
+        ("staff_questions", N_("Discussions"), "question"),  # only if they teach a course
+    ),
+}
+"""Each role's sidebar items as (route name, label, icon). The first is the home page."""
+NAV_ICONS = {name: icon_name for items in NAV_ITEMS.values() for name, _title, icon_name in items} | {
+    "settings": "settings",
+    "courses": "archive",
+}
+
+
+MIN_WIDTH, MAX_WIDTH = 220, 320
+TITLE_PADDING = 74  # pixels of the sidebar's width that a course title cannot use
+
+
+class Sidebar(QFrame):
+    """Links to the user's pages and courses. `badges` holds each page's unread counter."""
+
+    def __init__(self, school: str, role: Role, navigate: Callable[[Route], None]) -> None:
+        super().__init__()
+        self.setObjectName("sidebar")
+        self.setFixedWidth(MIN_WIDTH)
+        self._role = role
+        self._navigate = navigate
+        self._current = Route("")
+        self._items: dict[tuple[str, int], QPushButton] = {}
+        self._titles: dict[QPushButton, str] = {}
+        self.badges = {name: badge(0) for name, *_texts in NAV_ITEMS[role]}
+        self._listed_courses: Sequence[CourseRow] | None = None
+        self._course_box = vbox(gap=2)
+        self._courses = wrap_layout(self._course_box)
+        self._school = label(school, "strong", wrap=True)
+        items = [
+            self._create_item(Route(name), _(text), icon_name) for name, text, icon_name in NAV_ITEMS[role]
+        ]
+        for item, count_badge in zip(items, self.badges.values(), strict=True):
+            item.setLayout(hbox(None, count_badge, margins=(0, 0, 4, 0)))
+        if role == Role.ADMINISTRATOR:
+            self._items["staff_questions", 0].hide()  # shown later if they teach a course
+        settings = self._create_item(Route("settings"), _("Settings"), "settings")
+        inner = QWidget()
+        for part in (*items, self._courses, settings):
+            part.setParent(inner)  # sets the tab order
+        inner.setLayout(
+            vbox(
+                hbox(IconLabel("school", "accent", 22), self._school, gap=10, margins=(6, 4, 4, 12)),
+                vbox(*items, gap=2),
+                self._courses,
+                None,
+                settings,
+                gap=2,
+                margins=(12, 14, 12, 12),
+            )
+        )
+        self.setLayout(vbox(FillScrollArea(inner)))
+
+    def _create_item(self, route: Route, text: str, icon_name: str) -> QPushButton:
+        name = f"nav.{route.name}" + (f".{route.key}" if route.key else "")
+        item = button(text, name, kind="nav", icon_name=icon_name, on_click=lambda: self._navigate(route))
+        item.setCheckable(True)
+        item.setToolTip(plain_tooltip(text.replace("&", "")))
+        self._items[route.name, route.key] = item
+        return item
+
+    def set_school_name(self, name: str) -> None:
+        self._school.setText(name)
+
+    def set_courses(self, courses: Sequence[CourseRow]) -> None:
+        """List the user's active courses. Archived ones are reached through "All courses"."""
+        if courses == self._listed_courses:
+            return
+        self._listed_courses = courses
+        for key in [key for key in self._items if key[0] in ("course", "courses")]:
+            del self._items[key]
+        clear_layout(self._course_box)
+        if courses or self._role != Role.STUDENT:
+            heading: QLabel = label(_("COURSES"), "eyebrow")
+            heading.setContentsMargins(8, 16, 0, 4)
+            self._course_box.addWidget(heading)
+        self._titles.clear()
+        for course in (course for course in courses if not course.archived):
+            item = self._create_item(Route("course", course.course), course.content.title, "book")
+            self._titles[item] = course.content.title
+            self._course_box.addWidget(item)
+        self.fit_width(self.window().width())
+        if self._role == Role.ADMINISTRATOR:
+            self._items["staff_questions", 0].setVisible(
+                any(course.teaches for course in courses if not course.archived)
+            )
+        if self._role != Role.STUDENT or any(course.archived for course in courses):
+            self._course_box.addWidget(self._create_item(Route("courses"), _("All courses"), "archive"))
+        self.set_current(self._current)
+
+    def fit_width(self, window_width: int) -> None:
+        """Widen to fit the course titles, up to a fifth of the window, and elide longer ones."""
+        metrics = QFontMetrics(strong_font(self.font()))  # the current item is bold
+        needed = max(map(metrics.horizontalAdvance, self._titles.values()), default=0) + TITLE_PADDING
+        self.setFixedWidth(max(MIN_WIDTH, min(needed, window_width // 5, MAX_WIDTH)))
+        available = self.width() - TITLE_PADDING
+        for item, title in self._titles.items():
+            elided = metrics.elidedText(title, Qt.TextElideMode.ElideRight, available)
+            relabel(item, escape_mnemonics(elided), _("Course {title}").format(title=title))
+
+    def set_badge(self, name: str, count: int, description: str) -> None:
+        """Set a page's badge. Screen readers announce the count followed by `description`."""
+        count_badge, item = self.badges[name], self._items[name, 0]
+        count_badge.setText(str(count))
+        count_badge.setVisible(count > 0)
+        item.setAccessibleName(f"{item.text().strip()}, {count} {description}")
+
+    def visible_pages(self) -> list[tuple[Route, str]]:
+        """Return the route and label of each visible item other than a course."""
+        return [
+            (Route(*key), item.text().strip())
+            for key, item in self._items.items()
+            if key[0] != "course" and not item.isHidden()
+        ]
+
+    def has_route(self, route: Route) -> bool:
+        """Return whether the sidebar has an item for the route."""
+        return (route.name, route.key) in self._items
+
+    def set_current(self, route: Route) -> None:
+        """Highlight the item for the route."""
+        self._current = route
+        for (name, key), item in self._items.items():
+            item.setChecked((name, key) == (route.name, route.key))
+
+    def title_for(self, route: Route) -> str:
+        """Return the route's label. An unlisted route is taken to be a course that has not loaded yet."""
+        item = self._items.get((route.name, route.key))
+        return _("Course") if item is None else self._titles.get(item) or item.text().strip()
+
+    def activate_item(self, number: int) -> None:
+        """Click the visible item at a 1-based position."""
+        # Use display order: Settings comes last, although it was created before the courses.
+        visible = (item for item in self._items.values() if not item.isHidden())
+        items = sorted(visible, key=lambda item: item.objectName() == "nav.settings")
+        if number <= len(items):
+            items[number - 1].click()
+
+    def focus_first_item(self) -> None:
+        next(iter(self._items.values())).setFocus(Qt.FocusReason.ShortcutFocusReason)

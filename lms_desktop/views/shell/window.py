@@ -1,0 +1,579 @@
+"""The main window and its transitions between setup, sign-in, the shell and the lock screen.
+
+To start quickly, the sign-in form is painted before other modules are imported; `start` loads the rest.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+import time
+from collections.abc import Callable, Coroutine, Set
+from importlib import import_module
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from PySide6.QtCore import QEvent, QSize
+from PySide6.QtGui import QCloseEvent, QPaintEvent
+from PySide6.QtWidgets import QStackedWidget, QWidget
+
+from lms_desktop.client.errors import ClientError, FileWriteError, NodeUnreachableError
+from lms_desktop.i18n import _
+from lms_desktop.views.screen.intervals import Intervals
+from lms_desktop.views.shell.idle_timer import Countdown, IdleTimer, system_clocks
+from lms_desktop.views.shell.working_copy_watcher import WorkingCopyWatcher
+from lms_desktop.views.signin.signin import LockView, PassphraseView, SignInView
+from lms_desktop.views.widgets.common import EmptyState, button, named, vbox
+from lms_desktop.views.widgets.dialogs import suspend_dialog, was_suspended
+from lms_desktop.views.widgets.notifications import Notifier, ToastArea
+from lms_desktop.views.widgets.preferences import Preferences
+from lms_desktop.views.widgets.tasks import TaskScope
+from lms_desktop.views.widgets.theme import theme
+from lms_desktop.views.widgets.unsynced_banner import UnsyncedWorkBanner
+
+if TYPE_CHECKING:
+    from lms_desktop.client.machines.setup import SetupStatus
+    from lms_desktop.client.node_client import NodeClient
+    from lms_desktop.client.session import Person, Session
+    from lms_desktop.client.signin import FirstSignIn
+    from lms_desktop.views.shell.shell import Shell
+
+DEFAULT_SIZE = (1280, 800)
+MAX_DECORATION_SIZE = QSize(8, 40)  # the window manager's borders and title bar
+MIN_SIZE = (640, 360)  # a small display at 200%; pages scroll if they need more
+STAGE_POLL_INTERVAL_S = 1.0
+CLEANUP_TIMEOUT_S = 2.0
+QUIT_SETTLE_S = 60.0
+"""On quitting, a file saved this recently counts as still open: no later check can tell."""
+AUTO_SIGN_OUT_MINUTES = 15  # after a student's screen is locked
+PRELOADED_MODULES = (
+    "lms_desktop.client.signin",
+    "lms_desktop.views.shell.shell",
+    "lms_desktop.views.home.dashboard",
+)
+
+
+class AppWindow(QWidget):
+    """The main window. Shows one view at a time: starting, welcome, sign-in, shell or lock screen."""
+
+    def __init__(
+        self,
+        user_data: Path,
+        preferences: Preferences,
+        *,
+        has_school: bool,
+        intervals: Intervals | None = None,
+        clocks: Callable[[], tuple[float, float]] = system_clocks,
+    ) -> None:
+        """Build the window. Call `start` once there is a link to the node.
+
+        Args:
+            user_data: The OS user's application data folder.
+            has_school: This machine is known to be set up, so the sign-in form is shown immediately.
+            clocks: Returns monotonic and wall-clock seconds, for the inactivity timers.
+        """
+        super().__init__()
+        self.setObjectName("window")
+        self.setMinimumSize(*MIN_SIZE)
+        self.resize(QSize(*DEFAULT_SIZE).boundedTo(self.screen().availableSize() - MAX_DECORATION_SIZE))
+        if not preferences.geometry.isEmpty():
+            self.restoreGeometry(preferences.geometry)
+        self.link: NodeClient | None = None
+        self.painted = asyncio.Event()
+        self._started = asyncio.Event()
+        self.session: Session | None = None
+        self.shell: Shell | None = None
+        self._prepared_shell: Shell | None = None
+        self._files_in_use: Set[Path] | None = None
+        """The files of unfinished submissions, recorded when the session was locked."""
+        self.user_data = user_data
+        self._preferences = preferences
+        self._intervals = intervals or Intervals()
+        self._machine = ""
+        self._version_note_shown = False
+        self._school = ""
+        self._stack = QStackedWidget()
+        self._stack.currentChanged.connect(self._update_title)
+        self.shutdown_guard = UnsyncedWorkBanner()
+        self.messages = Notifier(self)
+        self.toasts = ToastArea(self, self.messages)
+        self.setLayout(vbox(self.shutdown_guard, self._stack, self.toasts, gap=0, stretch=1))
+        self.tasks = TaskScope(self.messages)
+        self.sign_in_view = SignInView()
+        self.sign_in_view.sign_in_requested.connect(self._sign_in)
+        self.sign_in_view.invitation_entered.connect(self._use_invitation)
+        self.sign_in_view.back_to_locked.connect(lambda: self._show_lock_screen())
+        self.shutdown_guard.status_changed.connect(self.sign_in_view.show_node_status)
+        self._stack.addWidget(self.sign_in_view)
+        self.copy_watcher = WorkingCopyWatcher(self, user_data, self.messages)
+        self._idle_timer = IdleTimer(
+            self, lambda: preferences.idle_minutes, clocks, self._desktop_idle_seconds
+        )
+        self._idle_timer.expired.connect(self.lock)
+        self._sign_out_timer = Countdown(
+            self, lambda: AUTO_SIGN_OUT_MINUTES, clocks, self._desktop_idle_seconds
+        )
+        self._sign_out_timer.expired.connect(self._on_sign_out_timeout)
+        self._offered_pin = False
+        if not has_school:
+            self.show_view(EmptyState("clock", _("Starting ...")))
+        theme.apply_to(self)
+
+    def paintEvent(self, event: QPaintEvent) -> None:
+        super().paintEvent(event)
+        self.painted.set()
+
+    def changeEvent(self, event: QEvent) -> None:
+        """Recover focus before Qt does: the focused widget may have been deleted behind a dialog."""
+        super().changeEvent(event)
+        active = event.type() == QEvent.Type.ActivationChange and self.isActiveWindow()
+        if active and self.shell is not None and self.shell.isVisible():
+            self.shell.recover_focus()
+
+    def focusNextPrevChild(self, forward: bool) -> bool:
+        """Cycle Tab through the whole window while a user is signed in."""
+        if self.shell is not None and self.shell.isVisible():
+            return self.shell.focusNextPrevChild(forward)
+        return super().focusNextPrevChild(forward)
+
+    def start(self, link: NodeClient) -> None:
+        """Ask the node for this machine's setup stage in the background, then show the matching view."""
+        self.link = link
+        self._started.set()
+        self.shutdown_guard.start(link)
+        self.tasks.start(self._wait_for_stage(), key="stage")
+        self.tasks.start(self._preload_modules())
+
+    async def _preload_modules(self) -> None:
+        """Import the modules needed after sign-in in a thread, while the user types."""
+        for name in PRELOADED_MODULES:
+            await asyncio.to_thread(import_module, name)
+        self.copy_watcher.start()
+
+    def show_view(self, view: QWidget) -> None:
+        """Switch to a view. The previous one is deleted unless it is the sign-in form or the shell."""
+        old = self._stack.currentWidget()
+        if self._stack.indexOf(view) < 0:
+            self._stack.addWidget(view)
+        self._stack.setCurrentWidget(view)
+        if old is not None and old not in (view, self.sign_in_view, self.shell):
+            self._stack.removeWidget(old)
+            old.deleteLater()
+
+    # Before sign-in
+
+    async def _wait_for_stage(self) -> None:
+        """Wait until the node responds and has finished joining, then show the matching view."""
+        await asyncio.to_thread(import_module, "lms_desktop.client.machines.setup")
+        from lms_desktop.client.machines import setup
+
+        while True:
+            try:
+                status = await setup.get_setup_status(self.link)
+            except NodeUnreachableError:
+                continue  # the link retries; startup failures go to `on_node_failed`
+            if status.stage != setup.SetupStage.JOINING:
+                break
+            self._show_joining(status.message)
+            await asyncio.sleep(STAGE_POLL_INTERVAL_S)
+        self.show_stage(status)
+
+    def _show_joining(self, reason: str) -> None:
+        """Show that a provisioned machine is joining automatically, and why it is delayed if it is."""
+        message = reason or _("Downloading school data. You can sign in when this has finished.")
+        view = self._stack.currentWidget()
+        if isinstance(view, EmptyState) and view.objectName() == "window.joining":
+            view.message.setText(message)
+            return
+        self.show_view(
+            named(
+                EmptyState("clock", _("Joining the school network ..."), message), "window.joining", message
+            )
+        )
+
+    def set_school_name(self, school: str) -> None:
+        """Show the school's name on the sign-in form and in the window title."""
+        self.sign_in_view.show_school(school, self._machine)
+        self._school = school
+        self._update_title()
+
+    def _update_title(self) -> None:
+        view = self._stack.currentWidget()
+        parts = (view.windowTitle() if view is not None else "", self._school, _("LMS Desktop"))
+        self.setWindowTitle(" - ".join(filter(None, parts)))
+
+    def show_stage(self, status: SetupStatus) -> None:
+        """Show the sign-in form or the shell if the machine is set up, and otherwise the first-run wizard."""
+        from lms_desktop.client.machines.setup import SetupStage
+
+        self._machine = status.machine_name
+        self.set_school_name(status.school)
+        if status.stage == SetupStage.READY:
+            if self.shell is not None and self.session is not None and not self.session.locked:
+                self.show_view(self.shell)
+            elif self._stack.currentWidget() is not self.sign_in_view:
+                self.show_view(self.sign_in_view)
+                self.sign_in_view.username.setFocus()
+            return
+        from lms_desktop.views.shell.first_run import FirstRunWizard
+
+        self._first_run_wizard = FirstRunWizard(self, status.machine_name)
+
+    def on_node_failed(self, reason: str, on_retry: Callable[[], None]) -> None:
+        """Show why the node could not start, with a button to try again."""
+        retry = button(_("&Try again"), "window.retry", kind="primary", on_click=on_retry)
+        self.show_view(EmptyState("alert", _("The background service could not start"), reason, retry))
+
+    def on_node_restarted(self) -> None:
+        """Show the startup screen until the node responds again."""
+        self.show_view(EmptyState("clock", _("Starting ...")))
+        self.tasks.start(self._wait_for_stage(), key="stage")
+
+    def run_for_view(self, work: Callable[[], Coroutine[Any, Any, None]], view: Any) -> asyncio.Task[Any]:
+        """Run `work` once the link exists, and pass any error to the view.
+
+        Errors other than ClientError are also shown as toasts.
+        """
+
+        def on_error(error: Exception) -> bool:
+            view.show_error(error)
+            return isinstance(error, ClientError)
+
+        async def run() -> None:
+            await self._started.wait()  # the sign-in form is usable before the link exists
+            await work()
+
+        return self.tasks.start(run(), key="attempt", on_error=on_error)
+
+    # Signing in
+
+    def _sign_in(self, username: str, passphrase: str) -> None:
+        from lms_desktop.client import signin
+
+        async def work() -> None:
+            try:
+                session = await signin.sign_in(
+                    self.link,
+                    username=username,
+                    passphrase=passphrase,
+                    user_data=self.user_data,
+                    on_deriving=self._prepare_shell,
+                )
+            except signin.InvitationRequiredError:
+                await self._redeem_invitation(passphrase)
+                return
+            except BaseException:
+                self._discard_prepared_shell()
+                raise
+            self.open_session(session)
+
+        self.run_for_view(work, self.sign_in_view)
+
+    def _prepare_shell(self, session: Session) -> None:
+        """Build and load the shell and home page, hidden, while the keys are being derived."""
+        from lms_desktop.views.shell.shell import Shell
+
+        self._discard_prepared_shell()
+        machine_name = self._machine or (session.link.node.machine_name if session.link.node else "")
+        self._prepared_shell = Shell(
+            session, self.messages, self._preferences, machine_name=machine_name, intervals=self._intervals
+        )
+        self._stack.addWidget(self._prepared_shell)
+
+    def _discard_prepared_shell(self) -> None:
+        shell, self._prepared_shell = self._prepared_shell, None
+        if shell is not None:
+            self._remove_shell(shell)
+
+    def _remove_shell(self, shell: Shell) -> None:
+        shell.shutdown()
+        self._stack.removeWidget(shell)
+        shell.deleteLater()
+
+    def _use_invitation(self, code: str) -> None:
+        self.run_for_view(lambda: self._redeem_invitation(code), self.sign_in_view)
+
+    async def _redeem_invitation(self, code: str) -> None:
+        """Generate keys for a newly invited user and show their passphrase."""
+        from lms_desktop.client import signin
+
+        first_sign_in = await signin.open_invitation(self.link, code=code, user_data=self.user_data)
+        view = PassphraseView.from_first_sign_in(first_sign_in)
+        view.confirmed.connect(lambda: self._publish_keys(first_sign_in, view))
+        self.sign_in_view.reset()
+        self.show_view(view)
+
+    def _publish_keys(self, first_sign_in: FirstSignIn, view: PassphraseView) -> None:
+        async def work() -> None:
+            self.open_session(await first_sign_in.publish())
+
+        view.continue_button.setEnabled(False)
+        self.run_for_view(work, view)
+
+    def open_session(self, session: Session) -> None:
+        """Show the shell for a user who has just signed in, ending any previous session."""
+        from lms_desktop.client.node_client import version_mismatch_notice
+
+        self._drop_session()
+        if self._prepared_shell is None or self._prepared_shell.session is not session:
+            self._prepare_shell(session)
+        self.session, self.shell, self._prepared_shell = session, self._prepared_shell, None
+        self.sign_in_view.reset()
+        self.sign_in_view.set_locked_user(None)
+        self.copy_watcher.session = session
+        self.copy_watcher.saved.connect(self.shell.refresh_edited_files)
+        self.copy_watcher.poll()
+        self.shell.leave_requested.connect(self.leave)
+        self.shell.windowTitleChanged.connect(self._update_title)
+        self.show_view(self.shell)
+        if (note := version_mismatch_notice(session.link.node)) and not self._version_note_shown:
+            self._version_note_shown = True
+            self.messages.info(note)
+        self.shell.page.setFocus()
+        self._idle_timer.restart()
+        self.tasks.start(self._resume_local_work(session, self.shell), key="unfinished")
+
+    async def _resume_local_work(self, session: Session, shell: Shell) -> None:
+        from lms_desktop.client.submissions import working_copies
+        from lms_desktop.views.shell.interrupted_submissions import resume_submissions
+
+        try:
+            await asyncio.to_thread(working_copies.restore, session)
+        except FileWriteError as error:
+            self.messages.error(error)
+        await self._delete_plaintext_files(session)
+        await resume_submissions(shell)
+        if self.shell is shell:
+            shell.show_edited_files()
+
+    async def _delete_plaintext_files(self, session: Session | None) -> None:
+        """Delete the user's decrypted temporary files, except those still being submitted."""
+        from lms_desktop.client.submissions import temp_files
+
+        if session is not None:
+            in_use = self._files_in_use if session.locked else await self._find_files_in_use(session)
+            if in_use is not None:
+                await asyncio.to_thread(temp_files.remove_temp_files, session.private_dir, in_use)
+
+    async def _find_files_in_use(self, session: Session) -> Set[Path] | None:
+        """Return the files being submitted. None means unknown: keep all until the next sign-in."""
+        from lms_desktop.client.submissions import temp_files
+
+        with contextlib.suppress(ClientError, TimeoutError):
+            async with asyncio.timeout(CLEANUP_TIMEOUT_S):
+                return await temp_files.files_in_use(session)
+        return None
+
+    # Locking and signing out
+
+    def _desktop_idle_seconds(self) -> float:
+        """Return the seconds since a student last worked in another program. This never counts for staff."""
+        from lms_desktop.client.session import Role
+        from lms_desktop.views.shell import desktop_activity
+
+        if self.session is None or self.session.person.role is not Role.STUDENT:
+            return math.inf
+        idle = desktop_activity.idle_seconds()
+        return time.time() - self.copy_watcher.last_save if idle is None else idle
+
+    def leave(self, mode: str) -> None:
+        """Lock, switch user or sign out; `mode` is "lock", "switch" or "sign_out"."""
+        {"lock": self.lock, "switch": self.switch_user, "sign_out": self.sign_out}[mode]()
+
+    def lock(self) -> None:
+        """Wipe the session's keys and show the lock screen."""
+        if self.session is not None and not self.session.locked:
+            self.tasks.start(self._lock(self._show_lock_screen), key="leave")
+
+    def switch_user(self) -> None:
+        """Lock the session and show the sign-in form. It can be unlocked until someone else signs in."""
+        if self.session is not None and not self.session.locked:
+            self.tasks.start(self._lock(self._show_sign_in), key="leave")
+
+    async def _wait_for_saves(self) -> bool:
+        """Hide the user's content until pending saves finish or are cancelled.
+
+        Returns:
+            False if a save failed. The shell is then shown again so that the user sees the error.
+        """
+        from lms_desktop.views.shell.pending_saves import create_saving_view
+
+        while self.shell is not None and self.shell.pending_saves:
+            self._idle_timer.stop()
+            self._close_dialogs()
+            self.show_view(create_saving_view(self.shell.pending_saves))
+            if not await self.shell.pending_saves.wait():
+                self.show_view(self.shell)
+                self.shell.context.presence.mark_present()
+                self._idle_timer.restart()
+                return False
+        return True
+
+    async def _lock(self, on_locked: Callable[[], None]) -> None:
+        from lms_desktop.client.session import Role
+
+        if not await self._wait_for_saves():
+            return
+        self._idle_timer.stop()
+        self._close_dialogs()
+        if self.shell is not None:
+            await self.shell.suspend()
+        if self.session is not None:
+            self._files_in_use = await self._find_files_in_use(self.session)
+            self.session.lock()
+            if self.session.person.role is Role.STUDENT:
+                self._sign_out_timer.restart()
+            on_locked()
+
+    def _close_dialogs(self) -> None:
+        """Close all dialogs and toasts, which may show private content."""
+        if self.shell is not None:
+            self.shell.context.presence.mark_away()
+        self.toasts.clear()
+        for dialog in self.findChildren(QWidget):
+            if dialog.isWindow() and dialog.isVisible():
+                suspend_dialog(dialog)
+
+    def _person(self) -> Person | None:
+        return self.session.person if self.session is not None else None
+
+    def _show_lock_screen(self) -> None:
+        if self.session is not None:
+            view = LockView(self.session.person, has_pin=self.session.has_pin)
+            view.unlock_requested.connect(lambda secret: self._unlock(view, secret))
+            view.switch_user_requested.connect(self._show_sign_in)
+            self.show_view(view)
+            view.passphrase.setFocus()
+
+    def _show_sign_in(self) -> None:
+        self.sign_in_view.reset()
+        self.sign_in_view.set_locked_user(self._person())
+        self.show_view(self.sign_in_view)
+        self.sign_in_view.username.setFocus()
+
+    def _unlock(self, view: LockView, secret: str) -> None:
+        from lms_desktop.views.shell.interrupted_submissions import resume_submissions
+
+        async def work() -> None:
+            if self.session is None or self.shell is None:
+                return
+            await self.session.unlock(passphrase=secret)
+            self._sign_out_timer.stop()
+            self.show_view(self.shell)
+            self.shell.resume()
+            self._idle_timer.restart()
+            self._offer_pin(self.session)
+            self.tasks.start(resume_submissions(self.shell), key="unfinished")
+
+        self.run_for_view(work, view)
+
+    def _offer_pin(self, session: Session) -> None:
+        """Offer a PIN once, just after a passphrase unlock.
+
+        If offered on locking, a passer-by could set it.
+        """
+        if session.can_use_pin and not session.has_pin and not self._offered_pin:
+            from lms_desktop.views.shell.settings import PinDialog
+
+            self._offered_pin = True
+            PinDialog(self, session, self.messages).open()
+
+    def _on_sign_out_timeout(self) -> None:
+        """Sign out a student who has not returned, to free the computer. Their work is kept."""
+        if self.tasks.is_running("attempt"):  # an unlock or sign-in is in progress
+            self._sign_out_timer.restart()
+        elif self.session is not None and self.session.locked:
+            self.tasks.start(self._end_abandoned_session(self.session.person), key="leave")
+
+    async def _end_abandoned_session(self, person: Person) -> None:
+        await self._delete_plaintext_files(self.session)
+        await self.copy_watcher.release()
+        self._drop_session()
+        self.sign_in_view.set_locked_user(None)
+        if self._stack.currentWidget() is not self.sign_in_view:
+            self._show_sign_in()
+            message = _("{name} was signed out due to inactivity. Their work has been saved.")
+            self.sign_in_view.problem.set_message(message.format(name=person.name), "accent")
+
+    def sign_out(self) -> None:
+        """Wipe the keys and show the sign-in form. The outbox keeps syncing."""
+        self.tasks.start(self._confirm_leave(_("Sign &out anyway"), self._sign_out), key="leave")
+
+    async def _confirm_leave(self, action: str, leave: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        """Leave, after a confirmation if there is unsubmitted work or a file is still open."""
+        from lms_desktop.views.shell.local_work import ReminderDialog, load_reminders
+
+        if not await self._wait_for_saves():
+            return
+        shell = self.shell
+        if shell is not None and not shell.session.locked:
+            self._close_dialogs()
+            if pending := await load_reminders(shell.session):
+                self.show_view(shell)
+                self._idle_timer.restart()
+                dialog = ReminderDialog(self, shell.context, pending, action)
+                dialog.accepted.connect(lambda: self.tasks.start(leave(), key="leave"))
+                dialog.rejected.connect(
+                    lambda: None if was_suspended(dialog) else shell.context.presence.mark_present()
+                )
+                dialog.open()
+                return
+        await leave()
+
+    async def _sign_out(self) -> None:
+        if not await self._wait_for_saves():
+            return
+        self._close_dialogs()
+        if self.shell is not None:
+            # Encrypting a large project takes a while, and its owner may already have walked away.
+            self.show_view(EmptyState("clock", _("Signing out ...")))
+            self._idle_timer.stop()
+            await self.shell.suspend()
+        await self._delete_plaintext_files(self.session)
+        await self.copy_watcher.release()
+        self._drop_session()
+        self._show_sign_in()
+
+    def _drop_session(self) -> None:
+        self._idle_timer.stop()
+        self._sign_out_timer.stop()
+        self.copy_watcher.session = None
+        self._offered_pin = False
+        self.messages.history.clear()  # the next person must not read them
+        shell, self.shell = self.shell, None
+        if shell is not None:
+            self._remove_shell(shell)
+        session, self.session = self.session, None
+        if session is not None:
+            session.sign_out()
+
+    async def shutdown(self) -> None:
+        """Save drafts, wipe the keys and stop all tasks before the app exits."""
+        self._close_dialogs()
+        if self.shell is not None:
+            await self.shell.suspend()
+        self.copy_watcher.stop()
+        await self.copy_watcher.release(QUIT_SETTLE_S)
+        await self._delete_plaintext_files(self.session)
+        self._discard_prepared_shell()
+        self._drop_session()
+        self.shutdown_guard.stop()
+        self.tasks.cancel()
+
+    async def _close_after_saves(self) -> None:
+        if await self._wait_for_saves():
+            self.close()
+
+    def closeEvent(self, event: QCloseEvent) -> None:
+        if self.shell is not None and event.spontaneous():  # the user's click; a shutdown cannot wait
+            event.ignore()
+            self.tasks.start(self._confirm_leave(_("&Quit anyway"), self._close_after_saves), key="leave")
+            return
+        if self.shell is not None and self.shell.pending_saves:
+            event.ignore()
+            self.tasks.start(self._close_after_saves(), key="leave")
+            return
+        self._preferences.geometry = self.saveGeometry()
+        self.shutdown_guard.stop()
+        super().closeEvent(event)

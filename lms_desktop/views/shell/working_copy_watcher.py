@@ -1,0 +1,74 @@
+"""Polls working copies: notices the current user's saves and encrypts everyone else's."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from PySide6.QtCore import QObject, QTimer, Signal
+
+from lms_desktop.views.widgets.notifications import Notifier
+from lms_desktop.views.widgets.tasks import TaskScope
+
+if TYPE_CHECKING:
+    from lms_desktop.client.session import Session
+
+POLL_INTERVAL_MS = 5_000
+SETTLE_S = 2.0
+"""A program may take several steps to save; its files are not removed in between."""
+
+
+class WorkingCopyWatcher(QObject):
+    """Watches working copies while the window is open. Emits `saved` when the files of `session` change."""
+
+    saved = Signal()
+
+    def __init__(self, parent: QObject, user_data: Path, messages: Notifier) -> None:
+        super().__init__(parent)
+        self.session: Session | None = None
+        self._user_data = user_data
+        self._mtimes: dict[Path, float] = {}
+        self._tasks = TaskScope(messages)
+        self._timer = QTimer(self, interval=POLL_INTERVAL_MS)
+        self._timer.timeout.connect(self.poll)
+
+    @property
+    def last_save(self) -> float:
+        """When the current user last saved a working copy, in seconds since the epoch; 0 for never."""
+        return max(self._mtimes.values(), default=0.0)
+
+    def start(self) -> None:
+        """Encrypt what was saved while the app was not running, and keep watching."""
+        self._timer.start()
+        self.poll()
+
+    def stop(self) -> None:
+        self._timer.stop()
+        self._tasks.cancel()
+
+    def poll(self) -> None:
+        """Check now, unless a check is running."""
+        if not self._tasks.running:
+            self._tasks.start(self._poll())
+
+    async def release(self, settle_s: float = 0.0) -> None:
+        """Encrypt the files of the user who is signing out; see `working_copies.sweep`."""
+        from lms_desktop.client.submissions import working_copies
+
+        self.session, self._mtimes = None, {}
+        await asyncio.to_thread(
+            working_copies.sweep, self._user_data, lambda: self.session, settle_s=settle_s
+        )
+
+    async def _poll(self) -> None:
+        from lms_desktop.client.submissions import working_copies
+
+        await asyncio.to_thread(
+            working_copies.sweep, self._user_data, lambda: self.session, settle_s=SETTLE_S
+        )
+        if (session := self.session) is not None:
+            times = await asyncio.to_thread(working_copies.modification_times, session)
+            if session is self.session and times != self._mtimes:
+                self._mtimes = times
+                self.saved.emit()

@@ -1,0 +1,357 @@
+"""The sign-in, new passphrase and lock screens.
+
+These views only emit signals. The main window calls the client and reports failures through `show_error`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from PySide6.QtCore import Qt, Signal
+from PySide6.QtGui import QGuiApplication
+from PySide6.QtWidgets import QCheckBox, QLineEdit, QStackedWidget, QWidget
+
+from lms_desktop.i18n import _
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    FramelessScrollArea,
+    button,
+    escape_mnemonics,
+    hbox,
+    label,
+    named,
+    relabel,
+    shortcut,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import FormErrorBanner, form_field
+from lms_desktop.views.widgets.fields import passphrase_typo_label
+from lms_desktop.views.widgets.focus import chain_enter_key
+from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.notifications import describe_error
+
+if TYPE_CHECKING:
+    from lms_desktop.client.session import Person
+    from lms_desktop.client.signin import FirstSignIn
+    from lms_desktop.protocol.local import NodeStatus
+
+CARD_WIDTH = 440
+
+
+def centred_page(card: QWidget, *, width: int = CARD_WIDTH) -> QWidget:
+    """Return a scrollable page with `card` centred in it at a fixed width."""
+    card.setFixedWidth(width)
+    page = wrap_layout(vbox(None, hbox(None, card, None), None, margins=(24, 24, 24, 24)))
+    scroll_area = FramelessScrollArea(page)
+    scroll_area.setWidgetResizable(True)
+    return scroll_area
+
+
+def secret_field(object_name: str, accessible_name: str) -> QLineEdit:
+    """Return a masked input field with input-method history and prediction disabled."""
+    edit = named(QLineEdit(), object_name, accessible_name)
+    edit.setEchoMode(QLineEdit.EchoMode.Password)
+    hints = Qt.InputMethodHint.ImhHiddenText | Qt.InputMethodHint.ImhSensitiveData
+    edit.setInputMethodHints(hints | Qt.InputMethodHint.ImhNoPredictiveText)
+    return edit
+
+
+class SignInView(QWidget):
+    """Signs a user in with a username and passphrase, or with an invitation code."""
+
+    sign_in_requested = Signal(str, str)
+    invitation_entered = Signal(str)
+    back_to_locked = Signal()
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._school = label("", "title", wrap=True)
+        self._machine = label("", "muted")
+        self.connection_warning = Banner("", "warning")
+        self.problem = FormErrorBanner(self)
+        self.username = named(QLineEdit(), "signin.username", _("Username"))
+        self.username.setPlaceholderText(_("e.g. ana.silva"))
+        self.passphrase = secret_field("signin.passphrase", _("Passphrase"))
+        self.passphrase.setPlaceholderText(_("Words separated by spaces"))
+        self.show_passphrase = QCheckBox(_("Sho&w passphrase"))
+        named(self.show_passphrase, "signin.show", _("Show passphrase"))
+        self.show_passphrase.toggled.connect(self._reveal)
+        self.sign_in_button = button(
+            _("Sign &in"), "signin.enter", kind="primary", on_click=self._submit_credentials
+        )
+        self._to_invitation = button(
+            _("First time here? U&se your invitation code"),
+            "signin.to_invitation",
+            kind="link",
+            on_click=lambda: self.set_invitation_mode(True),
+        )
+        self.invitation_code = named(QLineEdit(), "signin.invitation_code", _("Invitation code"))
+        self.invitation_code.setPlaceholderText(_("Seven words separated by spaces"))
+        self.continue_button = button(
+            _("&Continue"), "signin.continue", kind="primary", on_click=self._submit_invitation
+        )
+        self._to_passphrase = button(
+            _("I have a &passphrase"),
+            "signin.to_username",
+            kind="link",
+            on_click=lambda: self.set_invitation_mode(False),
+        )
+        self._locked = button(
+            "", "signin.back_to_locked", kind="link", icon_name="lock", on_click=self.back_to_locked.emit
+        )
+        self._locked.hide()
+        self._forms = QStackedWidget()
+        for form in (
+            (
+                form_field(_("&Username"), self.username),
+                form_field(_("&Passphrase"), self.passphrase),
+                passphrase_typo_label(self.passphrase),
+                self.show_passphrase,
+                4,
+                self.sign_in_button,
+                hbox(None, self._to_invitation, None),
+            ),
+            (
+                label(
+                    _(
+                        "Enter the seven words on your invitation to set up your account. The code can "
+                        "be used only once."
+                    ),
+                    "muted",
+                    wrap=True,
+                ),
+                form_field(_("&Invitation code"), self.invitation_code),
+                passphrase_typo_label(self.invitation_code),
+                4,
+                self.continue_button,
+                hbox(None, self._to_passphrase, None),
+                None,
+            ),
+        ):
+            page = wrap_layout(vbox(*form, gap=12))
+            self._forms.addWidget(page)
+        card = Card(
+            hbox(
+                IconLabel("school", "accent", 28),
+                vbox(self._school, self._machine, gap=2),
+                gap=14,
+                stretch=1,
+            ),
+            4,
+            self.connection_warning,
+            self.problem,
+            self._forms,
+            hbox(None, self._locked, None),
+            gap=12,
+            padding=28,
+        )
+        self.setLayout(vbox(centred_page(card)))
+        chain_enter_key(self.sign_in_button, self.username, self.passphrase)
+        chain_enter_key(self.continue_button, self.invitation_code)
+        self.show_school("", "")
+
+    def show_school(self, school: str, machine: str) -> None:
+        """Show the school and computer names. Both are empty while the node is starting."""
+        self._school.setText(school or _("LMS Desktop"))
+        self._machine.setText(_("on {machine}").format(machine=machine) if machine else _("Starting ..."))
+
+    def show_node_status(self, status: NodeStatus) -> None:
+        """Show or clear the warning that the cluster is unavailable."""
+        self.connection_warning.set_message(status.offline_message, "warning")
+
+    def set_invitation_mode(self, enabled: bool) -> None:
+        """Switch to the invitation code form, or back to the passphrase form."""
+        self.problem.set_message("")
+        self._forms.setCurrentIndex(int(enabled))
+        (self.invitation_code if enabled else self.username).setFocus()
+
+    def set_locked_user(self, person: Person | None) -> None:
+        """Show a link back to this person's locked session, or hide it if `person` is None."""
+        self._locked.setVisible(person is not None)
+        relabel(
+            self._locked,
+            _("Back to {name} (locked)").format(name=escape_mnemonics(person.name)) if person else _("Back"),
+        )
+
+    def reset(self) -> None:
+        """Clear all fields and return to the passphrase form."""
+        for edit in (self.username, self.passphrase, self.invitation_code):
+            edit.clear()
+        self.show_passphrase.setChecked(False)
+        self.set_busy(False)
+        self.set_invitation_mode(False)
+
+    def set_busy(self, is_busy: bool) -> None:
+        """Disable the submit buttons while a sign-in is in progress."""
+        self.sign_in_button.setEnabled(not is_busy)
+        self.continue_button.setEnabled(not is_busy)
+        self.sign_in_button.setText(_("Signing in ...") if is_busy else _("Sign &in"))
+
+    def show_error(self, error: Exception) -> None:
+        """Show a sign-in error and focus the field to correct.
+
+        A passphrase that was entered as an invitation code is moved to the passphrase form.
+        """
+        from lms_desktop.client.signin import NotAnInvitationError
+
+        message = describe_error(error)
+        self.set_busy(False)
+        if isinstance(error, NotAnInvitationError) and self._forms.currentIndex() == 1:
+            self.set_invitation_mode(False)
+            self.passphrase.setText(self.invitation_code.text())
+            self.show_passphrase.setChecked(True)  # It was visible in the invitation form too.
+            self.invitation_code.clear()
+            hint = _("If this is your passphrase, enter your username too.")
+            self.problem.set_message(f"{message.text} {hint}", "accent")
+            return
+        self.problem.set_message(f"{message.text} {message.hint}".strip(), "danger")
+        if self._forms.currentIndex() == 0:
+            self.passphrase.selectAll()
+            self.passphrase.setFocus()
+        else:
+            self.invitation_code.setFocus()
+
+    def _reveal(self, is_visible: bool) -> None:
+        self.passphrase.setEchoMode(QLineEdit.EchoMode.Normal if is_visible else QLineEdit.EchoMode.Password)
+
+    def _submit_credentials(self) -> None:
+        username, passphrase = self.username.text().strip(), self.passphrase.text()
+        if not username or not passphrase:
+            self.problem.set_message(_("Enter your username and passphrase."), "danger")
+            (self.passphrase if username else self.username).setFocus()
+            return
+        self.problem.set_message("")
+        self.set_busy(True)
+        self.sign_in_requested.emit(username, passphrase)
+
+    def _submit_invitation(self) -> None:
+        if not self.invitation_code.text().strip():
+            self.problem.set_message(_("Enter your invitation code."), "danger")
+            self.invitation_code.setFocus()
+            return
+        self.problem.set_message("")
+        self.set_busy(True)
+        self.invitation_entered.emit(self.invitation_code.text())
+
+
+class PassphraseView(QWidget):
+    """Shows a newly generated passphrase once, and asks the user to write it down."""
+
+    confirmed = Signal()
+
+    def __init__(self, name: str, username: str, passphrase: str, *, note: str = "") -> None:
+        super().__init__()
+        self._passphrase_label = label(passphrase, "secret", wrap=True, selectable=True)
+        self._passphrase_label.setAlignment(Qt.AlignmentFlag.AlignCenter)
+        self._passphrase_label.setAccessibleName(
+            _("Your passphrase: {passphrase}").format(passphrase=passphrase)
+        )
+        self._passphrase = passphrase
+        self.copy = button(_("&Copy"), "passphrase.copy", icon_name="copy", on_click=self._copy)
+        self.written_down = named(
+            QCheckBox(_("I have &written it down and kept it private")),
+            "passphrase.written",
+            _("I have written it down and kept it private"),
+        )
+        self.continue_button = button(
+            _("C&ontinue"), "passphrase.continue", kind="primary", on_click=self.confirmed.emit
+        )
+        self.continue_button.setEnabled(False)
+        self.written_down.toggled.connect(self.continue_button.setEnabled)
+        self.problem = FormErrorBanner(self)
+        text = _(
+            "This is your passphrase. Only you can see it, and it will not be shown again. Write it down "
+            "and keep it safe: you need it to sign in on any school computer. You only have to type the "
+            "first four letters of each word."
+        )
+        card = Card(
+            label(_("Welcome, {name}").format(name=name), "title", wrap=True),
+            label(text, "muted", wrap=True),
+            4,
+            self._passphrase_label,
+            hbox(
+                label(_("Your username: {username}").format(username=username), "strong", selectable=True),
+                None,
+                self.copy,
+            ),
+            4,
+            self.written_down,
+            self.problem,
+            self.continue_button,
+            gap=12,
+            padding=28,
+        )
+        if note:
+            card.body.insertWidget(2, label(note, "muted", wrap=True))
+        self.setLayout(vbox(centred_page(card, width=520)))
+
+    @classmethod
+    def from_first_sign_in(cls, first: FirstSignIn) -> PassphraseView:
+        """Create the view for the passphrase generated when an invitation is redeemed."""
+        return cls(first.name, first.username, first.passphrase)
+
+    def show_error(self, error: Exception) -> None:
+        """Show why the account could not be activated, keeping the passphrase on screen."""
+        message = describe_error(error)
+        self.problem.set_message(f"{message.text} {message.hint}".strip(), "danger")
+        self.continue_button.setEnabled(True)
+
+    def _copy(self) -> None:
+        QGuiApplication.clipboard().setText(self._passphrase)
+        relabel(self.copy, _("Copied"))
+
+
+class LockView(QWidget):
+    """The lock screen. Unlocks with a passphrase or PIN, or lets another user sign in."""
+
+    unlock_requested = Signal(str)
+    switch_user_requested = Signal()
+
+    def __init__(self, person: Person, *, has_pin: bool) -> None:
+        super().__init__()
+        self.problem = FormErrorBanner(self)
+        accessible_name = _("PIN or passphrase for {name}") if has_pin else _("Passphrase for {name}")
+        self.passphrase = secret_field("lock.passphrase", accessible_name.format(name=person.name))
+        self.unlock_button = button(_("&Unlock"), "lock.unlock", kind="primary", on_click=self._submit)
+        chain_enter_key(self.unlock_button, self.passphrase)
+        card = Card(
+            hbox(None, IconLabel("lock", "accent", 36), None),
+            hbox(None, label(person.name, "title"), None),
+            label(
+                _("Locked by {name}. Submitted work will continue to sync.").format(name=person.name),
+                "muted",
+                wrap=True,
+            ),
+            8,
+            self.problem,
+            form_field(_("&PIN or passphrase") if has_pin else _("&Passphrase"), self.passphrase),
+            *([] if has_pin else [passphrase_typo_label(self.passphrase)]),
+            self.unlock_button,
+            hbox(
+                None,
+                button(
+                    _("&Switch user"), "lock.switch", kind="link", on_click=self.switch_user_requested.emit
+                ),
+                None,
+            ),
+            gap=12,
+            padding=28,
+        )
+        self.setLayout(vbox(centred_page(card)))
+        shortcut(self, "Esc", self.passphrase.clear)
+
+    def show_error(self, error: Exception) -> None:
+        """Show why unlocking failed and select the input for another attempt."""
+        message = describe_error(error)
+        self.unlock_button.setEnabled(True)
+        self.problem.set_message(f"{message.text} {message.hint}".strip(), "danger")
+        self.passphrase.selectAll()
+        self.passphrase.setFocus()
+
+    def _submit(self) -> None:
+        if self.passphrase.text():
+            self.problem.set_message("")
+            self.unlock_button.setEnabled(False)
+            self.unlock_requested.emit(self.passphrase.text())

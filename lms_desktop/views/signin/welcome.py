@@ -1,0 +1,301 @@
+"""First-run screens: join, create or restore a school, or try the demo."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+from PySide6.QtCore import QProcess, QTimer, QUrl, Signal
+from PySide6.QtGui import QDesktopServices
+from PySide6.QtWidgets import QLineEdit, QStackedWidget, QWidget
+
+from lms_desktop.i18n import _
+from lms_desktop.system.subprocesses import subprocess_command
+from lms_desktop.views.signin.restore import RestoreView
+from lms_desktop.views.signin.signin import centred_page, secret_field
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    RowButton,
+    button,
+    hbox,
+    label,
+    named,
+    shortcut,
+    vbox,
+)
+from lms_desktop.views.widgets.dialogs import FormErrorBanner, choose_save_path, form_field
+from lms_desktop.views.widgets.fields import DropZone, time_zone_combo
+from lms_desktop.views.widgets.focus import chain_enter_key
+from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.notifications import describe_error
+
+DEMO_COOLDOWN_MS = 20_000  # long enough for the demo window to open
+
+
+class WelcomeView(QWidget):
+    """The first-run wizard: a menu and pages for creating, joining and restoring a school."""
+
+    create_requested = Signal(str, str, str, str, object)  # school, zone, name, username, kit path
+    join_requested = Signal(object)  # path of the provisioning file
+
+    def __init__(self, machine: str) -> None:
+        super().__init__()
+        self._pages = QStackedWidget()
+        self._pages.addWidget(centred_page(self._build_menu_page(machine), width=560))
+        self._pages.addWidget(centred_page(self._build_create_page(), width=520))
+        self._pages.addWidget(centred_page(self._build_join_page(machine), width=520))
+        self.restore_view = RestoreView(secret_field("restore.passphrase", _("Administrator passphrase")))
+        self.restore_view.back_requested.connect(self.show_menu)
+        self._pages.addWidget(centred_page(self.restore_view, width=560))
+        self.setLayout(vbox(self._pages))
+        shortcut(self, "Esc", self._leave_page)
+
+    def _build_menu_page(self, machine: str) -> QWidget:
+        def tile(name: str, icon_name: str, title: str, text: str, on_click: Callable[[], None]) -> RowButton:
+            content = hbox(
+                IconLabel(icon_name, "accent", 28),
+                vbox(label(title, "section"), label(text, "muted", wrap=True), gap=2),
+                IconLabel("chevron-right", "muted", 18),
+                gap=16,
+                margins=(16, 16, 16, 16),
+                stretch=1,
+            )
+            choice = RowButton(name, f"{title}. {text}", content, kind="tile")
+            choice.clicked.connect(lambda: on_click())
+            return choice
+
+        self._demo = tile(
+            "welcome.demo",
+            "book",
+            _("Try the demo"),
+            _("Explore a sample school on this computer. Nothing is saved."),
+            self._start_demo,
+        )
+        self._demo_banner = Banner()
+        return Card(
+            label(_("Welcome to LMS Desktop"), "display"),
+            label(
+                _("This computer ({machine}) does not belong to a school yet.").format(machine=machine),
+                "muted",
+                wrap=True,
+            ),
+            8,
+            tile(
+                "welcome.join",
+                "join",
+                _("Join a school"),
+                _("Use the provisioning file from your IT team. This is the most common option."),
+                lambda: self.show_page(2),
+            ),
+            tile(
+                "welcome.create",
+                "school",
+                _("Create a school"),
+                _("Set up a new school on this computer and become its administrator."),
+                lambda: self.show_page(1),
+            ),
+            tile(
+                "welcome.restore",
+                "shield",
+                _("Restore from a backup"),
+                _(
+                    "Recover a school after data loss. Requires the recovery key and an administrator "
+                    "account."
+                ),
+                lambda: self.show_page(3),
+            ),
+            self._demo,
+            self._demo_banner,
+            gap=12,
+            padding=32,
+        )
+
+    def _build_create_page(self) -> QWidget:
+        self.school = named(QLineEdit(), "welcome.school", _("School name"))
+        self.zone = time_zone_combo("welcome.zone", _("School time zone"))
+        self.name = named(QLineEdit(), "welcome.name", _("Your name"))
+        self.username = named(QLineEdit(), "welcome.username", _("Your username"))
+        self.create_problem = FormErrorBanner(self)
+        self.create_button = button(
+            _("C&reate school ..."),
+            "welcome.create_now",
+            kind="primary",
+            on_click=self._submit_create_form,
+        )
+        chain_enter_key(self.create_button, self.school, self.name, self.username)
+        return Card(
+            label(_("Create a school"), "title"),
+            label(
+                _(
+                    "Next, you will save a recovery kit to print and store securely. It restores access to "
+                    "courses if their instructors lose their passphrases."
+                ),
+                "muted",
+                wrap=True,
+            ),
+            4,
+            form_field(_("&School name"), self.school),
+            form_field(_("&Time zone"), self.zone, _("All due dates use this time zone.")),
+            form_field(_("Your &name"), self.name),
+            form_field(
+                _("Your &username"), self.username, _("Use lower-case letters, digits, dots and hyphens.")
+            ),
+            self.create_problem,
+            4,
+            hbox(
+                button(_("&Back"), "welcome.create_back", on_click=self.show_menu), None, self.create_button
+            ),
+            gap=12,
+            padding=28,
+        )
+
+    def _build_join_page(self, machine: str) -> QWidget:
+        self.join_problem = FormErrorBanner(self)
+        self.drop = DropZone(
+            "welcome.file", _("Drop the provisioning file here"), name_filter=_("Provisioning files (*.json)")
+        )
+        self.drop.dropped.connect(self._join)
+        self._join_state = label("", "muted", wrap=True)
+        return Card(
+            label(_("Join a school"), "title"),
+            label(
+                _(
+                    "A provisioning file lets {machine} register with the school. It is valid for a "
+                    "limited time."
+                ).format(machine=machine),
+                "muted",
+                wrap=True,
+            ),
+            4,
+            self.drop,
+            self._join_state,
+            self.join_problem,
+            hbox(button(_("Bac&k"), "welcome.join_back", on_click=self.show_menu), None),
+            gap=12,
+            padding=28,
+        )
+
+    def _start_demo(self) -> None:
+        """Start the demo as a detached process that outlives this window."""
+        program, *arguments = subprocess_command("demo")
+        demo = QProcess()
+        demo.setProgram(program)
+        demo.setArguments(arguments)
+        demo.setStandardInputFile(QProcess.nullDevice())
+        demo.setStandardOutputFile(QProcess.nullDevice())
+        demo.setStandardErrorFile(QProcess.nullDevice())
+        if not demo.startDetached():
+            self._demo_banner.set_message(
+                _("Could not start the demo: {error}.").format(error=demo.errorString()), "danger"
+            )
+            return
+        self._demo_banner.set_message(_("Starting the demo. It will open in a new window in a few seconds."))
+        self.setFocus()  # Otherwise, disabling the tile would move the focus to another one.
+        self._demo.setEnabled(False)
+        QTimer.singleShot(DEMO_COOLDOWN_MS, self, self._enable_demo)
+
+    def _enable_demo(self) -> None:
+        self._demo_banner.set_message("")
+        self._demo.setEnabled(True)
+
+    def _leave_page(self) -> None:
+        if self._pages.currentIndex() == 3:
+            self.restore_view.stop_or_go_back()
+        else:
+            self.show_menu()
+
+    def show_menu(self) -> None:
+        """Return to the first page."""
+        self.show_page(0)
+
+    def show_page(self, page: int) -> None:
+        """Switch to the menu (0), create (1), join (2) or restore (3) page."""
+        self._pages.setCurrentIndex(page)
+        self.create_problem.set_message("")
+        self.join_problem.set_message("")
+        first = {1: self.school, 2: self.drop.choose, 3: self.restore_view.choose}.get(page)
+        if first is not None:
+            first.setFocus()
+
+    def _submit_create_form(self) -> None:
+        for edit, description in (
+            (self.school, _("the school's name")),
+            (self.name, _("your name")),
+            (self.username, _("a username")),
+        ):
+            if not edit.text().strip():
+                self.create_problem.set_message(_("Enter {what}.").format(what=description), "danger")
+                edit.setFocus()
+                return
+        self.create_problem.set_message("")
+        choose_save_path(self, _("Save the recovery kit"), "recovery-kit.pdf", self._create)
+
+    def _create(self, kit: Path) -> None:
+        self.create_button.setEnabled(False)
+        self.create_problem.set_message(_("Creating the school. This takes a few seconds."), "accent")
+        self.create_requested.emit(
+            self.school.text().strip(),
+            self.zone.currentText(),
+            self.name.text().strip(),
+            self.username.text().strip(),
+            kit,
+        )
+
+    def _join(self, path: Path) -> None:
+        self.drop.setEnabled(False)
+        self._join_state.setText(_("Joining the school and downloading its data ..."))
+        self.join_problem.set_message("")
+        self.join_requested.emit(path)
+
+    def show_error(self, error: Exception) -> None:
+        """Show an error on the current page and re-enable it, keeping its input."""
+        message = describe_error(error)
+        text = f"{message.text} {message.hint}".strip()
+        if self._pages.currentIndex() == 3:
+            self.restore_view.show_error(text)
+            return
+        self.create_button.setEnabled(True)
+        self.drop.setEnabled(True)
+        self._join_state.setText("")
+        (self.join_problem if self._pages.currentIndex() == 2 else self.create_problem).set_message(
+            text, "danger"
+        )
+
+
+class RecoveryKitView(QWidget):
+    """Prompts the administrator of a new school to print its recovery kit."""
+
+    confirmed = Signal()
+
+    def __init__(self, kit: Path) -> None:
+        super().__init__()
+        self._kit = kit
+        card = Card(
+            hbox(IconLabel("shield", "success", 32), label(_("School created"), "title"), None, gap=12),
+            label(
+                _(
+                    "Print the recovery kit now, store it securely and delete the file. Anyone who has it "
+                    "can read the submissions in every course."
+                ),
+                wrap=True,
+            ),
+            Card(
+                label(_("RECOVERY KIT"), "eyebrow"),
+                label(str(kit), "code", wrap=True, selectable=True),
+                role="inset",
+                gap=4,
+                padding=12,
+            ),
+            hbox(
+                button(_("&Open to print"), "kit.open", icon_name="print", on_click=self._open),
+                None,
+                button(_("&Continue"), "kit.continue", kind="primary", on_click=self.confirmed.emit),
+            ),
+            gap=16,
+            padding=28,
+        )
+        self.setLayout(vbox(centred_page(card, width=540)))
+
+    def _open(self) -> None:
+        QDesktopServices.openUrl(QUrl.fromLocalFile(str(self._kit)))

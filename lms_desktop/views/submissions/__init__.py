@@ -1,0 +1,1 @@
+"""Student screens for submitting work and viewing receipts and grades."""

@@ -1,0 +1,368 @@
+"""The student's assignment page: instructions, submission panel, history and grade."""
+
+from __future__ import annotations
+
+from functools import partial
+from pathlib import Path
+
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.client.files.blobs import StoredFiles
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.returned_files import open_returned_files
+from lms_desktop.client.submissions import claims as claims_api
+from lms_desktop.client.submissions.student_assignment import (
+    AssignmentDetails,
+    ReleasedGrade,
+    download_starter_files,
+    find_work_folder,
+    load_assignment_details,
+    mark_grade_seen,
+)
+from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.i18n import _
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.submissions.submit_panel import SubmitPanel
+from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
+from lms_desktop.views.viewer.file_actions import FileActions, show_folder
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    ScrollPage,
+    button,
+    clear_layout,
+    hbox,
+    icon_button,
+    label,
+    list_row,
+    pill,
+    restyle,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import choose_file, choose_folder, set_default_folder
+from lms_desktop.views.widgets.formatting import (
+    format_datetime,
+    format_size,
+    format_submission_timeline,
+    now_ms,
+)
+from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.layouts import MasonryLayout, ProseLayout
+from lms_desktop.views.widgets.lists import ListCard
+
+MAX_PANEL_WIDTH = 560
+MIN_PANEL_WIDTH = 360
+MIN_CARD_WIDTH = 480  # Pixels, when cards are side by side.
+
+
+class AssignmentPage(Page):
+    """Shows one assignment to the signed-in student."""
+
+    reload_on = Changes.ASSIGNMENTS | Changes.SUBMISSIONS | Changes.GRADES
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self._assignment = route.key
+        self._details: AssignmentDetails | None = None
+        self._folder: Path | None = None  # The student's local work folder.
+        self._title = label("", "display", wrap=True)
+        self._subtitle = label("", "muted", wrap=True)
+        self._status_pill = pill()
+        self._claims_banner = Banner("", "accent")
+        self._claim_button = button(
+            _("Report lost subm&ission ..."),
+            "assignment.claim",
+            icon_name="receipt",
+            on_click=self._choose_receipt,
+        )
+        self._claim_button.hide()
+        self._exemption_banner = Banner("", "success")
+        self._extension_banner = Banner("", "accent")
+        self._late_policy_banner = Banner("", "accent")
+        self._conflict_banner = Banner("", "warning")
+        self._rewrap_banner = PendingRewrapBanner(context, self.tasks)
+        self.files = FileActions(self, context, self.tasks)
+        self._text = label("", wrap=True, selectable=True)
+        self._attachments_button = button(
+            _("View attac&hments"), "assignment.pdf", icon_name="file", on_click=self._view_attachments
+        )
+        self._download_button = button(
+            _("Do&wnload files ..."),
+            "assignment.copy",
+            icon_name="download",
+            on_click=self._choose_download_folder,
+        )
+        self._ask_button = button(
+            _("As&k a question"), "assignment.ask", icon_name="tutor", on_click=self._ask_question
+        )
+        files = hbox(self._attachments_button, None), hbox(self._download_button, None)
+        self._instructions = Card(
+            label(_("Instructions"), "section"), ProseLayout(self._text), *files, gap=10
+        )
+        self._grade, self._versions = QWidget(), QWidget()
+        for box in (self._grade, self._versions):
+            box.setLayout(vbox())
+        self.submit_panel = SubmitPanel(context, self.tasks, self._assignment, self.refresh)
+        self.submit_panel.selection_shown.connect(self._on_selection_shown)
+        panel = QWidget()
+        panel.setMinimumWidth(MIN_PANEL_WIDTH)
+        panel.setMaximumWidth(MAX_PANEL_WIDTH)
+        panel.setLayout(vbox(self.submit_panel, self.submit_panel.receipt, None, gap=16))
+        banners = (
+            self._conflict_banner,
+            self._rewrap_banner,
+            self._claims_banner,
+            self._exemption_banner,
+            self._extension_banner,
+            self._late_policy_banner,
+        )
+        cards = MasonryLayout(self._grade, self._instructions, self._versions, min_width=MIN_CARD_WIDTH)
+        left = vbox(vbox(*banners, gap=8), cards, None, gap=16)
+        columns = hbox(left, panel, gap=24)
+        columns.setStretch(0, 3)
+        columns.setStretch(1, 4)
+        header = vbox(
+            hbox(self._title, self._status_pill, self._claim_button, self._ask_button, gap=12, stretch=0),
+            self._subtitle,
+            gap=4,
+        )
+        scroll = ScrollPage(header, columns, None, gap=16)
+        self.set_content(wrap_layout(vbox(scroll, self.submit_panel.submit_bar, gap=0, stretch=0)))
+
+    async def load(self) -> None:
+        """Load the assignment and mark its grade as read."""
+        if self._details is None:
+            self.tasks.start(self._restore_work_folder())
+        details = await load_assignment_details(self.session, assignment=self._assignment)
+        self.show_assignment(details)
+        self.refresh_after([details.deadline.status.due])
+        self._claim_button.setVisible(await claims_api.had_disaster_recovery(self.session))
+        claims = await claims_api.list_own_claims(self.session, assignment=self._assignment)
+        zone = self.context.zone
+        self._claims_banner.set_message(
+            " ".join(claims_api.format_claim_for_student(claim, zone) for claim in claims), "accent"
+        )
+        if details.deadline.status.has_unread_grade:
+            await mark_grade_seen(self.session, assignment=self._assignment)
+
+    async def _restore_work_folder(self) -> None:
+        """Make file dialogs open in the student's work folder."""
+        self._folder = await find_work_folder(self.session, assignment=self._assignment)
+        if self._folder is not None:
+            set_default_folder(self._folder)
+
+    def show_assignment(self, details: AssignmentDetails) -> None:
+        """Update the page from the loaded assignment."""
+        self._details = details
+        content, deadline = details.row.content, details.deadline
+        self._title.setText(content.title)
+        self._subtitle.setText(
+            _("{course_title}  ·  due {due_text}  ·  {points} points").format(
+                course_title=deadline.status.course_title,
+                due_text=deadline.due_text,
+                points=format_points(content.points),
+            )
+        )
+        self._status_pill.setText(deadline.summary.capitalize())
+        is_exempt = deadline.status.exempt
+        done = details.current_version is not None or details.grade is not None or is_exempt
+        overdue = deadline.accepts_submissions and deadline.is_overdue
+        restyle(self._status_pill, tone="success" if done else "danger" if overdue else "accent")
+        self._exemption_banner.set_message(
+            with_reason(deadline.late_policy_text(), details.exemption_reason) if is_exempt else "", "success"
+        )
+        self._extension_banner.set_message(
+            with_reason(deadline.extension_text(), details.extension_reason), "accent"
+        )
+        late_policy = (
+            ""
+            if is_exempt or (details.current_version and not deadline.accepts_submissions)
+            else deadline.late_policy_text()
+        )
+        self._late_policy_banner.set_message(
+            late_policy, "warning" if overdue and details.current_version is None else "accent"
+        )
+        conflicting, current = details.conflicting_version, details.current_version
+        self._conflict_banner.set_message(
+            deadline.conflict_text(conflicting, current.number) if conflicting and current else "", "warning"
+        )
+        self._rewrap_banner.refresh()
+        has_files = content.files is not None
+        self._text.setText(content.text or (_("See the attachments.") if has_files else ""))
+        for file_button in (self._attachments_button, self._download_button):
+            file_button.setVisible(has_files)
+        clear_layout(self._grade.layout())
+        self._grade.setVisible(details.grade is not None)
+        if details.grade is not None:
+            self._grade.layout().addWidget(grade_card(details.grade, self.context, self.files))
+        clear_layout(self._versions.layout())
+        self._versions.setVisible(bool(details.versions))
+        if details.versions:
+            heading, versions = _("Submission history"), details.versions
+            self._versions.layout().addWidget(
+                ListCard(
+                    "assignment.versions",
+                    heading,
+                    versions,
+                    self._version_row,
+                    count=len(versions),
+                )
+            )
+        self.submit_panel.show_assignment(details)
+
+    def _version_row(self, version: SubmissionRow) -> QWidget:
+        name = _("{title}, version {number}").format(title=version.title, number=version.number)
+        description, badge, tone = describe_submission(version, self.context.zone)
+        area = f"assignment.version.{version.number}"
+        return list_row(
+            area,
+            _("Version {number}").format(number=version.number),
+            description,
+            leading=IconLabel("file", "accent" if version.is_current else "muted", 22),
+            trailing=(
+                pill(badge, tone),
+                icon_button(
+                    "download",
+                    f"{area}.save",
+                    _("Save a copy of {name}").format(name=name),
+                    lambda: self.files.save_files(name, lambda: self._open(version)),
+                ),
+            ),
+            accessible_name=_("Open version {number}, {state}, {text}").format(
+                number=version.number, state=badge, text=description
+            ),
+            on_click=lambda: self.context.navigate(Route("version", version.submission, name, version)),
+        )
+
+    async def _open(self, version: SubmissionRow) -> StoredFiles:
+        return await open_own_submission(self.session, version=version)
+
+    def _choose_receipt(self) -> None:
+        title = _("Choose the receipt for the lost submission")
+        choose_file(self, title, _("Receipts (*.pdf *.lms)"), self.claim_from_receipt)
+
+    def claim_from_receipt(self, path: Path) -> None:
+        """Claim a lost submission with the receipt saved at `path`."""
+        self.tasks.start(self._send_claim(path), busy=self._claim_button)
+
+    async def _send_claim(self, path: Path) -> None:
+        await claims_api.claim_from_file(self.session, assignment=self._assignment, path=path)
+        self.messages.success(
+            _("Reported. Your instructor can see your original submission time."),
+            hint=_("Resubmit the same files to keep your original submission time."),
+        )
+        self.refresh()
+
+    def _view_attachments(self) -> None:
+        if self._details is not None:
+            row = self._details.row
+            self.context.navigate(Route("attachments", self._assignment, row.content.title, row.course))
+
+    def _choose_download_folder(self) -> None:
+        if self._folder is not None:
+            set_default_folder(self._folder.parent)
+        title = _("Choose a download folder")
+        choose_folder(
+            self, title, lambda path: self.tasks.start(self._download_files(path), busy=self._download_button)
+        )
+
+    async def _download_files(self, parent: Path) -> None:
+        folder = await download_starter_files(self.session, assignment=self._assignment, parent=parent)
+        self._folder = folder
+        set_default_folder(folder)
+        await show_folder(folder)
+        self.messages.success(
+            _("Files saved to “{folder}”. Submit your work here when you are done.").format(
+                folder=folder.name
+            ),
+            hint=str(parent),
+        )
+
+    def _ask_question(self) -> None:
+        if self._details is not None:
+            row = self._details.row
+            self.context.navigate(Route("ask", row.course, row.content.title, self._assignment))
+
+    def _on_selection_shown(self, shown: bool) -> None:
+        # The green status of an earlier version would read as if it applied to the new files.
+        self._status_pill.setHidden(
+            shown and self._details is not None and self._details.current_version is not None
+        )
+
+    def on_files_edited(self) -> None:
+        """Offer externally edited files for submission."""
+        self.submit_panel.refresh_edited_files()
+
+    def close_page(self) -> None:
+        """Close the submission panel and cancel the page's tasks."""
+        self.submit_panel.close_panel()
+        super().close_page()
+
+
+def with_reason(sentence: str, reason: str) -> str:
+    """Append the reason for an extension or exemption to its message, unless either is empty."""
+    if not sentence or not reason:
+        return sentence
+    return _("{sentence} Reason: {reason}").format(sentence=sentence, reason=reason)
+
+
+def describe_submission(version: SubmissionRow, zone: str) -> tuple[str, str, str]:
+    """Return a submission's (timing description, status label, colour tone) for display in `zone`."""
+    now = now_ms()
+    description = format_datetime(version.timestamp, zone, now)
+    if version.withdrawn is not None:
+        withdrawn_at = format_datetime(version.withdrawn, zone, now)
+        return f"{description} – {withdrawn_at}", _("Unsubmitted"), ""  # The period in which it was current.
+    description = f"{description}  ·  {format_size(version.size)}"
+    if version.is_late:
+        timeline = format_submission_timeline(
+            version.queued_at, version.earliest_attestation, version.timestamp, zone, now
+        )
+        description = f"{version.late_text}: {timeline}"
+    if not version.is_current:
+        return description, _("Conflict") if version.conflicting else _("Replaced"), ""
+    return (description, _("Late"), "warning") if version.is_late else (description, _("On time"), "success")
+
+
+def grade_card(grade: ReleasedGrade, context: PageContext, files: FileActions) -> Card:
+    """Build a card with a released grade's score, feedback, grader and returned files."""
+    content = grade.content
+    score = _("{points} of {maximum}").format(
+        points=format_points(content.points), maximum=format_points(grade.max_points)
+    )
+    byline = f"{grade.row.author_name}, {format_datetime(grade.row.released or 0, context.zone, now_ms())}"
+    header = hbox(
+        vbox(label(_("GRADE"), "eyebrow"), label(score, "display"), gap=0),
+        None,
+        *([pill(_("Regraded"), "accent")] if grade.is_regraded else []),
+    )
+    feedback = label(content.feedback or _("No written feedback."), wrap=True, selectable=True)
+    card = Card(header, ProseLayout(feedback), label(byline, "small"), gap=8)
+    returned = content.returned
+    if returned is not None:
+        name = summarize_names(returned.names)
+        fetch = partial(open_returned_files, context.session, returned)
+        view_button = button(
+            _("&Open"),
+            "grade.returned.read",
+            icon_name="file",
+            on_click=lambda: context.navigate(Route("returned", 0, name, fetch)),
+        )
+        save_button = icon_button(
+            "download",
+            "grade.returned.save",
+            _("Save a copy of {name}").format(name=name),
+            lambda: files.save_files(name, fetch),
+        )
+        files_label = label(_("Returned files: {name}").format(name=name), "strong", wrap=True)
+        card.body.addLayout(hbox(IconLabel("file", "accent", 18), files_label, stretch=1))
+        card.body.addLayout(hbox(view_button, save_button, None))
+    if (content.points or 0) > grade.max_points:
+        card.body.addWidget(
+            Banner(_("This grade exceeds the maximum points. Contact your instructor."), "warning")
+        )
+    return card

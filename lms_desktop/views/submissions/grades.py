@@ -1,0 +1,237 @@
+"""The student's Grades page: assignments, feedback, grade history and course progress."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from PySide6.QtWidgets import QProgressBar
+
+from lms_desktop.client.grading import gradebook as api
+from lms_desktop.client.grading.grades import HistoryEntry, load_grade_history
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.home import dashboard as dashboard_api
+from lms_desktop.client.submissions.student_assignment import (
+    AssignmentDetails,
+    load_assignment_details,
+    mark_grade_seen,
+)
+from lms_desktop.i18n import _
+from lms_desktop.school.deadlines import has_passed
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.submission_status import ProgressRow
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.submissions.assignment_page import grade_card
+from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
+from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.widgets.common import (
+    Card,
+    EmptyState,
+    ScrollPage,
+    button,
+    clear_layout,
+    divider,
+    hbox,
+    label,
+    make_splitter,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.formatting import format_datetime, now_ms
+from lms_desktop.views.widgets.tables import Column, Table
+
+MAX_SIDE_PANEL_WIDTH = 480
+
+
+def status_badge(entry: api.StudentGradeEntry) -> tuple[str, str]:
+    """Return the label and colour tone for an assignment's status."""
+    if entry.has_unread_grade:
+        return _("New"), "accent"
+    if entry.released is not None:
+        return _("Graded"), "success"
+    if entry.exempt:
+        return _("Exempt"), ""
+    if entry.submission is not None:
+        return (_("Late"), "warning") if entry.is_late else (_("Submitted"), "")
+    return (_("Missing"), "danger") if has_passed(entry.due, now_ms()) else (_("Not submitted"), "")
+
+
+class GradesPage(Page):
+    """Lists the signed-in student's assignments and released grades."""
+
+    reload_on = Changes.GRADES | Changes.SUBMISSIONS | Changes.ASSIGNMENTS | Changes.PROGRESS
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self._files = FileActions(self, context, self.tasks)
+        self._rewrap_banner = PendingRewrapBanner(context, self.tasks)
+        self.table: Table[api.StudentGradeEntry] = Table(
+            "grades.list",
+            _("My grades"),
+            [
+                Column(_("Assignment"), lambda item: item.title, strong=True),
+                Column(_("Course"), lambda item: item.course_title, 170, muted=True),
+                Column(
+                    _("Points"),
+                    lambda item: f"{format_points(item.content.points)} / {format_points(item.points)}",
+                    110,
+                    right=True,
+                    key=lambda item: -1 if item.content.points is None else item.content.points,
+                ),
+                Column("", lambda item: status_badge(item)[0], 140, tone=lambda item: status_badge(item)[1]),
+            ],
+            identity=lambda item: item.assignment,
+        )
+        self.table.row_selected.connect(self._on_select)
+        self.table.row_activated.connect(self._open)
+        self._detail = vbox(gap=14)
+        self._progress_box = vbox()
+        side = ScrollPage(padding=0, gap=14)
+        side.setMinimumWidth(320)
+        side.setMaximumWidth(MAX_SIDE_PANEL_WIDTH)
+        side.body.addLayout(self._detail)
+        side.body.addLayout(self._progress_box)
+        side.body.addStretch(1)
+        panes = (self.table, side)
+        splitter = make_splitter("grades.split", _("Grades and details"), *panes, sizes=[690, 330], gap=16)
+        content = wrap_layout(
+            vbox(
+                label(_("Grades"), "display"),
+                self._rewrap_banner,
+                splitter,
+                gap=14,
+                margins=(24, 24, 24, 20),
+                stretch=2,
+            )
+        )
+        self.set_content(content)
+
+    async def load(self) -> None:
+        """Load the student's grades and progress."""
+        entries = await api.load_own_grades(self.session)
+        dashboard = await dashboard_api.load_student_overview(self.session)
+        self.show_grades(entries, dashboard.progress)
+        self._rewrap_banner.refresh()
+
+    def show_grades(
+        self, entries: tuple[api.StudentGradeEntry, ...], progress: Sequence[ProgressRow]
+    ) -> None:
+        """Fill the table, keeping the selection or else selecting the first unread grade."""
+        self.table.set_rows(entries)
+        clear_layout(self._progress_box)
+        if progress:
+            self._progress_box.addWidget(progress_card(progress))
+        current = self.table.selected_row()
+        if current is not None:
+            self._on_select(current)
+        elif entries:
+            candidates = [item for item in entries if item.has_unread_grade] or list(entries)
+            self.table.select(candidates[0].assignment)
+        else:
+            clear_layout(self._detail)
+            self._detail.addWidget(
+                Card(EmptyState("grades", _("No assignments yet"), _("Grades appear here once released.")))
+            )
+
+    def _on_select(self, item: api.StudentGradeEntry | None) -> None:
+        if item is not None:
+            self.tasks.start(self._load_detail(item), key="detail")
+
+    def _open(self, item: api.StudentGradeEntry) -> None:
+        self.context.navigate(Route("assignment", item.assignment, item.course_title))
+
+    async def _load_detail(self, item: api.StudentGradeEntry) -> None:
+        details = await load_assignment_details(self.session, assignment=item.assignment)
+        history: tuple[HistoryEntry, ...] = ()
+        if details.grade is not None:
+            history = await load_grade_history(
+                self.session, assignment=item.assignment, student=self.session.person.number
+            )
+        self.show_detail(details, history)
+        if details.deadline.status.has_unread_grade:
+            await mark_grade_seen(self.session, assignment=item.assignment)
+
+    def show_detail(self, details: AssignmentDetails, history: tuple[HistoryEntry, ...]) -> None:
+        """Show one assignment's grade, feedback and history."""
+        clear_layout(self._detail)
+        status = details.deadline.status
+        open_button = button(
+            _("&Open assignment"),
+            "grades.open",
+            icon_name="assignment",
+            on_click=lambda: self.context.navigate(
+                Route("assignment", status.assignment, status.course_title)
+            ),
+        )
+        self._detail.addWidget(label(details.row.content.title, "section", wrap=True))
+        if details.grade is not None:
+            self._detail.addWidget(grade_card(details.grade, self.context, self._files))
+        else:
+            text = (
+                _("Submitted, not graded yet.")
+                if details.versions
+                else _("Due {due_text}.").format(due_text=details.deadline.due_text)
+            )
+            self._detail.addWidget(Card(label(_("Not released"), "strong"), label(text, "muted"), gap=4))
+        if len(history) > 1:
+            self._detail.addWidget(history_card(history, self.context.zone))
+        self._detail.addLayout(hbox(open_button, None))
+
+
+def history_card(history: tuple[HistoryEntry, ...], zone: str) -> Card:
+    """Build a card that lists a grade's revisions, with times in the IANA time zone `zone`."""
+    card = Card(label(_("History"), "section"), gap=8)
+    for index, entry in enumerate(history):
+        if index:
+            card.body.addWidget(divider())
+        grade = entry.row
+        kind = _("regraded") if grade.correction else _("released") if grade.released else _("draft")
+        if grade.conflicting:
+            kind = _("conflicting edit, not applied")
+        card.body.addLayout(
+            vbox(
+                hbox(
+                    label(_("{points} points").format(points=format_points(entry.value.points)), "strong"),
+                    None,
+                    label(f"{format_datetime(grade.timestamp, zone, now_ms())}", "small"),
+                ),
+                label(_("{kind}, by {by}").format(kind=kind, by=grade.author_name), "small"),
+                *([label(entry.value.feedback, wrap=True)] if entry.value.feedback else []),
+                gap=3,
+            )
+        )
+    return card
+
+
+def progress_card(progress: Sequence[ProgressRow]) -> Card:
+    """Build a card with the student's progress in each course."""
+    card = Card(label(_("My progress"), "section"), gap=14)
+    for item in progress:
+        bar = QProgressBar()
+        bar.setRange(0, max(item.assignments, 1))
+        bar.setValue(item.submitted)
+        bar.setTextVisible(False)
+        bar.setAccessibleName(
+            _("{title}: {submitted} of {assignments} submitted").format(
+                title=item.title, submitted=item.submitted, assignments=item.assignments
+            )
+        )
+        card.body.addLayout(
+            vbox(
+                label(item.title, "strong", wrap=True),
+                bar,
+                label(
+                    _("{submitted} of {assignments} submitted, {graded} graded").format(
+                        submitted=item.submitted, assignments=item.assignments, graded=item.graded
+                    ),
+                    "small",
+                ),
+                label(
+                    _("Materials read: {read} of {materials}").format(
+                        read=item.read, materials=item.materials
+                    ),
+                    "small",
+                ),
+                gap=5,
+            )
+        )
+    return card

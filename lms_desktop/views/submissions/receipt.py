@@ -1,0 +1,248 @@
+"""Widgets that show a submission's signed receipt and export it as a PDF."""
+
+from __future__ import annotations
+
+from PySide6.QtCore import Qt, QTimer
+from PySide6.QtGui import QGuiApplication
+from PySide6.QtWidgets import QGridLayout, QWidget
+
+from lms_desktop.client.errors import ClientError, SignedOutError
+from lms_desktop.client.files.blobs import FileEntry
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.submissions import receipts as api
+from lms_desktop.i18n import _
+from lms_desktop.protocol.local import ItemState
+from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.submissions.sync_status import stored_text
+from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    add_to_layout,
+    button,
+    clear_layout,
+    hbox,
+    icon_button,
+    label,
+    relabel,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.formatting import format_datetime, format_exact_time, format_size, now_ms
+from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.notifications import describe_error
+from lms_desktop.views.widgets.tasks import TaskScope
+
+MAX_DIGESTS_SHOWN = 10
+
+
+class ReceiptBox(QWidget):
+    """Shows a submission's receipt, or why it is unavailable. Polls until the submission is durable."""
+
+    def __init__(self, context: PageContext, tasks: TaskScope) -> None:
+        super().__init__()
+        self._context = context
+        self._tasks = tasks
+        self._version: SubmissionRow | None = None
+        self.card: ReceiptCard | None = None
+        self._error_banner = Banner("", "warning")
+        self._card_layout = vbox()
+        self.setLayout(vbox(self._error_banner, self._card_layout))
+        self._poll_timer = QTimer(self, singleShot=True, interval=context.intervals.receipt_poll_ms)
+        self._poll_timer.timeout.connect(self._refresh)
+
+    def show_version(self, version: SubmissionRow | None) -> None:
+        """Show the receipt for `version`, or clear the box if it is None."""
+        if version is None or self._version is None or version.submission != self._version.submission:
+            self._show(None)
+            self._error_banner.set_message("")
+        self._version = version
+        self._refresh()
+
+    def _refresh(self) -> None:
+        self._poll_timer.stop()
+        self._tasks.start(self._load(self._version), key="receipt", on_error=self._on_load_error)
+
+    async def _load(self, version: SubmissionRow | None) -> None:
+        if version is None:
+            return
+        receipt = await api.load_receipt(self._context.session, version=version)
+        if receipt.state != ItemState.DURABLE:
+            self._poll_timer.start()  # Replication to other machines raises no local event.
+        self._error_banner.set_message("")
+        if self.card is None or self.card.receipt != receipt:
+            self._show(ReceiptCard(self._context, self._tasks, receipt))
+
+    def _on_load_error(self, error: Exception) -> bool:
+        if isinstance(error, SignedOutError) or not isinstance(error, ClientError):
+            return False
+        message = describe_error(error)
+        self._show(None)
+        self._error_banner.set_message(f"{message.text} {message.hint}".strip(), "warning")
+        self._poll_timer.start()
+        return True
+
+    def _show(self, card: ReceiptCard | None) -> None:
+        clear_layout(self._card_layout)
+        before, self.card = self.card, card
+        if card is not None:
+            same = before is not None and before.receipt.short_code == card.receipt.short_code
+            card.set_expanded(same and before.is_expanded)
+            self._card_layout.addWidget(card)
+
+
+class ReceiptCard(Card):
+    """Shows the submission time, receipt code and sync status, with expandable details."""
+
+    def __init__(self, context: PageContext, tasks: TaskScope, receipt: api.ReceiptDetails) -> None:
+        super().__init__(gap=12)
+        self._context = context
+        self.receipt, version = receipt, receipt.version
+        actions = FileActions(self, context, tasks)
+        name = f"receipt-{receipt.short_code}.pdf"
+        is_durable = receipt.state == ItemState.DURABLE
+        tone = "success" if is_durable else "accent"
+        if is_durable:
+            state = _("Synced to {machines} computers").format(machines=len(receipt.stored_on))
+        elif receipt.can_become_durable:
+            state = _("{stored}; waiting to sync to one more").format(
+                stored=stored_text(len(receipt.stored_on))
+            )
+        else:
+            state = stored_text(len(receipt.stored_on))
+        code = label(receipt.short_code, "title", selectable=True)
+        code.setAccessibleName(_("Receipt code {short_code}").format(short_code=receipt.short_code))
+        names = summarize_names([file.name for file in receipt.details.files])
+        file = _("{file_name}, version {version}, {size}").format(
+            file_name=names, version=version.number, size=format_size(version.size)
+        )
+        self._details_box = wrap_layout(self._build_details())
+        self._details_box.hide()
+        self._details_button = button(
+            _("Details"),
+            "receipt.details",
+            kind="link",
+            on_click=self._toggle,
+        )
+        add_to_layout(
+            self.body,
+            (
+                hbox(
+                    IconLabel("check-circle", "success", 32),
+                    vbox(
+                        label(_("Submitted"), "display"),
+                        label(format_datetime(version.timestamp, context.zone, now_ms()), "section"),
+                        label(file, "muted", wrap=True),
+                        gap=2,
+                    ),
+                    gap=12,
+                    stretch=1,
+                ),
+                hbox(
+                    vbox(label(_("RECEIPT"), "eyebrow"), code, gap=0),
+                    icon_button(
+                        "copy",
+                        "receipt.copy",
+                        _("Copy receipt code"),
+                        lambda: self._copy(receipt.short_code, _("Receipt code copied")),
+                    ),
+                    None,
+                ),
+                hbox(
+                    IconLabel("shield" if is_durable else "clock", tone, 18),
+                    label(state, wrap=True),
+                    stretch=1,
+                ),
+                hbox(
+                    button(
+                        _("Save as &PDF ..."),
+                        "receipt.save",
+                        icon_name="download",
+                        on_click=lambda: actions.save(name, self._render_pdf),
+                    ),
+                    icon_button(
+                        "open",
+                        "receipt.outside",
+                        _("Open receipt in another program"),
+                        lambda: actions.open(name, self._render_pdf),
+                    ),
+                    icon_button(
+                        "print",
+                        "receipt.print",
+                        _("Print receipt"),
+                        lambda: actions.print(name, self._render_pdf),
+                    ),
+                    None,
+                    self._details_button,
+                ),
+                self._details_box,
+            ),
+        )
+
+    @property
+    def is_expanded(self) -> bool:
+        """Whether the details are shown."""
+        return not self._details_box.isHidden()
+
+    def set_expanded(self, expanded: bool) -> None:
+        """Show or hide the details."""
+        self._details_box.setVisible(expanded)
+        relabel(self._details_button, _("Hide details") if expanded else _("Details"))
+
+    def _toggle(self) -> None:
+        self.set_expanded(not self.is_expanded)
+
+    def _build_details(self) -> QGridLayout:
+        receipt, files = self.receipt, self.receipt.details.files
+        grid = QGridLayout()
+        grid.setContentsMargins(0, 0, 0, 0)
+        grid.setHorizontalSpacing(14)
+        grid.setVerticalSpacing(6)
+        grid.setColumnStretch(1, 1)
+        for line, (caption, text, role) in enumerate(
+            (
+                (_("Date received"), format_exact_time(receipt.version.timestamp, self._context.zone), ""),
+                (_("Stored on"), ", ".join(receipt.stored_on), ""),
+                (_("Signed by"), receipt.signed_by, ""),
+                *(
+                    (_("SHA-256"), self._digest_text(file), "digest")
+                    for file in receipt.details.files[:MAX_DIGESTS_SHOWN]
+                ),
+            )
+        ):
+            grid.addWidget(label(caption, "muted"), line, 0, Qt.AlignmentFlag.AlignTop)
+            grid.addWidget(label(text, role, wrap=True, selectable=True), line, 1)
+        copy = icon_button(
+            "copy",
+            "receipt.copy_digest",
+            _("Copy SHA-256 checksums"),
+            lambda: self._copy(self._digests(), _("SHA-256 copied")),
+        )
+        grid.addWidget(copy, line, 2, Qt.AlignmentFlag.AlignTop)
+        check = _("To verify the PDF, run “lms-desktop verify” on any school computer.")
+        more = len(files) - MAX_DIGESTS_SHOWN
+        if more > 0:
+            check = _("The PDF lists {n} more.").format(n=more) + f" {check}"
+        grid.addWidget(label(check, "small", wrap=True), line + 1, 0, 1, 3)
+        return grid
+
+    def _digest_text(self, file: FileEntry) -> str:
+        """Format a digest in groups of 16 digits, under the file name if there are several files."""
+        digest = file.sha256.hex()
+        groups = " ".join(digest[offset : offset + 16] for offset in range(0, 64, 16))
+        return groups if len(self.receipt.details.files) == 1 else f"{file.name}\n{groups}"
+
+    def _digests(self) -> str:
+        """Return the only file's digest, or all digests in `sha256sum` format."""
+        files = self.receipt.details.files
+        if len(files) == 1:
+            return files[0].sha256.hex()
+        return "\n".join(f"{file.sha256.hex()}  {file.name}" for file in files)
+
+    async def _render_pdf(self) -> bytes:
+        return await api.render_receipt_pdf(self._context.session, receipt=self.receipt)
+
+    def _copy(self, text: str, confirmation: str) -> None:
+        QGuiApplication.clipboard().setText(text)
+        self._context.messages.info(confirmation)

@@ -1,0 +1,396 @@
+"""Sync status: pending writes, upload progress, and work that needs rewrapping after a key reset."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Hashable, Sequence
+from dataclasses import dataclass
+
+from PySide6.QtCore import QTimer
+from PySide6.QtWidgets import QProgressBar, QWidget
+
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.grading.rewrap import list_pending_rewraps
+from lms_desktop.client.session import Role, Session
+from lms_desktop.client.submissions import unsubmitted, working_copies
+from lms_desktop.client.submissions.submit import SubmissionProgress, list_pending_uploads
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.protocol.local import ItemState, NodeStatus, OutboxItem
+from lms_desktop.school.lifecycle import Void
+from lms_desktop.school.outcomes import outcome_message
+from lms_desktop.school.rewrap import PendingRewrapRow
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import Banner, EmptyState, clear_layout, hbox, label, restyle, vbox
+from lms_desktop.views.widgets.dialogs import Dialog
+from lms_desktop.views.widgets.formatting import format_time_ago, now_ms
+from lms_desktop.views.widgets.icons import IconLabel
+from lms_desktop.views.widgets.notifications import Notifier
+from lms_desktop.views.widgets.tables import Column, Table
+from lms_desktop.views.widgets.tasks import TaskScope
+
+POLL_INTERVAL_MS = 1000
+MAX_REJECTED_SHOWN = 3
+
+STATE_BADGES = {
+    ItemState.SAVED: (N_("Saved on this computer"), "warning"),
+    ItemState.SENDING: (N_("Syncing"), "accent"),
+    ItemState.ACCEPTED: (N_("Received by the school"), "accent"),
+    ItemState.DURABLE: (N_("Synced"), "success"),
+}
+STAGES = (
+    N_("Saved on this computer"),
+    N_("Copied to other computers"),
+    N_("Received by the school"),
+)
+COMPLETED_STAGES = {
+    ItemState.SAVED: 1,
+    ItemState.SENDING: 1,
+    ItemState.ACCEPTED: 3,
+    ItemState.DURABLE: 3,
+    ItemState.REJECTED: 1,
+    ItemState.DROPPED: 1,
+}
+
+
+@dataclass(frozen=True, slots=True)
+class PendingItem:
+    """A write in the local outbox, or an upload that has not reached it (`since_ms` is then 0)."""
+
+    key: Hashable
+    label: str
+    since_ms: int
+    text: str
+    tone: str
+    accepted: bool = False  # Committed, but not yet durable.
+
+
+async def list_pending_items(session: Session) -> tuple[PendingItem, ...]:
+    """Return the user's interrupted uploads and the local writes that are not yet durable.
+
+    Raises:
+        SignedOutError: The session has ended.
+    """
+    interrupted = [
+        PendingItem(
+            item.client_session,
+            _("Submission for “{title}”").format(title=item.title),
+            0,
+            _("File not found") if item.missing_file else _("Not saved yet"),
+            "danger" if item.missing_file else "warning",
+        )
+        for item in await list_pending_uploads(session)
+    ]
+    items = [
+        PendingItem(
+            item.key,
+            _label(item),
+            item.queued_ms,
+            sync_state_text(item),
+            STATE_BADGES[item.state][1],
+            item.state == ItemState.ACCEPTED,
+        )
+        for item in await session.pending()
+    ]
+    return (*interrupted, *items)
+
+
+async def min_replica_count(session: Session) -> int:
+    """Return the lowest replica count among writes that the cluster is too small to make durable.
+
+    Returns 0 if the user has no such writes.
+    """
+    items = [item for item in await session.outbox() if item.finished and item.state is ItemState.ACCEPTED]
+    if not items:
+        return 0
+    own_copy = 0 if (await session.status()).guest else 1  # a guest computer is wiped at each boot
+    return min(len(item.holders) for item in items) + own_copy
+
+
+def stored_text(copies: int) -> str:
+    """Return the label "Stored on N computers"."""
+    return ngettext("Stored on {n} computer", "Stored on {n} computers", copies).format(n=copies)
+
+
+async def rejected_items_text(session: Session) -> str:
+    """Describe the user's most recently rejected writes, one per line, with the reasons."""
+    rejected = [item for item in await session.outbox() if item.state is ItemState.REJECTED]
+    rejected.sort(key=lambda item: item.queued_ms, reverse=True)
+    lines = [
+        _("Rejected: {label}").format(label=item.label) + f". {outcome_message(item.code or 0)}"
+        for item in rejected[:MAX_REJECTED_SHOWN]
+    ]
+    return "\n".join(lines)
+
+
+def _label(item: OutboxItem) -> str:
+    return _("{label} (cancelled)").format(label=item.label) if item.kind == Void.KIND else item.label
+
+
+def sync_state_text(item: OutboxItem) -> str:
+    """Return an outbox item's status label, with the slowest replica's progress while it syncs."""
+    text = _(STATE_BADGES[item.state][0])
+    if item.copies and item.state == ItemState.SAVED:
+        count = len(item.copies)
+        return ngettext(
+            "Saved here and on {count} other computer", "Saved here and on {count} other computers", count
+        ).format(count=count)
+    if item.state == ItemState.SENDING and any(progress.full for progress in item.progress):
+        return _("Waiting for disk space")
+    if item.state == ItemState.SENDING and item.progress:
+        slowest = min(progress.done / max(progress.total, 1) for progress in item.progress)
+        return f"{text}, {slowest:.0%}"
+    return text
+
+
+def pending_items_hint(items: Sequence[PendingItem]) -> str:
+    """Explain what happens next to pending items and what the user needs to do."""
+    lines = []
+    if any(item.accepted for item in items):
+        lines.append(
+            _("Received work already counts. Keep this computer on until it has synced to one more computer.")
+        )
+    if any(item.since_ms and not item.accepted for item in items):
+        lines.append(
+            _("Syncing continues after you sign out. Keep this computer on until your work is received.")
+        )
+    if not all(item.since_ms for item in items):
+        lines.append(
+            _(
+                "Unsaved submissions resume the next time you sign in on this computer. Do not move or "
+                "delete their files."
+            )
+        )
+    return " ".join(lines)
+
+
+def handoff_copies_text(count: int) -> str:
+    """Explain that an uncommitted submission is also held by `count` other machines."""
+    return ngettext(
+        "Your work is saved on this computer, with a private copy on {count} other computer. It will be "
+        "submitted automatically when the school network is available.",
+        "Your work is saved on this computer, with private copies on {count} other computers. It will be "
+        "submitted automatically when the school network is available.",
+        count,
+    ).format(count=count)
+
+
+def rollback_warning_text(machine: str, *, is_local: bool, role: Role) -> str:
+    """Return the warning for `role` after most storage nodes have lost committed entries in a rollback.
+
+    Args:
+        machine: The name of a machine that still has the entries.
+        is_local: That machine is this one.
+    """
+    if role is Role.STUDENT:
+        return _(
+            "Some recent work is temporarily unavailable. It is still on another school computer and will "
+            "be restored. Keep your receipts; no other action is needed."
+        )
+    lines = [_("Most storage computers were rolled back and are missing the school's latest records.")]
+    if role is not Role.ADMINISTRATOR:
+        lines += [
+            _("This computer still has them. Keep it on and contact IT support.")
+            if is_local
+            else _("“{machine}” still has them. Contact IT support.").format(machine=machine),
+            _("Postpone non-urgent work: changes made now may be lost."),
+        ]
+        return " ".join(lines)
+    lines += [
+        _("This computer still has them. Restore them from the Computers page.")
+        if is_local
+        else _("“{machine}” still has them. Sign in there and restore them from the Computers page.").format(
+            machine=machine
+        ),
+        _("Until then, do not rebuild or remove any computer. Changes made now may be lost."),
+    ]
+    return " ".join(lines)
+
+
+def global_warning_text(stale_warning: str, status: NodeStatus, role: Role = Role.STUDENT) -> str:
+    """Return the warning to show above every page, or an empty string.
+
+    In order of priority: a cluster rollback; `stale_warning`, which says that this machine's data is older
+    than the user has seen before; the reason why the node is disconnected.
+    """
+    if status.majority_rollback is not None and not status.is_removed:
+        return rollback_warning_text(
+            status.majority_rollback.machine, is_local=status.majority_rollback.is_local, role=role
+        )
+    return stale_warning or status.offline_message
+
+
+async def _local_work_text(session: Session) -> str:
+    lines = []
+    if titles := await unsubmitted.assignment_titles(session):
+        text = _("Not submitted yet: {names}. Your instructor cannot see this work.")
+        lines.append(text.format(names=summarize_names(list(titles.values()))))
+    edited = await asyncio.to_thread(working_copies.list_edited_files, session)
+    if names := [file.name for file in edited if file.needs_reminder]:
+        text = _("Only on this computer: {names}. See “Edited files” in the menu under your name.")
+        lines.append(text.format(names=summarize_names(names)))
+    return "\n".join(lines)
+
+
+class SyncStatusDialog(Dialog):
+    """Lists the user's pending writes. Opened from the status indicator."""
+
+    def __init__(self, parent: QWidget, session: Session, messages: Notifier) -> None:
+        super().__init__(parent, "waiting", _("Sync status"), _("&Close"), messages, width=700)
+        self.cancel_button.hide()
+        self._session = session
+
+        def since(item: PendingItem) -> str:
+            return format_time_ago(item.since_ms, session.zone, now_ms()) if item.since_ms else _("now")
+
+        self._table: Table[PendingItem] = Table(
+            "waiting.items",
+            _("Items waiting to sync"),
+            [
+                Column(_("Item"), lambda item: item.label, strong=True),
+                Column(_("Saved"), since, 120, muted=True),
+                Column(_("Status"), lambda item: item.text, 190, tone=lambda item: item.tone),
+            ],
+            identity=lambda item: item.key,
+        )
+        self._empty = EmptyState("shield", _("All work synced"), _("Nothing is waiting to sync."))
+        self._hint = label("", "muted", wrap=True)
+        self._rejected_banner = Banner("", "danger")
+        self._offline_banner = Banner("", "warning")
+        self._table.hide()
+        self._hint.hide()
+        self._local_work_banner = Banner("", "warning")
+        self.add(
+            self._local_work_banner,
+            self._rejected_banner,
+            self._offline_banner,
+            self._hint,
+            self._table,
+            self._empty,
+        )
+        self._timer = QTimer(self, interval=POLL_INTERVAL_MS)
+        self._timer.timeout.connect(self._refresh)
+        self._timer.start()
+        self._refresh()
+
+    def _refresh(self) -> None:
+        if not self.tasks.is_running("load"):
+            self.tasks.start(self._load(), key="load")
+
+    async def _load(self) -> None:
+        items = await list_pending_items(self._session)
+        rejected = await rejected_items_text(self._session)
+        local = await _local_work_text(self._session)
+        self._local_work_banner.set_message(local, "warning")
+        status = await self._session.status()
+        copies = await min_replica_count(self._session)
+        self._empty.title.setText(stored_text(copies) if copies else _("All work synced"))
+        self._offline_banner.set_message(status.offline_message, "warning")
+        self._rejected_banner.set_message(rejected, "danger")
+        self._hint.setText(pending_items_hint(items))
+        self._table.set_rows(items)
+        self._table.fit_to_rows(8)
+        self._table.setVisible(bool(items))
+        self._hint.setVisible(bool(items))
+        self._empty.setVisible(not (items or rejected or local))
+        self.fit_to_content()
+
+
+MAX_NAMES_SHOWN = 3
+
+
+class PendingRewrapBanner(Banner):
+    """Warns that earlier work is unreadable until staff rewrap its keys. Hidden otherwise."""
+
+    def __init__(self, context: PageContext, tasks: TaskScope) -> None:
+        super().__init__("", "warning")
+        self._context = context
+        self._tasks = tasks
+
+    def refresh(self) -> None:
+        """Reload the pending items in the background."""
+        self._tasks.start(self._load(), key="awaited")
+
+    async def _load(self) -> None:
+        self.set_message(pending_rewrap_text(await list_pending_rewraps(self._context.session)), "warning")
+
+
+def pending_rewrap_text(courses: Sequence[PendingRewrapRow]) -> str:
+    """Say how many items await rewrapping and who can do it. Empty if there are none."""
+    if not courses:
+        return ""
+    items = sum(course.items for course in courses)
+    people = list(dict.fromkeys(name for course in courses for name in course.staff))
+    summary = ngettext(
+        "Your account was reset. You can work as usual, but {n} earlier item is not available yet.",
+        "Your account was reset. You can work as usual, but {n} earlier items are not available yet.",
+        items,
+    ).format(n=items)
+    if not people:
+        return summary + " " + _("The course no longer has an instructor. Contact an administrator.")
+    names = ", ".join(people[:MAX_NAMES_SHOWN])
+    if len(people) > MAX_NAMES_SHOWN:
+        names = _("{names} and others").format(names=names)
+    return (
+        summary
+        + " "
+        + _("Access is restored automatically when one of these people signs in: {names}.").format(
+            names=names
+        )
+    )
+
+
+class StageProgress(QWidget):
+    """Shows the three stages of a submission, with a progress bar for each replica."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._icons = [IconLabel("clock", "muted", 18) for _ in STAGES]
+        self._texts = [label(_(text)) for text in STAGES]
+        self.bar = QProgressBar()
+        self.bar.setTextVisible(False)
+        self.bar.setAccessibleName(_("Saving on this computer"))
+        self._bars: dict[str, QProgressBar] = {}
+        self._machines = vbox(gap=6, margins=(28, 0, 0, 0))
+        lines = [hbox(icon, text, None, gap=10) for icon, text in zip(self._icons, self._texts, strict=True)]
+        self.setLayout(vbox(lines[0], self.bar, lines[1], self._machines, *lines[2:], gap=10))
+        self.completed_stages = 0
+        self.show_progress(SubmissionProgress(None, 0, 0))
+
+    def show_progress(self, progress: SubmissionProgress) -> None:
+        """Update the stage icons and progress bars."""
+        before, self.completed_stages = (
+            self.completed_stages,
+            0 if progress.state is None else COMPLETED_STAGES[progress.state],
+        )
+        is_replicated = progress.replicas and all(
+            replica.done >= replica.total for replica in progress.replicas
+        )
+        # A replica that starts late does not undo the stage.
+        if self.completed_stages == 1 and (is_replicated or before == 2):
+            self.completed_stages = 2
+        for index, (icon, text) in enumerate(zip(self._icons, self._texts, strict=True)):
+            done, is_current = index < self.completed_stages, index == self.completed_stages
+            icon.set_icon("check-circle" if done else "clock", "success" if done else "muted")
+            restyle(text, role="strong" if is_current else "" if done else "muted")
+        self.bar.setVisible(progress.state is None)
+        self.bar.setRange(0, max(progress.total // 1000, 1) if progress.total else 0)
+        self.bar.setValue(progress.done // 1000)
+        if progress.state is None:  # A new submission: clear the previous one's bars.
+            self._bars.clear()
+            clear_layout(self._machines)
+        for replica in progress.replicas:
+            self._bar(replica.name).setValue(round(1000 * replica.done / max(replica.total, 1)))
+            if replica.done >= replica.total:
+                restyle(self._bar(replica.name), tone="success")
+
+    def _bar(self, machine: str) -> QProgressBar:
+        if machine not in self._bars:
+            bar = QProgressBar()
+            bar.setRange(0, 1000)
+            bar.setTextVisible(False)
+            bar.setAccessibleName(_("Copying to {machine}").format(machine=machine))
+            name = label(machine, "small")
+            name.setFixedWidth(110)
+            self._machines.addLayout(hbox(name, bar))
+            self._bars[machine] = bar
+        return self._bars[machine]

@@ -1,0 +1,1 @@
+"""The file viewer: widgets that display, search, print and save files and cited passages."""

@@ -1,0 +1,164 @@
+"""A side panel that shows the cited page of a material or an assignment."""
+
+from __future__ import annotations
+
+from PySide6.QtCore import Qt, Signal
+from PySide6.QtGui import QColor, QTextCharFormat, QTextCursor
+from PySide6.QtWidgets import QPlainTextEdit, QSplitter, QStackedWidget, QTextEdit, QWidget
+from shiboken6 import isValid
+
+from lms_desktop.client.courses import sources as api
+from lms_desktop.client.courses.sources import Source
+from lms_desktop.client.session import Session
+from lms_desktop.documents.preview.content import PlainText, RichText
+from lms_desktop.documents.preview.document import open_file
+from lms_desktop.documents.text_search import locate_quote, utf16_offset
+from lms_desktop.i18n import _
+from lms_desktop.views.viewer.pdf_viewer import PdfViewer
+from lms_desktop.views.viewer.rich_text_view import RichTextView
+from lms_desktop.views.widgets.common import (
+    ElidedLabel,
+    EmptyState,
+    Margins,
+    hbox,
+    icon_button,
+    named,
+    shortcut,
+    vbox,
+)
+from lms_desktop.views.widgets.tasks import TaskScope
+from lms_desktop.views.widgets.theme import theme
+
+
+class CitationPanel(QWidget):
+    """Shows one source at a time. Hidden until `show_source` is called, and again after `closed`."""
+
+    closed = Signal()
+
+    def __init__(
+        self, area: str, session: Session, tasks: TaskScope, *, margins: Margins = (0, 0, 0, 0)
+    ) -> None:
+        super().__init__()
+        self._session = session
+        self._tasks = tasks
+        self._loaded_file: tuple[int, int] | None = None  # (document, file) in the PDF viewer
+        self._previous_focus: QWidget | None = None
+        self.title = ElidedLabel("", "strong")
+        self.reader = PdfViewer(f"{area}.cited")
+        self.text = named(QPlainTextEdit(), f"{area}.cited.own_text", _("Source text"))
+        self.text.setReadOnly(True)
+        self._error_state = EmptyState("alert", _("This page is currently unavailable"), " ")
+        self._stack = QStackedWidget()
+        for widget in (self.reader, self.text, self._error_state):
+            self._stack.addWidget(widget)
+        close = icon_button("close", f"{area}.cited.close", _("Close source (Esc)"), self.close_panel)
+        self.setLayout(
+            vbox(hbox(self.title, close, stretch=0), self._stack, gap=6, stretch=1, margins=margins)
+        )
+        shortcut(self, "Esc", self.close_panel, inside=True)
+        self.hide()
+
+    def show_source(self, source: Source) -> None:
+        """Open the page that a source comes from and highlight its quote."""
+        if not self.isVisible():
+            self._previous_focus = self.window().focusWidget()
+        self.title.set_full_text(source.location)
+        self.show()
+        self._tasks.start(self._load(source), key="cited", on_error=self._on_error)
+
+    async def _load(self, source: Source) -> None:
+        file_key, page = (source.document, source.file), source.page or 1
+        if source.page and file_key == self._loaded_file:
+            self._stack.setCurrentWidget(self.reader)
+            self.reader.highlight_quote(page, source.quote)
+            self.reader.view.setFocus()
+            return
+        name, data = await api.open_document(self._session, source=source)
+        if not api.is_pdf(name):
+            await self._show_text(name, data, source.quote)
+            return
+        self._stack.setCurrentWidget(self.reader)
+        await self.reader.open_bytes(data, page=page, quote=source.quote)
+        self._loaded_file = file_key
+        self.reader.view.setFocus()
+
+    async def _show_text(self, name: str, data: bytes, quote: str) -> None:
+        document, opened = await open_file(data, name or "text.txt")
+        document.close()
+        content = opened.content
+        if isinstance(content, RichText):
+            self.text.setPlainText(RichTextView("cited", content).toPlainText())
+        elif isinstance(content, PlainText):
+            self.text.setPlainText(content.text)
+        else:  # the quote is the title of a file without text
+            self._stack.setCurrentWidget(self._error_state)
+            return
+        text = self.text.toPlainText()
+        span = locate_quote(text, quote)
+        highlights = []
+        if span is not None:
+            highlight = QTextEdit.ExtraSelection()
+            highlight.cursor = QTextCursor(self.text.document())
+            highlight.cursor.setPosition(utf16_offset(text, span[0]))
+            highlight.cursor.setPosition(utf16_offset(text, span[1]), QTextCursor.MoveMode.KeepAnchor)
+            highlight.format.setBackground(QColor(theme.palette.warning_soft))
+            highlight.format.setForeground(QColor(theme.palette.text))
+            highlight.format.setUnderlineStyle(QTextCharFormat.UnderlineStyle.SingleUnderline)
+            highlights.append(highlight)
+            start = QTextCursor(self.text.document())
+            start.setPosition(utf16_offset(text, span[0]))
+            self.text.setTextCursor(start)
+        self.text.setExtraSelections(highlights)
+        self._stack.setCurrentWidget(self.text)
+        self.text.setFocus()
+
+    def _on_error(self, error: Exception) -> bool:
+        self._stack.setCurrentWidget(self._error_state)
+        return False
+
+    def close_panel(self) -> None:
+        """Hide the panel and return the focus to the widget that had it before."""
+        had_focus = self.isAncestorOf(self.window().focusWidget() or self.window())
+        self.hide()
+        self.clear()
+        previous_focus, self._previous_focus = self._previous_focus, None
+        if had_focus and previous_focus is not None and isValid(previous_focus):
+            previous_focus.setFocus()
+        self.closed.emit()
+
+    def clear(self) -> None:
+        """Unload the document and release its data."""
+        self._loaded_file = None
+        self.reader.close_document()
+        self.text.clear()
+
+
+class CitationSplitter(QSplitter):
+    """A horizontal splitter with a `CitationPanel` to the right of the other panes.
+
+    The `collapsible` pane, if there is one, is hidden while a source is open.
+    """
+
+    def __init__(
+        self, name: str, *parts: QWidget, cited: CitationPanel, collapsible: QWidget | None = None
+    ) -> None:
+        super().__init__(Qt.Orientation.Horizontal)
+        named(self, name, _("Panels"))
+        for part in (*parts, cited):
+            self.addWidget(part)
+        self.setHandleWidth(12)
+        self.setChildrenCollapsible(False)
+        self._cited = cited
+        self._collapsible = collapsible
+        if collapsible is not None:
+            cited.closed.connect(collapsible.show)
+
+    def open_source(self, source: Source) -> None:
+        """Show a source in the panel. If the panel was hidden, it takes half of the width."""
+        was_hidden = not self._cited.isVisible()
+        if self._collapsible is not None:
+            self._collapsible.hide()
+        self._cited.show_source(source)
+        if was_hidden:
+            half = self.width() // 2
+            self.setSizes([0] * (self.count() - 2) + [half, half])

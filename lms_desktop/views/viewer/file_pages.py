@@ -1,0 +1,226 @@
+"""Screens for viewing materials, assignment attachments, submissions and returned work."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from PySide6.QtCore import QUrl, Signal
+
+from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.courses.file_requirements import matches_requirements
+from lms_desktop.client.files.blobs import FileEntry, StoredFiles
+from lms_desktop.client.files.generated_files import classify_paths, display_order_key
+from lms_desktop.client.files.integrity import name_problem
+from lms_desktop.client.session import Role
+from lms_desktop.client.submissions import submit as submit_api
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.assignments import RequiredFile
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.viewer.external_links import describe_link, open_in_browser
+from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.viewer.file_view import FileView
+from lms_desktop.views.widgets.common import (
+    EmptyState,
+    button,
+    hbox,
+    icon_button,
+    label,
+    shortcut,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.formatting import format_size
+
+
+class FilesPage(Page):
+    """Base screen for a set of files, with a chooser above the viewer. Subclasses implement `open_files`."""
+
+    shortcut_help = (
+        ("Ctrl+S", N_("Save a copy")),
+        ("Ctrl+P", N_("Print")),
+        ("Ctrl+O", N_("Open in another program")),
+    )
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self.route = route
+        self.note = label("", "muted", wrap=True)
+        self.note.hide()
+        self.files = FileActions(self, context, self.tasks, lambda: self.file.siblings())
+        save_button = icon_button("download", "reader.save", _("Save a copy (Ctrl+S)"), self.save)
+        external_button = icon_button(
+            "open", "reader.outside", _("Open in another program (Ctrl+O)"), self.open_externally
+        )
+        print_button = icon_button("print", "reader.print", _("Print (Ctrl+P)"), self.print)
+        ask_button = button(_("&Ask about this"), "reader.ask", icon_name="tutor", on_click=self._go_to_tutor)
+        ask_button.setVisible(self.tutor_route() is not None and context.session.person.role == Role.STUDENT)
+        tools = (save_button, external_button, print_button, ask_button)
+        self.file = FileView("reader", self.tasks, tools=tools, on_open_externally=self.open_externally)
+        self.reader = self.file.reader
+        shortcut(self, "Ctrl+S", self.save)
+        shortcut(self, "Ctrl+O", self.open_externally)
+        shortcut(self, "Ctrl+P", self.print)
+        self._stored: StoredFiles | None = None
+        self.chooser = FileChooser("reader.files")
+        self.chooser.setMinimumContentsLength(30)
+        self.chooser.chosen.connect(lambda file: self.tasks.start(self._show(file), key="open"))
+        self._save_all = button(
+            _("Save all &files ..."), "reader.save_all", icon_name="download", on_click=self._save_files
+        )
+        self._save_all.hide()
+        chooser_row = hbox(self.chooser, self._save_all, None)
+        self.body = vbox(self.note, chooser_row, self.file, gap=8, margins=(20, 12, 20, 16), stretch=2)
+        self.set_content(wrap_layout(self.body))
+
+    async def open_files(self) -> StoredFiles:
+        """Return the files to display, ready to be decrypted."""
+        raise NotImplementedError
+
+    def tutor_route(self) -> Route | None:
+        """Return the route for asking the tutor about these files, or None if that does not apply."""
+        return None
+
+    def _go_to_tutor(self) -> None:
+        route = self.tutor_route()
+        if route is not None:
+            self.context.navigate(route)
+
+    async def load(self) -> None:
+        """Load the files and show the first. Later calls do nothing, so the view is stable while reading."""
+        if self._stored is None:
+            stored = await self.open_files()
+            self.chooser.show_files(stored.files)
+            self._save_all.setVisible(len(stored.files) > 1)
+            self._stored = stored
+            if stored.files:
+                await self._show(default_file(stored.files))
+
+    async def _show(self, file: FileEntry) -> None:
+        assert self._stored is not None
+        await self.file.show_file(file.name, await self._stored.read(file), file, container=self._stored)
+        self.file.focus()
+
+    def _save_files(self) -> None:
+        self.files.save_files(self.route.title, self.open_files)
+
+    def save(self) -> None:
+        """Ask for a destination and save a copy of the current file."""
+        if self.file.has_file:
+            self.files.save(self.file.export_name, self.file.data)
+
+    def open_externally(self) -> None:
+        """Open a copy of the current file in another program."""
+        if self.file.has_file:
+            self.files.open(self.file.export_name, self.file.data)
+
+    def print(self) -> None:
+        """Show the print dialog for the current file."""
+        if self.file.has_file:
+            self.files.print(self.file.export_name, self.file.data)
+
+    def close_page(self) -> None:
+        """Close the screen and release the file's data."""
+        super().close_page()
+        self.file.close_file()
+
+
+class MaterialPage(FilesPage):
+    """Shows a material and marks it as read. `route.item` is the course ID."""
+
+    def tutor_route(self) -> Route | None:
+        """Return the route to the course's tutor."""
+        return Route("ask", self.route.item, self.route.title) if self.route.item else None
+
+    async def open_files(self) -> StoredFiles:
+        """Return the material's files. If it is a link, show its destination instead."""
+        link = (await courses_api.get_material(self.session, self.route.key)).content.link
+        if link:
+            self._show_link(QUrl(link))
+        return await courses_api.open_material(self.session, material=self.route.key)
+
+    def _show_link(self, url: QUrl) -> None:
+        """Show the destination with a button, rather than opening it automatically."""
+        open_button = button(
+            _("&Open in browser"),
+            "reader.browser",
+            kind="primary",
+            icon_name="open",
+            on_click=lambda: self.tasks.start(open_in_browser(url)),
+        )
+        self.file.hide()
+        self.body.addWidget(EmptyState("open", describe_link(url), url.toDisplayString(), open_button))
+        open_button.setFocus()
+
+
+class AssignmentFilesPage(FilesPage):
+    """Shows an assignment's attachments. `route.item` is the course ID."""
+
+    def tutor_route(self) -> Route | None:
+        """Return the route to the course's tutor, with this assignment selected."""
+        if not self.route.item:
+            return None
+        return Route("ask", self.route.item, self.route.title, self.route.key)
+
+    async def open_files(self) -> StoredFiles:
+        """Return the assignment's attachments."""
+        return await courses_api.open_assignment(self.session, assignment=self.route.key)
+
+
+class SubmissionFilesPage(FilesPage):
+    """Shows the stored copy of one of the student's submissions. `route.item` is the version."""
+
+    async def open_files(self) -> StoredFiles:
+        """Decrypt the submission and show the student's note."""
+        work = await submit_api.open_own_submission(self.session, version=self.route.item)
+        self.note.setText(_("Your note: {note}").format(note=work.note))
+        self.note.setVisible(bool(work.note))
+        return work
+
+
+class ReturnedFilesPage(FilesPage):
+    """Shows the files returned with a grade. `route.item` is an async function that loads them."""
+
+    async def open_files(self) -> StoredFiles:
+        """Return the annotated files."""
+        stored: StoredFiles = await self.route.item()
+        return stored
+
+
+class FileChooser(DropDown):
+    """A drop-down of files, hidden unless there are several. A user's selection emits `chosen`."""
+
+    chosen = Signal(object)
+
+    def __init__(self, object_name: str) -> None:
+        super().__init__(object_name, _("File"))
+        self.setSizeAdjustPolicy(DropDown.SizeAdjustPolicy.AdjustToMinimumContentsLengthWithIcon)
+        self.setMinimumContentsLength(12)
+        self.activated.connect(lambda number: self.chosen.emit(self.itemData(number)))
+        self.hide()
+
+    def show_files(self, files: Sequence[FileEntry], current: FileEntry | None = None) -> None:
+        """List the files, generated ones last, and select `current` or else the `default_file`."""
+        self.clear()
+        generated = classify_paths(file.name for file in files)
+        ordered = sorted(files, key=lambda file: file.name in generated)
+        for file in ordered:
+            kind = f"  ·  {_(generated[file.name].value)}" if file.name in generated else ""
+            self.addItem(f"{file.name}  ·  {format_size(file.size)}{kind}", file)
+        self.setVisible(len(files) > 1)
+        if files:
+            self.setCurrentIndex(ordered.index(current or default_file(files)))
+
+
+def default_file(files: Sequence[FileEntry], required: Sequence[RequiredFile] = ()) -> FileEntry:
+    """Pick the file to show first: intact, not generated and required, if possible. `files` is not empty."""
+    generated = classify_paths(file.name for file in files)
+    return min(
+        files,
+        key=lambda file: (
+            file.damaged or not file.size or bool(name_problem(file.name)),
+            file.name in generated,
+            not matches_requirements(required, file.name),
+            display_order_key(file.name),
+        ),
+    )

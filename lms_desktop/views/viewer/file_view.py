@@ -1,0 +1,336 @@
+"""The widget that previews any kind of file, used throughout the app."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+from collections.abc import AsyncIterator, Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from PySide6.QtWidgets import QStackedWidget, QWidget
+
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.blobs import FileEntry, StoredFiles
+from lms_desktop.client.files.file_names import portable_paths
+from lms_desktop.documents.preview.content import (
+    ArchiveListing,
+    ArchiveMember,
+    CsvContent,
+    PlainText,
+    PreviewContent,
+)
+from lms_desktop.documents.preview.document import PreviewDocument, open_file
+from lms_desktop.documents.preview.messages import ExtractRequest, ExtractResult, OpenResult
+from lms_desktop.i18n import _, format_integer, ngettext
+from lms_desktop.school import limits
+from lms_desktop.system.limited_process import ResourceLimitError
+from lms_desktop.views.viewer.archive_view import ArchiveView
+from lms_desktop.views.viewer.csv_view import CsvView
+from lms_desktop.views.viewer.file_actions import Siblings
+from lms_desktop.views.viewer.find_bar import TextFindBar
+from lms_desktop.views.viewer.pdf_viewer import PROBLEM_MESSAGES, PdfViewer
+from lms_desktop.views.viewer.rich_text_view import RichTextView
+from lms_desktop.views.viewer.text_view import TextView
+from lms_desktop.views.widgets.common import (
+    button,
+    hbox,
+    icon_button,
+    label,
+    relabel,
+    shortcut,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.layouts import FlowLayout
+from lms_desktop.views.widgets.tasks import TaskScope
+
+MAX_EXTRACTED_FILES = 2_000  # per archive, when opening a file in another program
+MIN_FONT_PT = 5.0
+
+
+@dataclass(frozen=True, slots=True)
+class _OpenFile:
+    """The displayed file or an archive that contains it. `export_name` names its saved copies."""
+
+    name: str
+    export_name: str | FileEntry
+    data: bytes
+    container: StoredFiles | ArchiveListing | None = None
+
+
+class FileView(QWidget):
+    """Shows one file with a suitable view and toolbar, and lets the user browse into ZIP archives.
+
+    Args:
+        area: Prefix for the object names of child widgets.
+        tasks: The screen's tasks. Loading a file uses the key "open".
+        tools: Widgets to append to the toolbar for every file type.
+        on_open_externally: Opens a file that cannot be previewed in another program.
+    """
+
+    def __init__(
+        self,
+        area: str,
+        tasks: TaskScope,
+        *,
+        tools: Sequence[QWidget] = (),
+        on_open_externally: Callable[[], Any] | None = None,
+    ) -> None:
+        super().__init__()
+        self._area = area
+        self._tasks = tasks
+        self._open_files: list[_OpenFile] = []  # enclosing archives, then the displayed file
+        self._document: PreviewDocument | None = None  # set only for unpaginated content
+        self._preloaded: tuple[bytes, asyncio.Task[tuple[PreviewDocument, OpenResult]]] | None = None
+        self._font_offset_pt = 0
+        self._tools = wrap_layout(hbox(*tools, gap=2))
+        self._pdf_tools_slot = wrap_layout(hbox(self._tools))
+        external_button = None
+        if on_open_externally is not None:
+            text = _("Open in another program")
+            external_button = button(text, f"{area}.open_externally", icon_name="open", on_click=on_open_externally)
+        self.reader = PdfViewer(area, tools=(self._pdf_tools_slot,), external_button=external_button)
+        self.view: QWidget = self.reader.view  # receives the keyboard focus
+        self._back_button = button("", f"{area}.up", kind="link", icon_name="back", on_click=self.go_up)
+        self._back_button.hide()
+        shortcut(self, "Alt+Up", self.go_up)
+        self._stack = QStackedWidget()
+        self._stack.addWidget(self.reader)
+        self.setLayout(vbox(hbox(self._back_button, None), self._stack, gap=4, stretch=1))
+
+    @property
+    def export_name(self) -> str | FileEntry:
+        """The name for saved copies of the current file, or "" if no file is open."""
+        return self._open_files[-1].export_name if self._open_files else ""
+
+    async def data(self) -> bytes:
+        """Return the content of the current file. Raises `InvalidInputError` if no file is open."""
+        if not self._open_files:
+            raise InvalidInputError(_("No file is open."), hint=_("Select a file first."))
+        return self._open_files[-1].data
+
+    @property
+    def has_file(self) -> bool:
+        """Whether a file is open."""
+        return bool(self._open_files)
+
+    async def show_file(
+        self,
+        name: str,
+        data: bytes,
+        export_name: str | FileEntry = "",
+        *,
+        container: StoredFiles | None = None,
+    ) -> None:
+        """Decode and display a file.
+
+        Args:
+            name: The file name, whose extension helps to choose the decoder.
+            data: The file's content.
+            export_name: The name for saved copies. Defaults to `name`.
+            container: The set of files that it belongs to, for `siblings`.
+        """
+        await self._show([_OpenFile(name, export_name or name, data, container)])
+
+    def siblings(self) -> Siblings | None:
+        """Return the files of the folder or zip archive that the current file belongs to."""
+        if (
+            not self._open_files
+            or (container := self._open_files[-1].container) is None
+            or len(container.files) == 1
+        ):
+            return None
+        names = [file.name for file in container.files]
+        paths = portable_paths(names)
+        current = paths[names.index(self._open_files[-1].name)]
+        if isinstance(container, ArchiveListing):
+            return Siblings(
+                self._open_files[-2].data, current, _unpack_all(self._open_files[-2], container, paths)
+            )
+        source = b"".join(file.sha256 + file.name.encode() for file in container.files)
+        return Siblings(source, current, _read_all(container, paths))
+
+    def preload(self, name: str, data: bytes) -> None:
+        """Start decoding a file, for a later `show_file` call with the same `data` object."""
+        if self._preloaded is None or self._preloaded[0] is not data:
+            self._discard_preloaded()
+            self._preloaded = data, asyncio.ensure_future(open_file(data, name))
+
+    def _discard_preloaded(self) -> None:
+        if self._preloaded is not None:
+            task = self._preloaded[1]
+            task.cancel()
+            task.add_done_callback(lambda done: None if done.cancelled() else done.result()[0].close())
+            self._preloaded = None
+
+    async def _load(self, file: _OpenFile) -> tuple[PreviewDocument, OpenResult]:
+        if self._preloaded is None or self._preloaded[0] is not file.data:
+            return await open_file(file.data, file.name)
+        task, self._preloaded = self._preloaded[1], None
+        return await task
+
+    def close_file(self, message: str = "") -> None:
+        """Unload the file, optionally showing a message in its place."""
+        self._open_files = []
+        self.reader.close_document()
+        if message:
+            self.reader.show_placeholder(message)
+        else:
+            self._discard_preloaded()
+        self._switch_to(self.reader, self.reader.view, self._pdf_tools_slot)
+
+    def focus(self) -> None:
+        """Move the keyboard focus to the file's content."""
+        self.view.setFocus()
+
+    def go_up(self) -> None:
+        """Return to the archive that contains the current file."""
+        if len(self._open_files) > 1:
+            self._tasks.start(self._show(self._open_files[:-1]), key="open")
+
+    async def _open_member(
+        self, document: PreviewDocument, archive: ArchiveListing, file: ArchiveMember
+    ) -> None:
+        """Extract and show a file from the current archive."""
+        try:
+            extracted = await asyncio.to_thread(document.request, ExtractRequest(file.number), ExtractResult)
+        except ResourceLimitError:
+            extracted = ExtractResult(problem="limits")
+        if extracted.problem:
+            raise InvalidInputError(_(PROBLEM_MESSAGES[extracted.problem]), location=file.name)
+        export_name = FileEntry(file.name, len(extracted.data), hashlib.sha256(extracted.data).digest())
+        await self._show([*self._open_files, _OpenFile(file.name, export_name, extracted.data, archive)])
+
+    async def _show(self, files: list[_OpenFile]) -> None:
+        """Show the last file. The preceding ones are the archives that contain it."""
+        document, result = await self._load(files[-1])
+        self._open_files = files
+        if result.content is None:
+            self.reader.show_document(document, result)
+            self._switch_to(self.reader, self.reader.view, self._pdf_tools_slot)
+            return
+        view = self._create_view(result.content, document)
+        tools_slot = wrap_layout(hbox())
+        tools = wrap_layout(hbox(gap=2))
+        bars = [
+            wrap_layout(
+                FlowLayout(label(_summarize(result.content), "muted"), tools, tools_slot, first_at_left=True)
+            )
+        ]
+        if isinstance(view, TextView | RichTextView):
+            find = TextFindBar(self._area, view)
+            bars.append(find)
+            tools.layout().addWidget(
+                icon_button(
+                    "search", f"{self._area}.find", _("Find in this document (Ctrl+F)"), find.open_bar
+                )
+            )
+        self.reader.close_document()
+        self._switch_to(wrap_layout(vbox(*bars, view, gap=8, stretch=len(bars))), view, tools_slot)
+        self._document = document
+        if not isinstance(view, ArchiveView):
+            self._add_zoom_controls(view, tools)  # only now has the view inherited its font
+
+    def _create_view(self, content: PreviewContent, document: PreviewDocument) -> QWidget:
+        match content:
+            case PlainText():
+                return TextView(self._area, content)
+            case CsvContent():
+                return CsvView(self._area, content)
+            case ArchiveListing():
+                view = ArchiveView(self._area, content)
+                view.chosen.connect(
+                    lambda file: self._tasks.start(self._open_member(document, content, file), key="open")
+                )
+                return view
+        return RichTextView(self._area, content)
+
+    def _add_zoom_controls(self, view: QWidget, tools: QWidget) -> None:
+        """Add buttons and shortcuts for the font size, which carries over to the next file."""
+        font = view.font()
+        default_pt = font.pointSizeF()
+
+        def zoom(step: int) -> None:
+            self._font_offset_pt = step and self._font_offset_pt + step
+            resize()
+
+        def resize() -> None:
+            font.setPointSizeF(max(default_pt + self._font_offset_pt, MIN_FONT_PT))
+            view.setFont(font)
+
+        resize()
+        for name, symbol, text, keys, step in (
+            ("smaller", "minus", _("Zoom out (Ctrl+-)"), ("Ctrl+-",), -1),
+            ("larger", "plus", _("Zoom in (Ctrl++)"), ("Ctrl++", "Ctrl+="), 1),
+            ("usual", "fit-width", _("Reset zoom (Ctrl+0)"), ("Ctrl+0",), 0),
+        ):
+            callback = partial(zoom, step)
+            tools.layout().addWidget(icon_button(symbol, f"{self._area}.{name}", text, callback))
+            for key in keys:
+                shortcut(view, key, callback)
+
+    def _switch_to(self, panel: QWidget, view: QWidget, tools_slot: QWidget) -> None:
+        """Replace the current panel, moving the shared tools and the keyboard focus to the new one."""
+        if self._document is not None:
+            self._document.close()
+            self._document = None
+        old = self._stack.currentWidget()
+        focused = self.window().focusWidget()
+        had_focus = focused is not None and self._stack.isAncestorOf(focused)
+        tools_slot.layout().addWidget(self._tools)
+        if old is not panel:
+            self._stack.addWidget(panel)
+            self._stack.setCurrentWidget(panel)
+            if old is not self.reader:
+                self._stack.removeWidget(old)
+                old.deleteLater()
+        self.view = view
+        archive_name = self._open_files[-2].name if len(self._open_files) > 1 else ""
+        relabel(self._back_button, _("Back to {name}").format(name=archive_name))
+        self._back_button.setVisible(bool(archive_name))
+        if had_focus:
+            view.setFocus()
+
+
+async def _read_all(stored: StoredFiles, paths: Sequence[str]) -> AsyncIterator[tuple[str, bytes]]:
+    for path, file in zip(paths, stored.files, strict=True):
+        yield path, await stored.read(file)
+
+
+async def _unpack_all(
+    archive: _OpenFile, listing: ArchiveListing, paths: Sequence[str]
+) -> AsyncIterator[tuple[str, bytes]]:
+    """Yield the readable files of a zip archive, until they exceed the size limit of one file."""
+    document, _result = await open_file(archive.data, archive.name)
+    remaining = limits.MAX_UPLOAD_BYTES
+    try:
+        for path, file in list(zip(paths, listing.files, strict=True))[:MAX_EXTRACTED_FILES]:
+            unpacked = await asyncio.to_thread(document.request, ExtractRequest(file.number), ExtractResult)
+            remaining -= len(unpacked.data)
+            if remaining < 0:
+                return
+            if not unpacked.problem:
+                yield path, unpacked.data
+    except ResourceLimitError:
+        return
+    finally:
+        document.close()
+
+
+def _summarize(content: PreviewContent) -> str:
+    """Describe the content's length and whether it is truncated."""
+    match content:
+        case PlainText():
+            count = content.text.count("\n") + 1
+            text = ngettext("{n} line", "{n} lines", count).format(n=format_integer(count))
+        case CsvContent():
+            count = len(content.rows)
+            text = ngettext("{n} line", "{n} lines", count).format(n=format_integer(count))
+        case ArchiveListing():
+            count = len(content.files)
+            text = ngettext("{n} file", "{n} files", count).format(n=format_integer(count))
+        case _:
+            text = ""
+    return "  ·  ".join(filter(None, (text, content.is_truncated and _("Only part of this file is shown."))))

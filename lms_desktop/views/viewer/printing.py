@@ -1,0 +1,148 @@
+"""Prints PDFs through the system print dialog. Pages are rasterised in the preview subprocess."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+
+from PySide6.QtCore import QRectF, QSizeF, Qt
+from PySide6.QtGui import QImage, QPainter, QTransform
+from PySide6.QtPrintSupport import QAbstractPrintDialog, QPrintDialog, QPrinter
+from PySide6.QtWidgets import QDialog, QWidget
+
+from lms_desktop.client.errors import FileWriteError
+from lms_desktop.documents.preview.document import PreviewDocument
+from lms_desktop.documents.preview.messages import RenderedPage, RenderRequest
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.system.limited_process import ResourceLimitError
+from lms_desktop.views.widgets.common import named
+from lms_desktop.views.widgets.dialogs import install_session_shortcuts
+from lms_desktop.views.widgets.notifications import Notifier
+from lms_desktop.views.widgets.tasks import TaskScope
+
+DPI = 300  # higher resolutions are slower and look no better
+PRINT_DIALOG_NAME = "print"
+
+
+async def print_pdf(
+    parent: QWidget, data: bytes, title: str, *, tasks: TaskScope, messages: Notifier
+) -> QPrintDialog:
+    """Open the print dialog for a PDF and return it. If it is accepted, print in the background.
+
+    The job belongs to `tasks`, so it is cancelled when that screen closes. Its status goes to `messages`.
+
+    Raises:
+        FileWriteError: The data is not a readable PDF.
+    """
+    document = PreviewDocument(data)
+    pages = len(await asyncio.to_thread(_page_sizes, document))
+    document.close()
+    printer = QPrinter(QPrinter.PrinterMode.HighResolution)
+    printer.setDocName(title)
+    dialog = named(QPrintDialog(printer, parent), PRINT_DIALOG_NAME, _("Print"))
+    dialog.setWindowTitle(_("Print {title}").format(title=title))
+    dialog.setOption(QAbstractPrintDialog.PrintDialogOption.PrintPageRange, True)
+    dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
+    dialog.setMinMax(1, pages)
+    install_session_shortcuts(dialog)
+    dialog.accepted.connect(lambda: tasks.start(_print(printer, data, title, messages)))
+    QDialog.open(dialog)  # QPrintDialog.open expects the C++ name of a slot
+    return dialog
+
+
+async def _print(printer: QPrinter, data: bytes, title: str, messages: Notifier) -> None:
+    stop = threading.Event()
+    job = asyncio.create_task(asyncio.to_thread(print_pages, printer, data, stop))
+    messages.info(_("Printing “{title}” ...").format(title=title))
+    try:
+        pages = await asyncio.shield(job)
+    except asyncio.CancelledError:
+        stop.set()
+        await asyncio.gather(job, return_exceptions=True)
+        raise
+    destination = printer.outputFileName() or printer.printerName()
+    text = ngettext("Printed “{title}” ({n} page)", "Printed “{title}” ({n} pages)", pages).format(
+        title=title, n=pages
+    )
+    messages.success(text, hint=destination)
+
+
+def print_pages(printer: QPrinter, data: bytes, stop: threading.Event | None = None) -> int:
+    """Print the printer's selected page range, scaled and rotated to fit the paper. Blocks.
+
+    Returns:
+        The number of pages printed, or 0 if `stop` was set.
+
+    Raises:
+        FileWriteError: The PDF could not be rendered or the printer failed.
+    """
+    document = PreviewDocument(data)
+    painter = QPainter()
+    try:
+        sizes = _page_sizes(document)
+        first = max(printer.fromPage(), 1)
+        last = min(printer.toPage() or len(sizes), len(sizes))
+        if not painter.begin(printer):
+            raise FileWriteError(
+                _("Could not start printing."),
+                location=printer.outputFileName() or printer.printerName(),
+                hint=_("Check the printer, choose another one or save as a PDF instead."),
+            )
+        for number in range(first, last + 1):
+            if stop is not None and stop.is_set():
+                printer.abort()
+                return 0
+            if number > first and not printer.newPage():
+                raise FileWriteError(
+                    _("The printer stopped at page {page}.").format(page=number),
+                    location=printer.printerName(),
+                    hint=_("Check the printer, then print the remaining pages."),
+                )
+            _draw_page(painter, printer, document, number - 1, QSizeF(*sizes[number - 1]))
+        return max(last - first + 1, 0)
+    finally:
+        painter.end()
+        document.close()
+
+
+def _draw_page(
+    painter: QPainter, printer: QPrinter, document: PreviewDocument, number: int, size: QSizeF
+) -> None:
+    paper = QRectF(0, 0, printer.width(), printer.height())
+    is_rotated = (size.width() > size.height()) != (paper.width() > paper.height())
+    fitted = (size.transposed() if is_rotated else size).scaled(
+        paper.size(), Qt.AspectRatioMode.KeepAspectRatio
+    )
+    scale = min(DPI / printer.resolution(), 1.0)
+    pixel_size = ((fitted.transposed() if is_rotated else fitted) * scale).toSize()
+    try:
+        rendered = document.request(
+            RenderRequest(number, pixel_size.width(), pixel_size.height()), RenderedPage
+        )
+    except ResourceLimitError as error:
+        raise FileWriteError(
+            _("Page {page} cannot be printed.").format(page=number + 1),
+            hint=_("Print the other pages, or save a copy to try another program."),
+        ) from error
+    image = QImage(rendered.pixels, *pixel_size.toTuple(), 4 * pixel_size.width(), QImage.Format.Format_RGB32)
+    if is_rotated:
+        image = image.transformed(QTransform().rotate(90))
+    if image.allGray():
+        image = image.convertToFormat(QImage.Format.Format_Grayscale8)
+    box = QRectF(0, 0, fitted.width(), fitted.height())
+    box.moveCenter(paper.center())
+    painter.drawImage(box, image)
+
+
+def _page_sizes(document: PreviewDocument) -> list[tuple[float, float]]:
+    """Open the document and return its page sizes in points. Blocks, and may raise `FileWriteError`."""
+    try:
+        result = document.open()
+    except ResourceLimitError:
+        result = None
+    if result is None or result.problem:
+        raise FileWriteError(
+            _("This document could not be opened for printing."),
+            hint=_("Save a copy to try another program."),
+        )
+    return result.sizes

@@ -1,0 +1,131 @@
+"""A date and time picker in the school's time zone, and a notice about the effects of the choice."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from datetime import datetime, timedelta
+
+from PySide6.QtCore import QDate, QDateTime, QLocale, Qt, QTime, QTimeZone
+from PySide6.QtGui import QTextCharFormat
+from PySide6.QtWidgets import QCalendarWidget, QDateTimeEdit, QToolButton
+
+from lms_desktop.client.courses.roster import AssignmentRoster, describe_due_date_change
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.i18n import _
+from lms_desktop.school import deadlines
+from lms_desktop.views.widgets.common import Banner, named
+from lms_desktop.views.widgets.formatting import now_ms
+from lms_desktop.views.widgets.icons import icon
+
+
+class DueDateEdit(QDateTimeEdit):
+    """A date and time field in the school's time zone, regardless of this computer's."""
+
+    def __init__(self, object_name: str, accessible_name: str, zone: str, ms: int | None = None) -> None:
+        super().__init__()
+        named(self, object_name, accessible_name)
+        self._zone = zone
+        # UTC stops Qt from applying this computer's daylight saving rules to the value.
+        self.setTimeZone(QTimeZone(QTimeZone.Initialization.UTC))
+        self.setDisplayFormat(_("ddd d MMM yyyy, HH:mm"))
+        self.setCalendarPopup(True)
+        _style_calendar(self.calendarWidget(), zone)
+        self.setMinimumWidth(220)
+        self._set_local_time(deadlines.to_local(ms, zone) if ms is not None else self._next_week())
+
+    def set_timestamp(self, ms: int) -> None:
+        """Set the value from Unix time in ms, truncated to the minute."""
+        self._set_local_time(deadlines.to_local(ms, self._zone))
+
+    def _set_local_time(self, start: datetime) -> None:
+        self.setDateTime(
+            QDateTime(
+                QDate(start.year, start.month, start.day),
+                QTime(start.hour, start.minute),
+                QTimeZone(QTimeZone.Initialization.UTC),
+            )
+        )
+
+    def _next_week(self) -> datetime:
+        moment = deadlines.to_local(now_ms(), self._zone) + timedelta(days=7)
+        return moment.replace(hour=17, minute=0)
+
+    def _local_time(self) -> datetime:
+        date, time = self.date(), self.time()
+        return datetime(date.year(), date.month(), date.day(), time.hour(), time.minute())
+
+    def is_past(self) -> bool:
+        """Return whether the selected minute is over. For display only, never for enforcement."""
+        return self._local_time() < deadlines.to_local(now_ms(), self._zone).replace(second=0, tzinfo=None)
+
+    def timestamp(self) -> int:
+        """Return the value as Unix time in ms.
+
+        Raises:
+            `InvalidInputError`: Daylight saving skips the selected time.
+        """
+        try:
+            return deadlines.from_local(self._local_time(), self._zone)
+        except deadlines.NonexistentTimeError as error:
+            raise InvalidInputError(str(error)) from error
+
+    def validated_timestamp(self) -> int:
+        """Return `timestamp()`, moving the focus to this field if it raises."""
+        try:
+            return self.timestamp()
+        except InvalidInputError:
+            self.setFocus()
+            raise
+
+
+def first_day_of_week(zone: str) -> Qt.DayOfWeek:
+    """Return the first day of the week in a time zone's country, regardless of the UI language."""
+    territory = QTimeZone(zone.encode()).territory()
+    if territory == QLocale.Country.AnyCountry:  # "UTC" and legacy names
+        return QLocale.system().firstDayOfWeek()
+    return QLocale(QLocale.Language.AnyLanguage, territory).firstDayOfWeek()
+
+
+def _style_calendar(calendar: QCalendarWidget, zone: str) -> None:
+    calendar.setFirstDayOfWeek(first_day_of_week(zone))
+    calendar.setAttribute(Qt.WidgetAttribute.WA_StyledBackground)  # needed for the 1 px border
+    calendar.setContentsMargins(1, 1, 1, 1)
+    for day in (Qt.DayOfWeek.Saturday, Qt.DayOfWeek.Sunday):
+        calendar.setWeekdayTextFormat(day, QTextCharFormat())  # Qt's red is unreadable in the dark theme
+    for name, icon_name in (("prevmonth", "chevron-left"), ("nextmonth", "chevron-right")):
+        calendar.findChild(QToolButton, f"qt_calendar_{name}").setIcon(icon(icon_name))
+
+
+def zone_hint(zone: str) -> str:
+    """Return the hint shown below a date field, such as "Europe/Oslo time"."""
+    return _("{zone} time").format(zone=zone.replace("_", " "))
+
+
+class DueDateNotice(Banner):
+    """A banner below a `DueDateEdit` that warns of a past date and lists its effects on students."""
+
+    def __init__(self, due: DueDateEdit, past_warning: str, on_change: Callable[[], None]) -> None:
+        super().__init__()
+        self._due = due
+        self._past_warning = past_warning
+        self._on_change = on_change
+        self._roster: AssignmentRoster | None = None
+        due.dateTimeChanged.connect(self.refresh)
+        self.refresh()
+
+    def set_roster(self, roster: AssignmentRoster) -> None:
+        """Set the students for whom the effects are shown."""
+        self._roster = roster
+        self.refresh()
+
+    def refresh(self) -> None:
+        """Update the message for the selected time."""
+        is_past = self._due.is_past()
+        messages = [self._past_warning] if is_past else []
+        if self._roster is not None:
+            try:
+                messages += describe_due_date_change(self._roster, self._due.timestamp(), now_ms())
+            except InvalidInputError as error:  # skipped by daylight saving
+                messages = [error.message]
+        self.set_message(" ".join(messages), "warning" if is_past else "accent")
+        self._on_change()

@@ -1,0 +1,85 @@
+"""Localised formatting of times and file sizes, without Qt. Times are Unix time in milliseconds."""
+
+from __future__ import annotations
+
+import time
+
+from lms_desktop.i18n import _, format_decimal, format_long_date, format_short_date, ngettext
+from lms_desktop.school.deadlines import to_local
+
+MINUTE_MS = 60_000
+HOUR_MS = 60 * MINUTE_MS
+
+_clock_offset_ms = 0
+
+
+def set_cluster_clock_offset(offset_ms: int) -> None:
+    """Set how far cluster time is ahead of the local clock. `now_ms` adds this offset."""
+    global _clock_offset_ms
+    _clock_offset_ms = offset_ms
+
+
+def now_ms() -> int:
+    """Return the estimated cluster time as Unix time in ms. For display only, never for enforcement."""
+    return time.time_ns() // 1_000_000 + _clock_offset_ms
+
+
+def format_day(ms: int, zone: str, now_ms: int) -> str:
+    """Format as "today", "tomorrow", "yesterday" or "Fri 27 Nov", adding the year if it differs."""
+    moment, now = to_local(ms, zone), to_local(now_ms, zone)
+    relative = {0: _("today"), 1: _("tomorrow"), -1: _("yesterday")}.get((moment.date() - now.date()).days)
+    return relative or format_short_date(moment, year=moment.year != now.year)
+
+
+def format_full_date(ms: int, zone: str) -> str:
+    """Format a timestamp like "Friday, 27 November 2026"."""
+    return format_long_date(to_local(ms, zone))
+
+
+def format_datetime(ms: int, zone: str, now_ms: int) -> str:
+    """Format a timestamp like "today, 17:05" or "Fri 27 Nov, 17:05"."""
+    return _("{day}, {time}").format(day=format_day(ms, zone, now_ms), time=f"{to_local(ms, zone):%H:%M}")
+
+
+def format_exact_time(ms: int, zone: str) -> str:
+    """Format a timestamp like "Fri 27 Nov 2026, 17:05:09 Europe/Berlin", with a non-breaking zone name."""
+    moment = to_local(ms, zone)
+    unbroken = zone.replace("/", "/\u2060").replace("_", "\u00a0")
+    return _("{day}, {time}").format(day=format_short_date(moment), time=f"{moment:%H:%M:%S} {unbroken}")
+
+
+def format_time_ago(ms: int, zone: str, now_ms: int) -> str:
+    """Format as "just now" or "5 minutes ago" within the past hour, and otherwise as a date and time."""
+    elapsed = now_ms - ms
+    if 0 <= elapsed < MINUTE_MS:
+        return _("just now")
+    if 0 <= elapsed < HOUR_MS:
+        minutes = elapsed // MINUTE_MS
+        return ngettext("{n} minute ago", "{n} minutes ago", minutes).format(n=minutes)
+    return format_datetime(ms, zone, now_ms)
+
+
+def format_submission_timeline(
+    queued_ms: int, stored_ms: int | None, accepted_ms: int, zone: str, now_ms: int
+) -> str:
+    """Format the times at which a submission was queued, first stored on a storage node, and accepted."""
+    parts = [_("submitted {when}").format(when=format_datetime(queued_ms, zone, now_ms))]
+    if stored_ms is not None:
+        parts.append(_("uploaded {when}").format(when=format_datetime(stored_ms, zone, now_ms)))
+    return ", ".join([*parts, _("received {when}").format(when=format_datetime(accepted_ms, zone, now_ms))])
+
+
+KILOBYTE, MEGABYTE, GIGABYTE = 1_000, 1_000_000, 1_000_000_000
+
+
+def format_size(size: int) -> str:
+    """Format a byte count in rounded decimal units, such as "640 bytes", "2.8 kB" or "1.2 MB"."""
+    if size < KILOBYTE:
+        return ngettext("{n} byte", "{n} bytes", size).format(n=size)
+    if size < 9.95 * KILOBYTE:
+        return _("{size} kB").format(size=format_decimal(size / KILOBYTE))
+    if size < 999.5 * KILOBYTE:
+        return _("{size} kB").format(size=round(size / KILOBYTE))
+    if size < 999.95 * MEGABYTE:
+        return _("{size} MB").format(size=format_decimal(size / MEGABYTE))
+    return _("{size} GB").format(size=format_decimal(size / GIGABYTE))

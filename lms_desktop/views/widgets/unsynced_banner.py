@@ -1,0 +1,105 @@
+"""The banner that asks users to leave the computer on while it holds unreplicated work."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from PySide6.QtCore import QObject, QTimer, Signal
+
+from lms_desktop.client.errors import ClientError
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.views.widgets.common import Banner
+
+if TYPE_CHECKING:
+    from lms_desktop.client.node_client import Event, NodeClient
+    from lms_desktop.protocol.local import NodeStatus
+
+WARNING_DELAY_MS = 3000
+"""Work that syncs within this time causes no warning."""
+
+
+class EventBridge(QObject):
+    """Forwards node events from the connection's thread to the UI thread."""
+
+    received = Signal(object)
+
+
+class UnsyncedWorkBanner(Banner):
+    """Warns about unsynced work, whoever is signed in, and re-emits node status as `status_changed`."""
+
+    status_changed = Signal(object)
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.setObjectName("keep_on")
+        self._bridge = EventBridge(self)
+        self._bridge.received.connect(self._on_event)
+        self._status: NodeStatus | None = None
+        self._delay_timer = QTimer(self, singleShot=True, interval=WARNING_DELAY_MS)
+        self._delay_timer.timeout.connect(self._warn)
+        self._unsubscribe: Callable[[], None] | None = None
+        self._link: NodeClient | None = None
+        self._status_request: asyncio.Future[None] | None = None
+
+    def start(self, link: NodeClient) -> None:
+        """Subscribe to the node's status until `stop` is called."""
+        self._link = link
+        self._unsubscribe = link.subscribe(self._bridge.received.emit)
+
+    def stop(self) -> None:
+        """Unsubscribe from the node's status."""
+        if self._unsubscribe is not None:
+            self._unsubscribe()
+            self._unsubscribe = None
+
+    def show_status(self, status: NodeStatus) -> None:
+        """Show, schedule or hide the warning according to the node's status."""
+        self._status = status
+        self.status_changed.emit(status)
+        if not status.unsynced:
+            self._delay_timer.stop()
+            self.set_message("")
+        elif self.text():
+            self._warn()
+        elif not self._delay_timer.isActive():
+            self._delay_timer.start()
+
+    def _on_event(self, event: Event) -> None:
+        from lms_desktop.client.node_client import ConnectionChanged
+        from lms_desktop.protocol.local import StatusChanged
+
+        match event:
+            case StatusChanged(status=status):
+                self.show_status(status)
+            case ConnectionChanged(connected=True):  # the node only pushes changes
+                self._status_request = asyncio.ensure_future(self._request_status())
+
+    async def _request_status(self) -> None:
+        from lms_desktop.protocol.local import GetStatus
+
+        with contextlib.suppress(ClientError):  # disconnected again; retried on the next connection
+            self.show_status(await self._link.call(GetStatus()))
+
+    def _warn(self) -> None:
+        status = self._status
+        if status is None or not status.unsynced:
+            return
+        text = (
+            ngettext(
+                "Keep this computer on. {n} item has not synced and will be lost if the computer restarts.",
+                "Keep this computer on. {n} items have not synced and will be lost if the computer restarts.",
+                status.unsynced,
+            )
+            if status.guest
+            else ngettext(
+                "Keep this computer on. {n} item has not synced yet.",
+                "Keep this computer on. {n} items have not synced yet.",
+                status.unsynced,
+            )
+        )
+        if not status.quorum:
+            text += " " + _("Waiting for the school network.")
+        self.set_message(text.format(n=status.unsynced), "danger" if status.guest else "warning")

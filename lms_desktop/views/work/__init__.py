@@ -1,1 +1,0 @@
-"""Handing in, receipts and grades, as a student sees them."""

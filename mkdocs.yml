@@ -1,0 +1,32 @@
+site_name: LMS Desktop
+site_dir: build/site
+strict: true
+use_directory_urls: false  # The site also works from a folder, without a web server.
+theme:
+  name: readthedocs
+  highlightjs: false  # It would be loaded from the internet.
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+not_in_nav: /adr/0*.md
+nav:
+  - Home: index.md
+  - Guides:
+      - guides/student.md
+      - guides/instructor.md
+      - guides/administrator.md
+      - guides/install-debian.md
+      - guides/install-windows.md
+      - guides/windows-checklist.md
+  - Design:
+      - architecture.md
+      - tutor.md
+      - security.md
+      - adr/index.md
+  - Reference:
+      - protocol.md
+      - messages.md
+      - limits.md
+      - benchmarks.md

@@ -1,0 +1,47 @@
+"""The administrator's notice when cluster time is ahead, using a real node with a wrong clock."""
+
+import asyncio
+import time
+from pathlib import Path
+
+from lms_desktop.client.machines.diagnostics import Health
+from lms_desktop.client.machines.machines import ClockNotice, get_clock_notice
+from lms_desktop.client.node_client import NodeClient
+from lms_desktop.client.timeouts import UNATTENDED
+from lms_desktop.doctor.checks import run_checks
+from lms_desktop.protocol.local import GetStatus
+from tests.node.processes import NodeProcess, process_cluster, until
+
+TWO_HOURS_MS = 7_200_000
+
+
+def clock_notice(machine: NodeProcess) -> ClockNotice:
+    async def fetch() -> ClockNotice:
+        link = NodeClient(machine.data, UNATTENDED)
+        link.start()
+        try:
+            return await get_clock_notice(link, await link.call(GetStatus()))
+        finally:
+            link.close()
+
+    return asyncio.run(fetch())
+
+
+def test_notice_reports_clock_ahead_and_its_correction(tmp_path: Path) -> None:
+    with process_cluster(tmp_path, "A") as cluster:
+        (machine,) = cluster.machines
+        assert clock_notice(machine) == ClockNotice()
+        machine.stop()
+        machine.start(ahead_ms=TWO_HOURS_MS)
+        cluster.add_person(machine, "ahead")
+        assert "ahead" in clock_notice(machine).message
+        assert clock_notice(machine).is_ahead, "by this computer's own clock"
+        machine.stop()
+        machine.start(ahead_ms=1)
+        until(lambda: machine.status.timestamp_ms < time.time() * 1000 + TWO_HOURS_MS / 2)
+        notice = clock_notice(machine)
+        assert not notice.is_ahead
+        assert "ahead by 2 hours" in notice.message
+        assert "was corrected" in notice.message
+        findings = run_checks(machine.data)
+        assert [finding.state for finding in findings if finding.area == "time"] == [Health.NOTE]

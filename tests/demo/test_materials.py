@@ -1,0 +1,125 @@
+"""How `demo --materials` selects files and reports the others."""
+
+import asyncio
+import os
+import sys
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.demo.console import report
+from lms_desktop.demo.course import folder_course
+from lms_desktop.demo.materials import FolderScan, derive_question, scan_folder
+from lms_desktop.demo.nodes import DemoError
+from lms_desktop.demo.tutoring import has_encoder
+from lms_desktop.resources import resource
+from lms_desktop.school import limits
+
+
+def write(folder: Path, *names: str) -> None:
+    for name in names:
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text("ten bytes.")
+
+
+def titles(scan: FolderScan) -> dict[str, list[str]]:
+    return {title: [material.title for material in section] for title, section in scan.sections.items()}
+
+
+def note_on(scan: FolderScan, name: str) -> str:
+    (message,) = (message for message, names in scan.notes.items() if name in names)
+    return message
+
+
+def test_subfolders_become_sections(tmp_path: Path) -> None:
+    write(tmp_path, "syllabus.txt", "1. Cells/cell_walls.txt", "1. Cells/Lab/onions.txt")
+    scan = asyncio.run(scan_folder(tmp_path))
+    assert titles(scan) == {"": ["syllabus"], "1. Cells": ["cell walls"], "1. Cells / Lab": ["onions"]}
+    assert not scan.notes
+
+
+def test_each_unusable_file_is_reported_with_its_reason(tmp_path: Path) -> None:
+    write(tmp_path, ".secret.txt", ".git/config", "fake.pdf", "out/run-1/notes.txt", "huge.txt")
+    (tmp_path / "talk.mp3").write_bytes(b"ID3\x04" + bytes(6) + b"\xff\xfb\x90\x00" + bytes(413))
+    (tmp_path / "empty.txt").touch()
+    (tmp_path / "cut.pdf").write_bytes(resource("courses", "reefs.pdf").read_bytes()[:5000])
+    os.truncate(tmp_path / "huge.txt", limits.MAX_UPLOAD_BYTES + 1)
+    scan = asyncio.run(scan_folder(tmp_path, exclude=tmp_path / "out"))
+    assert titles(scan) == {"": ["talk"]}
+    for name, reason in {
+        ".secret.txt": "hidden",
+        ".git": "hidden",
+        "fake.pdf": "not a PDF",
+        "cut.pdf": "incomplete",
+        "empty.txt": "empty",
+        "huge.txt": "maximum size",
+        "out": "output folder",
+        "talk.mp3": "the tutor cannot read this format",
+    }.items():
+        assert reason in note_on(scan, name)
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="needs symbolic links and named pipes")
+def test_link_cycles_broken_links_and_pipes_are_skipped(tmp_path: Path) -> None:
+    (tmp_path / "cycle").symlink_to(tmp_path)
+    (tmp_path / "broken.txt").symlink_to("nowhere")
+    os.mkfifo(tmp_path / "pipe.txt")
+    scan = asyncio.run(scan_folder(tmp_path))
+    assert not scan.materials
+    assert "Links" in note_on(scan, "cycle")
+    assert "cannot be read" in note_on(scan, "broken.txt")
+    assert "Skipped" in note_on(scan, "pipe.txt")
+
+
+@pytest.mark.parametrize(("max_files", "max_bytes"), [(2, 1000), (1000, 20)])
+def test_formats_that_the_tutor_reads_are_preferred_at_the_limit(
+    tmp_path: Path, max_files: int, max_bytes: int
+) -> None:
+    write(tmp_path, *(f"{number}.mp3" for number in range(25)), "y.txt", "z.txt")
+    scan = asyncio.run(scan_folder(tmp_path, max_files=max_files, max_bytes=max_bytes))
+    assert titles(scan) == {"": ["y", "z"]}
+    assert "at most" in note_on(scan, "0.mp3")
+    assert list(scan.summary())[-1] == "  - and 15 more"
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems only have Unicode file names")
+def test_names_in_a_legacy_encoding_are_accepted(tmp_path: Path) -> None:
+    write(tmp_path, os.fsdecode("unité/café.txt".encode("latin-1")))
+    assert titles(asyncio.run(scan_folder(tmp_path))) == {"unit": ["caf"]}
+
+
+@pytest.mark.parametrize("name", ["missing", "file.txt"])
+def test_missing_folder_or_plain_file_is_an_error(tmp_path: Path, name: str) -> None:
+    write(tmp_path, "file.txt")
+    with pytest.raises(DemoError, match="Give --materials a folder"):
+        asyncio.run(scan_folder(tmp_path / name))
+
+
+def test_the_question_is_about_a_sentence_or_else_a_title(tmp_path: Path) -> None:
+    write(tmp_path, "Enzymes.txt")
+    assert "“Enzymes”" in derive_question(asyncio.run(scan_folder(tmp_path)).materials)
+    sentence = "Chloroplasts convert sunlight into chemical energy for the plant"
+    (tmp_path / "plants.txt").write_text(f"{sentence}.\n\n6 CO2 + 6 H2O = C6H12O6 + 6 O2\n")
+    assert f"“{sentence}”" in derive_question(asyncio.run(scan_folder(tmp_path)).materials)
+
+
+def test_unprintable_file_names_do_not_reach_the_terminal(capsys: pytest.CaptureFixture[str]) -> None:
+    report("caf\udce9\a.txt")
+    assert capsys.readouterr().out == "caf  .txt\n"
+
+
+def test_the_tutor_reads_markdown_and_source_code_on_every_python(tmp_path: Path) -> None:
+    write(tmp_path, "notes.md", "README.MD", "guide.rst", "C# basics.txt", "game.js")
+    assert not asyncio.run(scan_folder(tmp_path)).notes
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="needs symbolic links")
+def test_a_folder_that_links_to_itself_is_an_error(tmp_path: Path) -> None:
+    loop = tmp_path / "loop"
+    loop.symlink_to(loop)
+    with pytest.raises(DemoError, match="Give --materials a folder"):
+        folder_course(loop, None, exclude=loop)
+
+
+def test_the_installed_encoder_is_recognised() -> None:
+    assert has_encoder()

@@ -1,1 +1,0 @@
-"""A school's story, played with an installed program: from its founding to the loss of all its machines."""

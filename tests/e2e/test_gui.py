@@ -1,0 +1,25 @@
+"""Run the keyboard and mouse GUI scenarios on a private X server."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.gui_driver import missing_tools, run_gui_scenario
+
+TIMEOUT_S = 500
+
+
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(bool(missing_tools()), reason=missing_tools() or "everything is there"),
+]
+
+
+def test_submit_and_grade_in_real_windows(tmp_path: Path) -> None:
+    output = run_gui_scenario("tests.e2e.gui_submit_and_grade", tmp_path, timeout_s=TIMEOUT_S)
+    assert len(output.splitlines()) == 5
+
+
+def test_a_scratch_class_and_a_python_class_from_starter_file_to_returned_file(tmp_path: Path) -> None:
+    output = run_gui_scenario("tests.e2e.gui_starter_files", tmp_path, timeout_s=TIMEOUT_S)
+    assert len(output.splitlines()) == 2

@@ -1,0 +1,280 @@
+"""Backup scheduling, results, and a subprocess that hangs or is cancelled."""
+
+import asyncio
+import sys
+import time
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import msgspec
+import psutil
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.doctor import node_checks
+from lms_desktop.node.backup import job as jobs
+from lms_desktop.node.backup import plan as plans
+from lms_desktop.node.backup.job import BackupJob, BackupJobError
+from lms_desktop.node.backup.last_backup import LastBackupTracker
+from lms_desktop.node.backup.plan import BackupPlan
+from lms_desktop.node.backup.scheduler import BackupScheduler
+from lms_desktop.node.errors import NodeError
+from lms_desktop.node.machine.alarms import AlarmRegistry
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS
+from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.local import (
+    BackupContents,
+    BackupInfo,
+    BackupState,
+    CompletedBackup,
+    ConfigureBackup,
+)
+from tests.node.backup.test_last_backup import close_connections as close_connections
+from tests.node.backup.test_last_backup import machines_db
+
+SHARE = str(Path("/share").absolute())
+HOUR = 3_600_000
+DAY = 24 * HOUR
+CONTENTS = BackupContents(10, 5, 1, 2, 3, 4, 5, 6, 0)
+BACKUP = CompletedBackup(0, "backup-1.list", CONTENTS, 7)
+
+
+def at(hour: int, *, day: int = 15, minute: int = 0) -> int:
+    """Return the Unix milliseconds of a local time in July 2026."""
+    return int(time.mktime((2026, 7, day, hour, minute, 0, 0, 0, -1)) * 1000)
+
+
+def backup_at(ms: int) -> CompletedBackup:
+    return replace(BACKUP, created_ms=ms)
+
+
+@pytest.mark.parametrize(
+    ("now", "last", "due"),
+    [
+        (at(1, minute=59), at(2, day=14, minute=5), False),
+        (at(2), at(2, day=14, minute=5), True),
+        (at(2, minute=30), at(2, minute=5), False),
+        (at(9), at(2, day=14, minute=5), True),  # it was off at two
+        (at(1), at(2, day=13, minute=5), True),  # it was off for a day and a half
+        (at(23), at(9), False),  # made late or manually
+    ],
+)
+def test_a_backup_is_due_once_its_hour_has_passed(now: int, last: int, due: bool) -> None:
+    plan = BackupPlan(SHARE, 2, 3, completed=backup_at(last))
+    assert plan.is_due(now) is due
+    assert not BackupPlan("", 2, 3, completed=backup_at(last)).is_due(now)
+
+
+def test_failed_backup_is_retried_after_an_hour() -> None:
+    plan = BackupPlan(SHARE, 2, 3, completed=backup_at(at(2, day=14))).with_failure(at(2), "full")
+    assert not plan.is_due(at(2, minute=30))
+    assert plan.is_due(at(3))
+
+
+def test_a_folder_that_was_just_set_waits_for_its_hour() -> None:
+    assert not BackupPlan(SHARE, 2, 3, since=at(12)).is_due(at(13))
+    assert BackupPlan(SHARE, 2, 3, since=at(12)).is_due(at(2, day=16))
+
+
+def test_future_timestamps_do_not_postpone_backups() -> None:
+    future = at(2) + 73 * 365 * DAY
+    for plan in (
+        BackupPlan(SHARE, 2, 3, completed=backup_at(future)),
+        BackupPlan(SHARE, 2, 3, since=future),
+        BackupPlan(SHARE, 2, 3, since=at(12, day=1)).with_failure(future, "full"),
+    ):
+        assert plan.is_due(at(3))
+
+
+def test_backup_is_overdue_after_two_days() -> None:
+    plan = BackupPlan(SHARE, 2, 3, completed=backup_at(at(2, day=13)))
+    assert not plan.is_overdue(at(1))
+    assert plan.is_overdue(at(3))
+
+
+@pytest.mark.parametrize("damage", ["", "[]", '{"hour": 99}', '{"made": [1]}', "\0"])
+def test_schedule_persists_and_corrupt_file_resets_it(tmp_path: Path, damage: str) -> None:
+    plan = BackupPlan(SHARE, 5, 9, since=7, completed=BACKUP, failed_ms=3, error="why")
+    plans.save(tmp_path, plan)
+    assert plans.load(tmp_path) == plan
+    (tmp_path / plans.FILE).write_text(damage)
+    assert plans.load(tmp_path) == BackupPlan()
+
+
+def stub_subprocess(monkeypatch: pytest.MonkeyPatch, code: str) -> None:
+    """Make jobs run this Python code instead of `lms-desktop admin`."""
+    monkeypatch.setattr(jobs, "subprocess_command", lambda *args: [sys.executable, "-c", code])
+
+
+def run_job() -> object:
+    async def run() -> object:
+        return await BackupJob("backup", []).run()
+
+    return asyncio.run(run())
+
+
+def test_job_returns_subprocess_result_or_error(monkeypatch: pytest.MonkeyPatch) -> None:
+    stub_subprocess(monkeypatch, 'print(\'{"done": 1, "total": 2}\\nnonsense\\n{"result": 7}\')')
+    assert run_job() == 7
+    stub_subprocess(monkeypatch, 'print(\'{"error": ["backup_full", "It is full."]}\')')
+    with pytest.raises(BackupJobError, match="It is full") as caught:
+        run_job()
+    assert caught.value.code == "backup_full"
+    stub_subprocess(monkeypatch, "raise SystemExit(3)")
+    with pytest.raises(BackupJobError, match="stopped unexpectedly"):
+        run_job()
+
+
+def test_stalled_job_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    stub_subprocess(
+        monkeypatch, 'import time; print(\'{"done": 1, "total": 2}\', flush=True); time.sleep(60)'
+    )
+    with pytest.raises(BackupJobError) as caught:
+        asyncio.run(BackupJob("backup", []).run(stall_timeout_s=0.5))
+    assert caught.value.code == "backup_stalled"
+
+
+def make_scheduler(
+    folder: Path, now: int, alarms: AlarmRegistry | None = None, *, is_removed: bool = False
+) -> BackupScheduler:
+    active_alarms = AlarmRegistry() if alarms is None else alarms
+    server: Any = SimpleNamespace(register=lambda request, handler: None)
+    return BackupScheduler(
+        folder, lambda: now, active_alarms, offline_tracker(folder, now), lambda: is_removed, server
+    )
+
+
+def offline_tracker(folder: Path, now: int) -> LastBackupTracker:
+    """Return a latest-backup tracker with no peers."""
+    db = machines_db({1: "A"}, storage_nodes=(1,))
+    transport: Any = SimpleNamespace(
+        on_request=lambda request, handler: None, online_peers=list, timeouts=DEFAULT_TIMEOUTS
+    )
+    return LastBackupTracker(folder, 1, db, transport, lambda: now)
+
+
+def test_removed_machine_stops_making_backups(tmp_path: Path) -> None:
+    plans.save(tmp_path, BackupPlan(SHARE, 2, 3, completed=backup_at(at(2, day=12))))
+    alarms = AlarmRegistry()
+    alarms.set(Alarm.BACKUP_OVERDUE, reason="")
+    scheduler = make_scheduler(tmp_path, at(9), alarms, is_removed=True)
+    scheduler.tick()
+    assert (scheduler.running, len(alarms)) == (None, 0)
+
+
+def test_doctor_warns_of_incomplete_or_same_disk_backup(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    now = int(time.time() * 1000)
+    folder = f"{tmp_path.anchor}share"
+    share, own = SimpleNamespace(mountpoint=folder), SimpleNamespace(mountpoint=tmp_path.anchor)
+
+    def findings(missing: int, *mounted: SimpleNamespace) -> list[str]:
+        plans.save(
+            tmp_path,
+            BackupPlan(
+                f"{folder}/school",
+                2,
+                3,
+                completed=replace(backup_at(now), contents=replace(CONTENTS, missing=missing)),
+            ),
+        )
+
+        async def call(_: object, timeout_s: float) -> BackupState:
+            return make_scheduler(tmp_path, now).state()
+
+        monkeypatch.setattr(psutil, "disk_partitions", lambda **_: mounted)
+        link: Any = SimpleNamespace(data_dir=tmp_path, call=call)
+        return [f"{finding.state}: {finding.what}" for finding in asyncio.run(node_checks.check_backup(link))]
+
+    age = "The last backup is 0 days old."
+    assert findings(0, own, share) == [f"ok: {age}"]
+    assert findings(2, own, share) == [f"note: {age} 2 files are missing from it."]
+    assert findings(0, own) == [f"note: {age} It is on the same disk as the original data."]
+
+
+def test_missed_backup_runs_at_next_start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    stub_subprocess(monkeypatch, f"print({msgspec.json.encode({'result': backup_at(at(9))}).decode()!r})")
+    plans.save(tmp_path, BackupPlan(SHARE, 2, 3, completed=backup_at(at(2, day=12))))
+
+    async def run() -> BackupScheduler:
+        alarms = AlarmRegistry()
+        scheduler = make_scheduler(tmp_path, at(9), alarms)
+        scheduler.tick()
+        assert "two days" in alarms[Alarm.BACKUP_OVERDUE].message
+        with pytest.raises(NodeError, match="in progress"):
+            scheduler.start_backup()
+        assert scheduler.state().running is not None
+        async with asyncio.timeout(120):
+            await scheduler.wait_idle()
+        scheduler.tick()
+        assert Alarm.BACKUP_OVERDUE not in alarms
+        assert scheduler.state().running is None, "the next one is due the next night"
+        await scheduler.close()
+        return scheduler
+
+    scheduler = asyncio.run(run())
+    assert scheduler.plan.completed == backup_at(at(9))
+    assert plans.load(tmp_path) == scheduler.plan
+
+
+def test_cancelled_backup_is_not_a_failure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    stub_subprocess(monkeypatch, "import time; time.sleep(60)")
+
+    async def run() -> None:
+        scheduler = make_scheduler(tmp_path, at(9))
+        assert scheduler.state().overdue, "the first storage node warns that no folder is set"
+        with pytest.raises(NodeError, match="No backup folder"):
+            scheduler.start_backup()
+        scheduler.configure(ConfigureBackup(str(tmp_path), 2, 3, False))
+        scheduler.start_backup()
+        await asyncio.sleep(0)
+        await scheduler.close()
+        assert (scheduler.running, scheduler.plan.failed_ms, scheduler.plan.error) == (None, 0, "")
+        scheduler.configure(ConfigureBackup("", 2, 3, True))
+        assert not scheduler.state().overdue
+
+    asyncio.run(run())
+
+
+def test_concurrent_listings_share_one_subprocess(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    started = tmp_path / "started"
+    listing = BackupInfo("backup-1.list", "", "Hill School", 2, 7, 1, CONTENTS)
+    code = (
+        f"open({str(started)!r}, 'a').write('x'); import time; time.sleep(0.5);"
+        f"print({msgspec.json.encode({'result': [listing]}).decode()!r})"
+    )
+    stub_subprocess(monkeypatch, code)
+    plans.save(tmp_path, BackupPlan(SHARE, 2, 3))
+
+    async def run() -> None:
+        scheduler = make_scheduler(tmp_path, at(1))
+        assert await asyncio.gather(*(scheduler.list_backups() for _ in range(9))) == [(listing,)] * 9
+        assert started.read_text() == "x"
+        assert await scheduler.list_backups() == (listing,)
+        assert started.read_text() == "xx", "listings are not cached"
+        task = asyncio.get_running_loop().create_task(scheduler.list_backups())
+        await asyncio.sleep(0)
+        await scheduler.close()
+        with pytest.raises(asyncio.CancelledError):
+            await task
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize(
+    ("folder", "hour", "keep"), [("share", 2, 3), (SHARE, 24, 3), (SHARE, 2, 0), (SHARE * 400, 2, 3)]
+)
+def test_invalid_settings_are_rejected(tmp_path: Path, folder: str, hour: int, keep: int) -> None:
+    with pytest.raises(NodeError):
+        make_scheduler(tmp_path, at(9)).configure(ConfigureBackup(folder, hour, keep, False))
+    assert plans.load(tmp_path) == BackupPlan()
+
+
+@pytest.mark.parametrize("name", ["../x.list", "a/b.list", "..\\x"])
+def test_verification_rejects_paths_outside_the_folder(tmp_path: Path, name: str) -> None:
+    scheduler = make_scheduler(tmp_path, at(9))
+    scheduler.configure(ConfigureBackup(str(tmp_path), 2, 3, False))
+    with pytest.raises(NodeError, match="not found"):
+        scheduler.start_verification(name)

@@ -1,0 +1,70 @@
+"""Course files and orphaned commands that only one computer has so far."""
+
+from contextlib import ExitStack
+from pathlib import Path
+from unittest.mock import patch
+
+from lms_desktop.node.storage.log_storage import disk_full_error
+from lms_desktop.protocol.local import ItemState
+from lms_desktop.protocol.peers import GetOrphans, Orphan, OrphanDetails
+from lms_desktop.school.materials import FileSet, Material, MaterialPublish
+from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.receipts import FileEntry
+from tests.node.blobs.files import store_blob
+from tests.node.endpoints import until
+from tests.node.in_process import VOTERS, InProcessNode, in_process_cluster
+from tests.node.outbox.helpers import run
+
+
+def material(node: InProcessNode) -> tuple[Envelope, bytes]:
+    name, manifest = store_blob(node.store, b"slides", 1 << 20)
+    files = FileSet(name, (FileEntry("slides.txt", manifest.total_size, bytes(32)),))
+    school = node.school
+    return school.sign(
+        school.new_session(school.instructor), MaterialPublish(school.course, Material("Slides", files))
+    ), name
+
+
+def test_shutting_down_is_unsafe_until_a_published_file_is_replicated(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with in_process_cluster(tmp_path) as nodes:
+            node = await nodes.follower()
+            envelope, name = material(node)
+            with ExitStack() as full_disks:
+                for other in nodes.running.values():
+                    full_disks.enter_context(
+                        patch.object(other.store, "put_manifest", side_effect=disk_full_error(tmp_path))
+                    )
+                item = await node.work._dispatcher.submit(envelope.raw, None, "Slides")
+                await until(lambda: item.state is ItemState.ACCEPTED)
+                assert node.work.unsynced_count() == 1
+            await until(lambda: not node.outbox.items)
+            assert not any(other.work._missing(name) for other in nodes.running.values())
+
+    run(scenario())
+
+
+def test_garbage_collection_spares_a_material_that_waits_for_a_quorum(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with in_process_cluster(tmp_path, VOTERS[0]) as nodes:
+            (node,) = nodes.running.values()
+            await until(lambda: node.ledger.applied == len(nodes.school.entries))
+            envelope, name = material(node)
+            await node.work._dispatcher.submit(envelope.raw, None, "Slides")
+            assert node.work._referenced() == {name}
+
+    run(scenario())
+
+
+def test_other_computers_do_not_get_the_label_of_an_orphan(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with in_process_cluster(tmp_path, *VOTERS[:2]) as nodes:
+            node, peer = await nodes.leader(), await nodes.follower()
+            envelope, _ = material(node)
+            details = OrphanDetails(envelope.raw, 0, None, "Draft of “Surprise test”", 0, 0, 0, 99)
+            node.work._orphans._add(Orphan(envelope.author, envelope.client_session, envelope.seq, details))
+            (orphan,) = await peer.host.transport.request(node.number, GetOrphans(0), 90)
+            assert orphan.details is not None
+            assert (orphan.details.envelope, orphan.details.label) == (envelope.raw, "")
+
+    run(scenario())

@@ -1,0 +1,109 @@
+"""Gossip of status, addresses and rejected connections, and detection of divergence."""
+
+import asyncio
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from lms_desktop.node.replication.gossip import PeerReport
+from lms_desktop.protocol.alarms import Alarm
+from tests.node.endpoints import until
+from tests.node.raft_hosts import host_cluster, wait_for_leader
+from tests.node.replication.fake_gossip import make_gossipers
+
+
+def test_status_rejections_and_addresses_reach_every_node(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with host_cluster(tmp_path, 3) as nodes:
+            leader = await wait_for_leader(nodes)
+            await leader.propose(b"x")
+            moved: list[PeerReport] = []
+            gossipers, _ = make_gossipers(nodes)
+            for gossip in gossipers:
+                gossip.on_address_change(moved.append)
+            nodes[0].endpoint.authenticator.record_rejection(b"k" * 32, "10.1.1.1", "unknown key")
+
+            def has_propagated() -> bool:
+                for gossip in gossipers:
+                    gossip.tick()
+                return all(len(gossip.reports) == 2 and gossip.rejected_attempts() for gossip in gossipers)
+
+            await until(has_propagated)
+            assert {attempt.address for gossip in gossipers for attempt in gossip.rejected_attempts()} == {
+                "10.1.1.1"
+            }
+            assert len(moved) == 6
+            assert all(len(node.endpoint.transport.online_peers()) == 2 for node in nodes)
+
+    asyncio.run(main())
+
+
+def test_gossip_corrects_a_wrong_peer_address(tmp_path: Path) -> None:
+    """A wrong candidate address may have been tried while the peer was offline."""
+
+    async def main() -> None:
+        async with host_cluster(tmp_path, 3) as nodes:
+            moved: list[PeerReport] = []
+            gossipers, _ = make_gossipers(nodes)
+            for gossip in gossipers:
+                gossip.on_address_change(moved.append)
+
+            def has_propagated(count: int) -> bool:
+                gossipers[0].tick()
+                return [report.machine for report in moved].count(1) >= count
+
+            await until(lambda: has_propagated(2))
+            transport = nodes[1].endpoint.transport
+            right = transport.peers[1]
+            transport.set_peers({**transport.peers, 1: replace(right, port=9)})
+            await until(lambda: has_propagated(3))
+            assert moved[-1].address == (right.host, right.port, right.files_port)
+
+    asyncio.run(main())
+
+
+def test_divergent_leader_transfers_leadership(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with host_cluster(tmp_path, 3) as nodes:
+            leader = await wait_for_leader(nodes)
+            await leader.propose(b"x")
+            others = [node for node in nodes if node is not leader]
+            await until(
+                lambda: all(node.state_machine.applied == leader.state_machine.applied for node in others)
+            )
+            gossipers, ledgers = make_gossipers(nodes)
+            ledgers[nodes.index(leader)].is_divergent = True
+
+            def succeeded() -> bool:
+                for gossip in gossipers:
+                    gossip.tick()
+                return any(node.host.is_leader for node in others) and not leader.host.is_leader
+
+            await until(succeeded)
+            assert Alarm.STATE_DIVERGED in leader.host.alarms
+
+    asyncio.run(main())
+
+
+def test_only_node_that_differs_from_majority_halts(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with host_cluster(tmp_path, 3) as nodes:
+            leader = await wait_for_leader(nodes)
+            await leader.propose(b"x")
+            gossipers, ledgers = make_gossipers(nodes)
+            ledgers[2].is_divergent = True
+
+            def is_detected() -> bool:
+                for gossip in gossipers:
+                    gossip.tick()
+                return Alarm.STATE_DIVERGED in nodes[2].host.alarms and all(
+                    3 in gossip.divergent for gossip in gossipers[:2]
+                )
+
+            await until(is_detected)
+            assert all(Alarm.STATE_DIVERGED not in node.host.alarms for node in nodes[:2])
+            assert all(list(gossip.suspects) == [3] for gossip in gossipers), (
+                "the divergent node reports only itself"
+            )
+
+    asyncio.run(main())

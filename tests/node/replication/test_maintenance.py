@@ -1,0 +1,457 @@
+"""Background compaction, segment downloads and repair, using real hosts and 16-entry segments."""
+
+import asyncio
+import contextlib
+import shutil
+import threading
+from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from lms_desktop.node.consensus.apply_queue import ProposalApplied, ProposalResult
+from lms_desktop.node.consensus.host import RaftHost
+from lms_desktop.node.machine.timeouts import Timeouts
+from lms_desktop.node.raft.types import RaftSettings
+from lms_desktop.node.replication import maintenance
+from lms_desktop.node.replication.maintenance import LogMaintenance
+from lms_desktop.node.replication.segment_transfer import SegmentServer
+from lms_desktop.node.storage.log_storage import LEDGER_FILE, LogStorage
+from lms_desktop.node.storage.segment_files import SegmentDirectory
+from lms_desktop.node.storage.segment_format import SegmentCorruptError, SegmentIndex
+from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.consensus import ZERO_HEAD, Entry, EntryType, HardState, Server
+from lms_desktop.protocol.peers import GetSegmentPayloads
+from lms_desktop.trust.envelope import entry_head, payload_hash
+from tests.bench.opaque import OpaqueStateMachine
+from tests.node.endpoints import Endpoint, connect_all, raise_failure, until
+
+SIZE = 16
+FREQUENT = Timeouts(maintenance_interval_s=0.01, scrub_interval_rounds=2)
+SETTINGS = RaftSettings(window_entries=24)
+
+
+class ChainCheckingMachine(OpaqueStateMachine):
+    """A state machine that, like the ledger, halts at an entry that breaks the hash chain."""
+
+    head = ZERO_HEAD
+    entry_head = staticmethod(entry_head)
+    payload_hash = staticmethod(payload_hash)
+    before_apply: Callable[[Entry], None] = staticmethod(lambda entry: None)
+
+    def apply(self, entries: Sequence[Entry]) -> Sequence[int]:
+        for entry in entries:
+            self.before_apply(entry)
+        for entry in entries:
+            head = entry_head(self.head, entry.index, entry.term, entry.type, entry.timestamp, entry.payload)
+            if head != entry.head:
+                self.halt_reason = f"entry {entry.index} is corrupt"
+                return [0] * (entry.index - entries[0].index)
+            self.head = head
+            super().apply([entry])
+        return [0] * len(entries)
+
+
+class MaintainedNode:
+    """A Raft host with log maintenance."""
+
+    def __init__(self, folder: Path, endpoint: Endpoint, initial_voters: list[Server]) -> None:
+        self.folder = folder
+        self.endpoint = endpoint
+        self.initial_voters = initial_voters
+        self.restart_count = 0
+        folder.mkdir()
+        self.open()
+
+    def open(self) -> None:
+        self.storage = LogStorage.open(self.folder, SIZE)
+        if self.storage.last_index == 0 and self.initial_voters[0].machine == self.endpoint.number:
+            head = entry_head(ZERO_HEAD, 1, 1, EntryType.GENESIS, 0, b"")
+            self.storage.write(
+                HardState(term=1, commit=1), None, [Entry(1, 1, EntryType.GENESIS, 0, b"", head)]
+            )
+        self.storage.set_incarnation(self.endpoint.identity.incarnation)
+        self.state_machine = ChainCheckingMachine(self.storage.db, self.initial_voters)
+        if self.state_machine.applied:
+            self.state_machine.head = self.storage.head_at(self.state_machine.applied)
+        ledger: Any = self.state_machine
+        server, transport = (
+            Server(self.endpoint.number, self.endpoint.identity.incarnation),
+            self.endpoint.transport,
+        )
+        self.host = RaftHost(
+            self.storage, ledger, server, transport, self.endpoint.clock, raise_failure, SETTINGS
+        )
+        others = [peer.machine for peer in self.initial_voters if peer.machine != self.endpoint.number]
+        transport.online_peers = lambda: others  # type: ignore[method-assign]  # There is no gossip here.
+        self.maintenance = LogMaintenance(self.host, self.request_restart)
+        self.host.start()
+        self.maintenance.start()
+
+    def request_restart(self) -> None:
+        self.restart_count += 1
+
+    async def close(self) -> None:
+        await self.maintenance.close()
+        self.host.close()
+        self.storage.close()
+
+    def rows(self) -> list[bytes]:
+        return [bytes(row[0]) for row in self.storage.db.execute("SELECT payload FROM opaque ORDER BY idx")]
+
+
+@asynccontextmanager
+async def maintained_cluster(
+    folder: Path, count: int, timeouts: Timeouts = FREQUENT
+) -> AsyncIterator[list[MaintainedNode]]:
+    """Run `count` voters. Only the first starts with the genesis entry."""
+    endpoints = [Endpoint(number, timeouts=timeouts) for number in range(1, count + 1)]
+    initial_voters = [Server(peer.number, peer.identity.incarnation) for peer in endpoints]
+    connect_all(endpoints)
+    nodes = [MaintainedNode(folder / str(peer.number), peer, initial_voters) for peer in endpoints]
+    try:
+        yield nodes
+    finally:
+        for node in nodes:
+            await node.close()
+        for endpoint in endpoints:
+            await endpoint.close()
+
+
+def _resolve(done: asyncio.Future[ProposalResult], result: ProposalResult) -> None:
+    if not done.done():
+        done.set_result(result)
+
+
+def run(main: Callable[[], Coroutine[None, None, None]]) -> None:
+    asyncio.run(main())
+
+
+async def wait_for_leader(nodes: Sequence[MaintainedNode]) -> MaintainedNode:
+    await until(lambda: any(node.host.is_leader for node in nodes))
+    return next(node for node in nodes if node.host.is_leader)
+
+
+async def commit_many(nodes: Sequence[MaintainedNode], count: int) -> None:
+    """Commit `count` commands in small batches."""
+    for start in range(0, count, 8):
+        numbers = range(start, min(start + 8, count))
+        await asyncio.gather(*(commit_command(nodes, b"command %d" % number) for number in numbers))
+
+
+async def commit_command(nodes: Sequence[MaintainedNode], payload: bytes) -> None:
+    """Propose a command to the current leader until it is applied there."""
+    result: ProposalResult | None = None
+    while not isinstance(result, ProposalApplied):
+        done: asyncio.Future[ProposalResult] = asyncio.get_running_loop().create_future()
+        (await wait_for_leader(nodes)).host.propose(payload, partial(_resolve, done))
+        result = await asyncio.wait_for(done, 90)
+
+
+def test_log_is_compacted_while_commands_arrive(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with maintained_cluster(tmp_path, 1) as (node,):
+            await commit_many([node], 5 * SIZE)
+            await until(lambda: node.storage.base.index == 4 * SIZE)
+            await until(lambda: not node.storage.delete_compacted(1))
+            await until(lambda: node.host.raft.log.base == node.storage.base)
+            assert all(node.host.entry(index) is not None for index in range(1, 5 * SIZE))
+            await node.close()
+            node.open()
+            await commit_many([node], 2 * SIZE)
+            await until(lambda: node.storage.base.index == 6 * SIZE)
+
+    run(main)
+
+
+def test_wiped_node_catches_up_from_segments(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with maintained_cluster(tmp_path, 3) as nodes:
+            leader = await wait_for_leader(nodes)
+            offline = next(node for node in nodes if not node.host.is_leader)
+            await offline.close()
+            await commit_many([node for node in nodes if node is not offline], 6 * SIZE)
+            await until(lambda: leader.storage.base.index >= 4 * SIZE)
+            for file in sorted(offline.folder.rglob("*"), reverse=True):
+                file.unlink() if file.is_file() else file.rmdir()
+            offline.open()
+            await until(lambda: offline.rows() == leader.rows())
+            assert offline.storage.base.index >= 4 * SIZE
+            assert offline.storage.load_raft_state(offline.host.configuration_of).history == (
+                leader.storage.load_raft_state(leader.host.configuration_of).history
+            )
+            await until(lambda: not offline.host.alarms)
+
+    run(main)
+
+
+async def roll_back_majority(nodes: Sequence[MaintainedNode], folder: Path, count: int) -> None:
+    """Make all but the first node lose `count` commands and write new segments. The first stays closed."""
+    survivor, *rolled_back = nodes
+    await commit_many(nodes, 2)
+    await until(lambda: all(len(node.rows()) == 2 for node in nodes))
+    for node in rolled_back:
+        await node.close()
+        shutil.copytree(node.folder, folder / f"image of {node.folder.name}")
+        node.open()
+    await asyncio.gather(*(commit_command(nodes, b"forgotten %d" % number) for number in range(count)))
+    await until(lambda: len(survivor.rows()) >= 2 + count)
+    for node in nodes:
+        await node.close()
+    for node in rolled_back:
+        shutil.rmtree(node.folder)
+        (folder / f"image of {node.folder.name}").rename(node.folder)
+        node.open()
+    await commit_many(rolled_back, 6 * SIZE)
+    await until(lambda: all(node.host.raft.log.base.index >= 4 * SIZE for node in rolled_back))
+
+
+@pytest.mark.parametrize("where", ["in rows", "in a segment", "in rows that are about to move"])
+def test_rolled_back_majority_does_not_overwrite_only_copy(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, where: str
+) -> None:
+    async def main() -> None:
+        async with maintained_cluster(tmp_path, 3) as nodes:
+            survivor = nodes[0]
+            await survivor.maintenance.close()  # Prevent background compaction.
+            await roll_back_majority(nodes, tmp_path, 1 if where == "in rows" else 2 * SIZE)
+            survivor.open()
+            await survivor.maintenance.close()
+            saved = [survivor.host.entry(index) for index in range(1, survivor.host.applied + 1)]
+            ensure_index = survivor.maintenance.fetcher._ensure_index
+
+            async def slowly(number: int, head: bytes) -> SegmentIndex:
+                await survivor.maintenance._compact_and_purge()
+                return await ensure_index(number, head)
+
+            if where == "in a segment":
+                await survivor.maintenance._compact_and_purge()
+            else:
+                monkeypatch.setattr(survivor.maintenance.fetcher, "_ensure_index", slowly)
+            await until(
+                lambda: Alarm.LOG_DIVERGED in survivor.host.alarms or survivor.storage.base.index > SIZE
+            )
+            assert [survivor.storage.entry(index) for index in range(1, len(saved) + 1)] == saved
+
+    run(main)
+
+
+def content(file: Path) -> bytes:
+    """Return a file's contents, or empty bytes while it is being replaced."""
+    with contextlib.suppress(FileNotFoundError):
+        return file.read_bytes()
+    return b""
+
+
+def test_corrupt_segment_is_quarantined_until_repaired(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The quarantined copy is then deleted, because it may contain data that is purged later."""
+    saved, remove = list[bytes](), SegmentDirectory.remove_quarantined
+
+    def record_and_remove(files: SegmentDirectory, name: str) -> None:
+        saved.extend(
+            path.read_bytes() for path in files._folder.glob(f"{name}.damaged-*") if name.endswith(".data")
+        )
+        remove(files, name)
+
+    monkeypatch.setattr(SegmentDirectory, "remove_quarantined", record_and_remove)
+
+    async def main() -> None:
+        async with maintained_cluster(tmp_path, 3) as nodes:
+            await commit_many(nodes, 4 * SIZE)
+            await until(lambda: all(node.storage.base.index >= 2 * SIZE for node in nodes))
+            folder = nodes[0].folder / "segments"
+            file = folder / "000001.data"
+            original = file.read_bytes()
+            corrupt = original[:-5] + bytes([original[-5] ^ 1]) + original[-4:]
+            file.write_bytes(corrupt)
+            await until(lambda: content(file) == original)
+            await until(lambda: Alarm.SEGMENT_CORRUPT not in nodes[0].host.alarms)
+            await until(lambda: saved == [corrupt])
+            await until(lambda: not list(folder.glob("*.damaged-*")))
+
+    run(main)
+
+
+def test_segment_is_repaired_by_peer_that_has_not_compacted_it(tmp_path: Path) -> None:
+    """That peer was offline, and is itself trying to catch up from the others' segments."""
+    timeouts = replace(FREQUENT, maintenance_interval_s=0.5, segment_stall_timeout_s=1.0)
+
+    async def main() -> None:
+        async with maintained_cluster(tmp_path, 3, timeouts=timeouts) as nodes:
+            await wait_for_leader(nodes)
+            lagging = next(node for node in nodes if not node.host.is_leader)
+            others = [node for node in nodes if node is not lagging]
+            await commit_many(nodes, SIZE + 2)
+            await until(lambda: len(lagging.rows()) >= SIZE + 2)
+            await lagging.close()
+            await commit_many(others, 4 * SIZE)
+            await until(lambda: all(node.storage.base.index >= 3 * SIZE for node in others))
+            for node in others:
+                await node.close()
+                (node.folder / "segments" / "000000.data").write_bytes(b"")
+            for node in nodes:
+                node.open()
+            assert lagging.storage.base.index == 0
+            await until(lambda: lagging.rows() == others[0].rows())
+            await until(lambda: not any(node.host.alarms for node in nodes))
+            assert len({content(node.folder / "segments" / "000000.data") for node in nodes}) == 1
+
+    run(main)
+
+
+def test_unrepairable_segment_is_quarantined_only_once(tmp_path: Path) -> None:
+    timeouts = replace(FREQUENT, segment_stall_timeout_s=0.0)
+
+    async def main() -> None:
+        async with maintained_cluster(tmp_path, 3, timeouts=timeouts) as (node, *others):
+            await commit_many([node, *others], 2 * SIZE)
+            await until(lambda: all(peer.storage.base.index >= SIZE for peer in (node, *others)))
+            requests = list[GetSegmentPayloads]()
+            for other in others:
+                other.endpoint.transport.on_request(
+                    GetSegmentPayloads, lambda _, request: requests.append(request)
+                )
+            file = node.folder / "segments" / "000000.data"
+            original = file.read_bytes()
+            file.write_bytes(b"")
+            await until(lambda: len(requests) >= 8)
+            assert len(list(file.parent.glob("*.damaged-*"))) == 2
+            SegmentServer(others[0].storage, others[0].endpoint.transport)
+            await until(lambda: content(file) == original)
+            await until(lambda: not list(file.parent.glob("*.damaged-*")))
+
+    run(main)
+
+
+def test_single_node_survives_transient_segment_read_error(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A virus scanner can lock the file, and there is no peer to repair it from."""
+    timeouts = replace(FREQUENT, scrub_interval_rounds=1 << 30)
+    read, denied = SegmentDirectory.read, list[str]()
+
+    def locked_read(files: SegmentDirectory, name: str, start: int = 0, length: int = -1) -> bytes:
+        if len(denied) < 3:
+            denied.append(name)
+            raise PermissionError(13, "Permission denied", name)
+        return read(files, name, start, length)
+
+    async def main() -> None:
+        async with maintained_cluster(tmp_path, 1, timeouts=timeouts) as (node,):
+            await commit_many([node], 4 * SIZE)
+            await until(lambda: node.storage.base.index >= 2 * SIZE)
+
+            def read_earlier(entry: Entry) -> None:
+                if entry.payload == b"reads":
+                    node.storage.entry(SIZE + 3)
+
+            node.state_machine.before_apply = read_earlier
+            monkeypatch.setattr(SegmentDirectory, "read", locked_read)
+            await commit_command([node], b"reads")
+            await until(lambda: not node.host.alarms)
+            assert len(denied) == 3
+
+    run(main)
+
+
+def test_corrupt_segment_is_repaired_before_replay(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with maintained_cluster(tmp_path, 3) as nodes:
+            leader = await wait_for_leader(nodes)
+            node = next(node for node in nodes if not node.host.is_leader)
+            await commit_many(nodes, 4 * SIZE)
+            await until(lambda: node.storage.base.index >= 2 * SIZE)
+            expected = leader.rows()
+            await until(lambda: node.rows() == expected)
+            await node.maintenance.close()
+            node.host.close()
+            node.storage.db.execute("DELETE FROM opaque")
+            node.storage.db.execute("UPDATE opaque_applied SET idx = 0")
+            node.storage.close()
+            file = node.folder / "segments" / "000000.data"
+            file.write_bytes(file.read_bytes().replace(b"command 9", b"command 0"))
+            node.open()
+            await until(lambda: node.rows() == expected)
+            assert Alarm.HALTED not in node.host.alarms
+
+    run(main)
+
+
+def test_corruption_detected_while_applying_is_repaired(tmp_path: Path) -> None:
+    """Like a purge, the entry reads an earlier one, whose segment is corrupt."""
+    timeouts = replace(FREQUENT, scrub_interval_rounds=1 << 30)  # Disable scrubbing.
+
+    async def main() -> None:
+        async with maintained_cluster(tmp_path, 3, timeouts=timeouts) as nodes:
+            await commit_many(nodes, 4 * SIZE)
+            await until(lambda: all(node.storage.base.index >= 2 * SIZE for node in nodes))
+            node, errors = nodes[0], list[SegmentCorruptError]()
+
+            def read_earlier(entry: Entry) -> None:
+                try:
+                    if entry.payload == b"reads":
+                        node.storage.entry(SIZE + 3)
+                except SegmentCorruptError as error:
+                    errors.append(error)
+                    raise
+
+            node.state_machine.before_apply = read_earlier
+            file = node.folder / "segments" / "000001.data"
+            original = file.read_bytes()
+            file.write_bytes(original[: len(original) // 8])
+            await commit_command(nodes, b"reads")
+            await until(lambda: node.rows()[-1] == b"reads")
+            assert [error.number for error in errors] == [1]
+            assert file.read_bytes() == original
+            assert node.host.health.corruption is None
+            await until(lambda: all(other.rows() == node.rows() for other in nodes))
+            await until(lambda: not node.host.alarms)
+
+    run(main)
+
+
+def test_corrupt_row_restarts_node_with_empty_log(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with maintained_cluster(tmp_path, 3) as nodes:
+            await commit_many(nodes, SIZE)
+            node = next(node for node in nodes if not node.host.is_leader)
+            await until(lambda: node.state_machine.applied > SIZE)
+            node.storage.db.execute("UPDATE raft_log SET payload = x'00' WHERE idx = 7")
+            await until(lambda: node.restart_count)
+            await node.close()
+            node.open()
+            assert node.storage.quarantined_path is not None
+            assert node.storage.quarantined_path.exists()
+            assert node.storage.last_index == 0
+
+    run(main)
+
+
+def test_background_integrity_check_detects_corruption(tmp_path: Path) -> None:
+    storage = LogStorage.open(tmp_path)
+    storage.db.execute("CREATE TABLE many (n INTEGER PRIMARY KEY, text)")
+    storage.db.executemany("INSERT INTO many VALUES (?, ?)", [(n, "x" * 500) for n in range(2000)])
+    storage.close()
+    path = tmp_path / LEDGER_FILE
+    assert maintenance.find_database_corruption(path, threading.Event()) is None
+    content = bytearray(path.read_bytes())
+    content[-4096 * 20 : -4096 * 20 + 8] = b"\xff" * 8
+    path.write_bytes(content)
+    assert maintenance.find_database_corruption(path, threading.Event()) is not None
+
+
+def test_sole_voter_keeps_running_despite_corrupt_row(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with maintained_cluster(tmp_path, 1) as (node,):
+            await commit_many([node], 4)
+            node.storage.db.execute("UPDATE raft_log SET payload = x'00' WHERE idx = 3")
+            await until(lambda: Alarm.SOLE_LEDGER_CORRUPT in node.host.alarms)
+            assert not node.restart_count
+
+    run(main)

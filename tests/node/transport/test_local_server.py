@@ -1,0 +1,381 @@
+"""The local server over real sockets: versions, limits, errors and slow clients."""
+
+import asyncio
+import json
+import os
+import sys
+from collections.abc import AsyncIterator, Callable, Coroutine
+from contextlib import asynccontextmanager
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import msgpack
+import pytest
+import zmq
+import zmq.asyncio
+
+from lms_desktop.client.node_client import SOCKET_OPTIONS
+from lms_desktop.node.errors import DiskFullError, RequestRejectedError
+from lms_desktop.node.transport import local_server
+from lms_desktop.node.transport.authenticator import Authenticator
+from lms_desktop.node.transport.local_server import LocalServer
+from lms_desktop.protocol.local import (
+    MAX_REPLIES_PER_FRAME,
+    MAX_REPLY_BYTES,
+    VERSION,
+    Changed,
+    Event,
+    MalformedFrame,
+    Resync,
+    StopNode,
+    Subscribe,
+    UnsupportedVersion,
+    decode_frame,
+)
+from lms_desktop.protocol.rpc import (
+    MAX_MESSAGE_BYTES,
+    ErrorInfo,
+    Reply,
+    Request,
+    ResponseT,
+    decode_response,
+    encode_call,
+    encode_reply,
+)
+from lms_desktop.trust.primitives import CurveKeys
+from lms_desktop.trust.wire import decode, encode
+from tests.node.endpoints import now_ms, until
+
+
+def run(scenario: Coroutine[Any, Any, None]) -> None:
+    async def with_timeout() -> None:
+        async with asyncio.timeout(120):
+            await scenario
+
+    asyncio.run(with_timeout())
+
+
+class RawClient:
+    """A frame-level client of the local server."""
+
+    def __init__(self, folder: Path) -> None:
+        link_info = json.loads((folder / "link.json").read_bytes())
+        self._unread: list[Reply] = []
+        self._context = zmq.asyncio.Context()
+        self.socket = self._context.socket(zmq.DEALER)
+        self.socket.linger = 0
+        self.socket.rcvhwm = 10
+        self.socket.maxmsgsize = dict(SOCKET_OPTIONS)[zmq.MAXMSGSIZE]
+        self.socket.curve_publickey, self.socket.curve_secretkey = zmq.curve_keypair()
+        self.socket.curve_serverkey = bytes.fromhex(link_info["public"])
+        self.socket.connect(f"tcp://127.0.0.1:{link_info['port']}")
+
+    async def send(self, number: int, request: Request[Any]) -> None:
+        await self.socket.send(VERSION + encode_call(number, request))
+
+    async def receive(self) -> Reply:
+        if not self._unread:
+            self._unread += decode_frame(await self.socket.recv())
+        return self._unread.pop(0)
+
+    async def receive_event(self) -> Event:
+        """Receive the next reply and assert that it is an event."""
+        reply = await self.receive()
+        assert reply.number == 0
+        event: Event = decode(Event, bytes(reply.response), limit=1 << 22)
+        return event
+
+    async def request(self, request: Request[ResponseT]) -> ResponseT:
+        await self.send(7, request)
+        reply = await self.receive()
+        assert (reply.number, reply.error) == (7, None)
+        return decode_response(request, reply.response)
+
+    async def expect_error(self, request: Request[Any]) -> ErrorInfo:
+        await self.send(7, request)
+        reply = await self.receive()
+        assert reply.number == 7
+        assert reply.error is not None
+        return reply.error
+
+    def close(self) -> None:
+        self._context.destroy(linger=0)
+
+
+@asynccontextmanager
+async def serving(folder: Path) -> AsyncIterator[tuple[LocalServer, RawClient]]:
+    context = zmq.Context[zmq.Socket[bytes]]()
+    loop = asyncio.get_running_loop()
+    authenticator = Authenticator(context, loop, now_ms)
+    server = LocalServer(context, loop, CurveKeys.generate(), folder)
+    server.write_link_file()
+    app = RawClient(folder)
+    try:
+        yield server, app
+    finally:
+        app.close()
+        await server.close()
+        authenticator.close()
+        context.destroy(linger=0)
+
+
+class Echo(Request[str]):
+    """Returns its text."""
+
+    text: str
+
+
+class Slow(Request[str]):
+    """Completes asynchronously."""
+
+
+class Fail(Request[None]):
+    """Fails, asynchronously if `later` is set."""
+
+    later: bool
+
+
+class Oversized(Request[bytes]):
+    """Returns more than fits in a frame."""
+
+
+def echo(request: Echo) -> str:
+    return request.text
+
+
+def test_sync_and_async_handlers_respond(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with serving(tmp_path) as (server, app):
+
+            async def slow(_: Slow) -> str:
+                await asyncio.sleep(0.01)
+                return "later"
+
+            server.register(Echo, echo)
+            server.register(Slow, slow)
+            assert await app.request(Echo("two")) == "two"
+            assert await app.request(Slow()) == "later"
+
+    run(scenario())
+
+
+def test_pipelined_requests_are_answered_in_order(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with serving(tmp_path) as (server, app):
+            app.socket.rcvhwm = 0
+            server.register(Echo, echo)
+
+            async def send_all() -> None:
+                for number in range(1, 3001):
+                    await app.send(number, Echo(str(number)))
+
+            sending = asyncio.create_task(send_all())
+            for number in range(1, 3001):
+                assert (await app.receive()).number == number
+            await sending
+
+    run(scenario())
+
+
+def test_errors_have_code_and_message_but_no_traceback(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with serving(tmp_path) as (server, app):
+
+            def failing(error: Exception) -> Callable[[Fail], Coroutine[Any, Any, None]]:
+                async def fail_later() -> None:
+                    raise error
+
+                def fail(request: Fail) -> Coroutine[Any, Any, None]:
+                    if request.later:
+                        return fail_later()
+                    raise error
+
+                return fail
+
+            for later in (False, True):
+                server.register(Fail, failing(DiskFullError("The disk is full", hint="Free some space.")))
+                error = await app.expect_error(Fail(later))
+                assert (error.code, str(error.message)) == ("disk_full", "The disk is full. Free some space.")
+                server.register(Fail, failing(RequestRejectedError("too_late", "It is too late")))
+                error = await app.expect_error(Fail(later))
+                assert (error.code, str(error.message)) == ("too_late", "It is too late.")
+                server.register(Fail, failing(ZeroDivisionError("secret detail")))
+                broken = await app.expect_error(Fail(later))
+                assert broken.code == "failed"
+                assert "secret" not in repr(broken.message)
+            assert (await app.expect_error(Slow())).code == "unknown_request"
+            server.register(Echo, echo)
+            assert (await app.expect_error(Echo(5))).code == "malformed"  # type: ignore[arg-type]
+            assert (await app.expect_error(StopNode())).code == "unknown_request", (
+                "it must be sent as a signed request"
+            )
+
+    run(scenario())
+
+
+def test_malformed_frames_and_other_versions_keep_connection_open(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with serving(tmp_path) as (server, app):
+            server.register(Echo, echo)
+            await app.socket.send(b"\x02" + encode_call(1, Echo("")))
+            assert await app.receive_event() == UnsupportedVersion(1, 1)
+            for garbage in (
+                b"",
+                b"\xff\xff",
+                encode((1, "Echo")),
+                encode((0, Echo(""))),
+                encode(("1", Echo(""))),
+                encode((1, Echo(""), 2)),
+                b"\x92\x01\x92\xa4Echo\x80",
+                b"\x92\xcc\x01\x92\xa4Echo\xa0",
+                Random(1).randbytes(1000).replace(b"\x92", b"\x00"),
+            ):
+                await app.socket.send(VERSION + garbage)
+                reply = await app.receive()
+                if reply.number:  # a valid call with an invalid request
+                    assert reply.error is not None
+                    assert reply.error.code == "malformed"
+                else:
+                    assert isinstance(decode(Event, bytes(reply.response)), MalformedFrame), garbage
+            assert await app.request(Echo("5")) == "5"
+
+    run(scenario())
+
+
+def test_out_of_range_request_id_does_not_block_later_requests(
+    tmp_path: Path,
+) -> None:
+    async def scenario() -> None:
+        async with serving(tmp_path) as (server, app):
+            server.register(Echo, echo)
+            out_of_range = [
+                VERSION + msgpack.packb([number, ["Echo", ""]]) for number in (1 << 63, (1 << 64) - 1)
+            ]
+            for frame in out_of_range * 10:
+                await app.socket.send(frame)
+            await app.socket.send_multipart(out_of_range)
+            await app.send(5, Echo("behind"))
+            for _ in range(22):
+                assert isinstance(await app.receive_event(), MalformedFrame)
+            assert (await app.receive()).number == 5
+
+    run(scenario())
+
+
+def test_each_frame_of_multipart_message_is_answered(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with serving(tmp_path) as (server, app):
+            server.register(Echo, echo)
+            numbers = range(1, MAX_REPLIES_PER_FRAME + 3)
+            frames = [VERSION + encode_call(number, Echo(str(number))) for number in numbers]
+            await app.socket.send_multipart([*frames, b"\xffgarbage"])
+            for number in numbers:
+                reply = await app.receive()
+                assert (reply.number, bytes(reply.response)) == (number, encode(str(number)))
+            assert isinstance(await app.receive_event(), UnsupportedVersion)
+
+    run(scenario())
+
+
+def test_oversized_response_is_an_error(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with serving(tmp_path) as (server, app):
+            server.register(Oversized, lambda _: bytes(3 << 20))
+            assert (await app.expect_error(Oversized())).code == "too_large"
+
+    run(scenario())
+
+
+def test_replies_are_batched_within_frame_limits(tmp_path: Path) -> None:
+    overhead = len(encode_reply(0, MalformedFrame("x" * 100_000))) - 100_000
+    filling = MalformedFrame("x" * (MAX_REPLY_BYTES - overhead - 20 * len(encode_reply(0, Resync()))))
+
+    async def scenario() -> None:
+        async with serving(tmp_path) as (server, app):
+            await app.request(Subscribe())
+            server.publish(filling)
+            for _ in range(20 + MAX_REPLIES_PER_FRAME + 1):
+                server.publish(Resync())
+            frames = [await app.socket.recv() for _ in range(3)]
+            assert [len(decode_frame(frame)) for frame in frames] == [21, MAX_REPLIES_PER_FRAME, 1]
+            assert len(frames[0]) == MAX_MESSAGE_BYTES
+
+    run(scenario())
+
+
+def test_events_reach_subscribers_only(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with serving(tmp_path) as (server, app):
+            server.register(Echo, echo)
+            assert await app.request(Echo("")) == ""
+            server.publish(Changed(1, 2))
+            await app.request(Subscribe())
+            server.publish(Changed(3, 4))
+            assert await app.receive_event() == Changed(3, 4)
+
+    run(scenario())
+
+
+def test_slow_client_has_bounded_queue_and_gets_resync(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(local_server, "HIGH_WATER_MARK", 10)
+    monkeypatch.setattr(local_server, "MAX_QUEUED_REPLIES", 50)
+
+    async def scenario() -> None:
+        async with serving(tmp_path) as (server, app):
+            server.register(Echo, echo)
+            await app.request(Subscribe())
+            sent = 0
+            for _ in range(400):
+                for _ in range(10):
+                    server.publish(MalformedFrame("x" * 20_000))
+                    sent += 1
+                await asyncio.sleep(0)
+            (queue,) = server._queues.values()
+            assert len(queue.replies) <= 51
+            await app.send(9, Echo("alive"))
+            seen: list[type[Event]] = []
+            while (reply := await app.receive()).number != 9:
+                seen.append(type(decode(Event, bytes(reply.response))))
+            assert Resync in seen
+            assert seen.count(MalformedFrame) < sent
+            await until(lambda: not server._queues)
+
+    run(scenario())
+
+
+def test_link_file_is_readable_and_removed_on_close(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with serving(tmp_path) as (server, _):
+            link_info = json.loads((tmp_path / "link.json").read_bytes())
+            assert link_info == {
+                "port": server.port,
+                "public": server._keys.public.hex(),
+                "pid": os.getpid(),
+                "protocol": [1, 1],
+            }
+            if sys.platform != "win32":
+                assert (tmp_path / "link.json").stat().st_mode & 0o777 == 0o644
+        assert not (tmp_path / "link.json").exists()
+
+    run(scenario())
+
+
+def test_server_key_must_match_pinned_key(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with serving(tmp_path) as (server, _):
+            server.register(Echo, echo)
+            path = tmp_path / "link.json"
+            link_info = json.loads(path.read_bytes())
+            link_info["public"] = CurveKeys.generate().public.hex()
+            path.write_text(json.dumps(link_info))
+            impostor = RawClient(tmp_path)
+            await impostor.send(7, Echo(""))
+            with pytest.raises(TimeoutError):
+                async with asyncio.timeout(0.5):
+                    await impostor.receive()
+            impostor.close()
+
+    run(scenario())

@@ -1,0 +1,334 @@
+"""Every question gets exactly one final update, however worker crashes and other events interleave."""
+
+import random
+from collections.abc import Callable
+
+import pytest
+
+from lms_desktop.node.errors import PeerError
+from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
+from lms_desktop.node.tutoring.authorisation import QuestionAuthoriser
+from lms_desktop.node.tutoring.dispatcher import QuestionDispatcher
+from lms_desktop.node.tutoring.streams import TERMINAL_UPDATES
+from lms_desktop.protocol.tutor import (
+    SAMPLE_COURSE,
+    AnswerFailed,
+    AnswerFinished,
+    AnswerRestarted,
+    AnswerSigned,
+    AnswerUpdate,
+    AuthorisedQuestion,
+    Cancel,
+    QuestionQueued,
+    QuestionUpdate,
+    RelevanceChecked,
+    SourcesRetrieved,
+    TextDelta,
+    WorkerBusy,
+    WorkerCommand,
+)
+from lms_desktop.school.courses import CourseArchive, CourseUnenrol
+from lms_desktop.school.tutor import TutorConfigure, TutorMode
+from lms_desktop.trust.primitives import random_bytes
+from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage, TutorQuestion
+from tests.node.endpoints import now_ms
+from tests.node.in_process import SeededSchool
+from tests.node.log_builder import Author, LedgerReplica
+
+MACHINE, WORKSTATION = 4, 6
+SOURCE = QuotedPassage(7, 1, "The smallest value of a heap stands at its root.", 700)
+RELEVANT = RelevanceChecked(AnswerStatus.ANSWERED, 700, 300, "", SOURCE)
+
+
+class Harness:
+    """The question dispatcher on a real ledger. `sent` records the requests that reached the worker."""
+
+    def __init__(self, timeouts: Timeouts = DEFAULT_TIMEOUTS) -> None:
+        self.school = SeededSchool()
+        self.replica = LedgerReplica()
+        self.replica.apply(self.school.entries)
+        self.applied = len(self.school.entries)
+        permission = QuestionAuthoriser(self.replica.db, self.school.cluster_id, now_ms)
+        self.sent: list[WorkerCommand] = []
+        self.worker_up = True
+        key = self.school.machines[MACHINE]
+        self.dispatcher = QuestionDispatcher(
+            MACHINE, key, self.school.cluster_id, permission, self._send, now_ms, timeouts
+        )
+
+    def apply(self) -> None:
+        """Apply the school's new entries."""
+        self.replica.apply(self.school.entries[self.applied :])
+        self.applied = len(self.school.entries)
+
+    def _send(self, request: WorkerCommand) -> bool:
+        if self.worker_up:
+            self.sent.append(request)
+        return self.worker_up
+
+    def ask(
+        self, text: str = "Where is the root?", author: Author | None = None, course: int | None = None
+    ) -> bytes:
+        author = author or self.school.alice
+        question = TutorQuestion(
+            author=author.number,
+            course=self.school.course if course is None else course,
+            assignment=0,
+            question_id=random_bytes(16),
+            time_ms=now_ms(),
+            text=text,
+        ).sign(self.school.cluster_id, author.key)
+        self.dispatcher.submit(question.raw, WORKSTATION)
+        return question.question_id
+
+    def dispatched(self) -> list[bytes]:
+        """Return the IDs of the questions sent to the worker, in order."""
+        return [request.id for request in self.sent if isinstance(request, AuthorisedQuestion)]
+
+    def cancelled(self) -> list[bytes]:
+        """Return the IDs of the questions that the worker was told to cancel."""
+        return [request.id for request in self.sent if isinstance(request, Cancel)]
+
+    def messages(self, question_id: bytes) -> tuple[AnswerUpdate, ...]:
+        stream = self.dispatcher.streams.get(question_id, WORKSTATION)
+        assert stream is not None
+        return stream.after(0)
+
+    def failure(self, question_id: bytes) -> str:
+        """Return a question's failure code, or ""."""
+        end = self.messages(question_id)[-1]
+        return end.code if isinstance(end, AnswerFailed) else ""
+
+    def start_answer(self, question_id: bytes) -> None:
+        self.dispatcher.on_update(QuestionUpdate(question_id, QuestionQueued(0, 0)))
+
+    def crash(self) -> None:
+        """Crash the worker and start its replacement."""
+        self.worker_up = False
+        self.dispatcher.on_worker_exit(True)
+        self.worker_up = True
+        self.dispatcher.dispatch()
+
+
+def test_unenrolled_student_and_archived_course_are_rejected() -> None:
+    harness = Harness()
+    school = harness.school
+    harness.ask()
+    harness.ask(author=school.bob)
+    school.execute(school.instructor, CourseUnenrol(school.course, (school.bob.number,)))
+    harness.apply()
+    harness.ask()
+    with pytest.raises(PeerError, match="must be enrolled"):
+        harness.ask(author=school.bob)
+    school.execute(school.instructor, CourseArchive(school.course, True))
+    harness.apply()
+    for author in (school.instructor, school.bob):
+        with pytest.raises(PeerError) as caught:
+            harness.ask(author=author)
+        assert caught.value.code == "not_allowed"
+
+
+def test_hourly_limit_is_per_course() -> None:
+    harness = Harness()
+    school = harness.school
+    other, _ = school.create_course(school.instructor, [school.alice])
+    school.execute(school.instructor, TutorConfigure(other, None, None, TutorMode.ON, None, None, 2, ""))
+    harness.apply()
+    for _ in range(2):
+        harness.dispatcher.cancel(harness.ask(), WORKSTATION)
+    for _ in range(2):
+        harness.dispatcher.cancel(harness.ask(course=other), WORKSTATION)
+    with pytest.raises(PeerError, match="2 questions an hour"):
+        harness.ask(course=other)
+    harness.ask()
+
+
+def test_unstarted_question_goes_to_the_next_worker() -> None:
+    harness = Harness()
+    question_id = harness.ask()
+    harness.crash()
+    harness.crash()
+    harness.crash()
+    assert harness.dispatched() == [question_id] * 4
+    assert [type(update) for update in harness.messages(question_id)] == [QuestionQueued]
+
+
+def test_streaming_question_is_retried_once_then_fails() -> None:
+    harness = Harness()
+    question_id = harness.ask()
+    harness.start_answer(question_id)
+    harness.dispatcher.on_update(QuestionUpdate(question_id, RELEVANT))
+    harness.dispatcher.on_update(QuestionUpdate(question_id, TextDelta("The root")))
+    harness.crash()
+    assert isinstance(harness.messages(question_id)[-1], AnswerRestarted)
+    harness.start_answer(question_id)
+    harness.crash()
+    assert harness.failure(question_id) == "crashed"
+    assert harness.dispatched() == [question_id] * 2
+    again = harness.ask()
+    assert harness.failure(again) == "crashed"
+    assert harness.dispatched() == [question_id] * 2, "a poison question is never retried, whoever asks it"
+    assert isinstance(harness.messages(harness.ask("And its leaves?"))[-1], QuestionQueued)
+
+
+@pytest.mark.parametrize(("load", "shed"), [(0, [4, 3]), (2, [4]), (4, []), (9, [])])
+def test_end_of_queue_is_shed_to_a_less_loaded_host(load: int, shed: list[int]) -> None:
+    harness = Harness()
+    ask_ids = [
+        harness.ask(author=(harness.school.alice, harness.school.bob)[number % 2]) for number in range(5)
+    ]
+    for question_id, position in zip(ask_ids, (0, 0, 1, 2, 3), strict=True):
+        harness.dispatcher.on_update(QuestionUpdate(question_id, QuestionQueued(position, 0)))
+    for _ in range(2):  # the worker is slow to confirm the cancellation
+        harness.dispatcher.rebalance(load)
+    assert all(question_id in harness.dispatcher.streams for question_id in ask_ids)
+    for question_id in harness.cancelled():
+        harness.dispatcher.on_update(QuestionUpdate(question_id, AnswerFailed("cancelled", "", True)))
+    assert {question_id for question_id in ask_ids if question_id not in harness.dispatcher.streams} == {
+        *harness.cancelled()
+    }
+    harness.dispatcher.rebalance(load)  # they have not reached the other host yet
+    assert harness.cancelled() == [ask_ids[number] for number in shed]
+
+
+def test_returning_question_is_not_shed_again() -> None:
+    timeouts = Timeouts(rebalance_cooldown_s=0.0)
+    harness = Harness(timeouts=timeouts)
+    harness.start_answer(harness.ask())
+    question_id = harness.ask()
+    raw = harness.dispatcher._questions[question_id].request.raw
+    for _ in range(2):
+        harness.dispatcher.submit(raw, WORKSTATION)
+        harness.dispatcher.on_update(QuestionUpdate(question_id, QuestionQueued(1, 0)))
+        harness.dispatcher.rebalance(0)
+        harness.dispatcher.on_update(QuestionUpdate(question_id, AnswerFailed("cancelled", "", True)))
+    assert harness.cancelled() == [question_id]
+
+
+def test_started_and_sample_questions_are_not_shed() -> None:
+    harness = Harness()
+    for _ in range(3):
+        harness.start_answer(harness.ask())
+    sample = harness.ask(author=harness.school.admin, course=SAMPLE_COURSE)
+    harness.dispatcher.on_update(QuestionUpdate(sample, QuestionQueued(1, 0)))
+    harness.dispatcher.rebalance(0)
+    assert not harness.cancelled()
+
+
+def test_questions_active_in_a_crash_are_retried_one_at_a_time() -> None:
+    harness = Harness()
+    poison, innocent = harness.ask("Poison"), harness.ask("Innocent", harness.school.bob)
+    for question_id in (poison, innocent):
+        harness.start_answer(question_id)
+    harness.crash()
+    assert harness.dispatched()[2:] == [poison]
+    harness.start_answer(poison)
+    harness.crash()
+    assert harness.failure(poison) == "crashed"
+    assert harness.dispatched()[3:] == [innocent]
+    harness.start_answer(innocent)
+    harness.dispatcher.on_update(QuestionUpdate(innocent, RELEVANT))
+    harness.dispatcher.on_update(QuestionUpdate(innocent, AnswerFinished("extractive", "At the root.", ())))
+    assert isinstance(harness.messages(innocent)[-1], AnswerSigned)
+
+
+def test_identical_updates_are_not_repeated_after_a_crash() -> None:
+    harness = Harness()
+    question_id = harness.ask()
+    for attempt in range(2):
+        harness.start_answer(question_id)
+        harness.dispatcher.on_update(QuestionUpdate(question_id, RELEVANT))
+        harness.dispatcher.on_update(QuestionUpdate(question_id, SourcesRetrieved((SOURCE,))))
+        if attempt == 0:
+            harness.crash()
+    harness.dispatcher.on_update(
+        QuestionUpdate(question_id, AnswerFinished("extractive", "At the root.", ()))
+    )
+    kinds = [type(update) for update in harness.messages(question_id)]
+    assert (kinds.count(RelevanceChecked), kinds.count(SourcesRetrieved), kinds[-1]) == (1, 1, AnswerSigned)
+
+
+def test_question_times_out_without_a_worker() -> None:
+    timeouts = Timeouts(answer_deadline_s=0.0)
+    harness = Harness(timeouts=timeouts)
+    harness.worker_up = False
+    question_id = harness.ask()
+    harness.dispatcher.tick()
+    assert harness.failure(question_id) == "deadline"
+
+
+def test_abandoned_question_is_cancelled() -> None:
+    harness = Harness(Timeouts(answer_abandoned_after_s=-1.0))
+    question_id = harness.ask()
+    harness.dispatcher.tick()
+    assert harness.sent[-1] == Cancel(question_id)
+    assert harness.failure(question_id) == "cancelled"
+
+
+def test_answer_too_long_to_sign_fails() -> None:
+    harness = Harness()
+    question_id = harness.ask()
+    harness.start_answer(question_id)
+    harness.dispatcher.on_update(QuestionUpdate(question_id, RELEVANT))
+    harness.dispatcher.on_update(QuestionUpdate(question_id, AnswerFinished("generative", "x" * 100_000, ())))
+    assert harness.failure(question_id) == "too_long"
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_every_question_ends_once_whatever_happens(seed: int) -> None:
+    source = random.Random(seed)
+    print(f"seed {seed}")
+    harness = Harness()
+    ask_ids: list[bytes] = []
+    rejections: set[str] = set()
+
+    def send_random_update(make: Callable[[bytes], QuestionUpdate]) -> None:
+        if ask_ids:
+            harness.dispatcher.on_update(make(source.choice(ask_ids)))
+
+    def ask() -> None:
+        author = source.choice((harness.school.alice, harness.school.bob, harness.school.instructor))
+        try:
+            ask_ids.append(harness.ask(f"Question {source.randrange(6)}?", author))
+        except PeerError as error:
+            rejections.add(error.code)
+
+    def toggle_worker() -> None:
+        harness.worker_up = not harness.worker_up
+        harness.dispatcher.dispatch()
+
+    def cancel() -> None:
+        if ask_ids:
+            harness.dispatcher.cancel(source.choice(ask_ids), WORKSTATION)
+
+    events: list[Callable[[], None]] = [
+        ask,
+        ask,
+        toggle_worker,
+        harness.crash,
+        harness.dispatcher.tick,
+        lambda: harness.dispatcher.on_worker_exit(False),
+        cancel,
+        lambda: send_random_update(
+            lambda question_id: QuestionUpdate(question_id, QuestionQueued(source.randrange(2), 0))
+        ),
+        lambda: send_random_update(lambda question_id: QuestionUpdate(question_id, RELEVANT)),
+        lambda: send_random_update(lambda question_id: QuestionUpdate(question_id, TextDelta("piece"))),
+        lambda: send_random_update(
+            lambda question_id: QuestionUpdate(question_id, AnswerFinished("extractive", "At the root.", ()))
+        ),
+        lambda: send_random_update(
+            lambda question_id: QuestionUpdate(question_id, AnswerFailed("interrupted", "No.", True))
+        ),
+        lambda: send_random_update(lambda question_id: QuestionUpdate(question_id, WorkerBusy())),
+    ]
+    for _ in range(200):
+        source.choice(events)()
+    harness.dispatcher.fail_all("The end.")
+    assert ask_ids
+    assert rejections <= {"busy", "tutor_limit"}
+    assert harness.dispatcher.open_count == 0
+    for question_id in ask_ids:
+        is_final = [isinstance(update, TERMINAL_UPDATES) for update in harness.messages(question_id)]
+        assert is_final.count(True) == 1
+        assert is_final[-1]

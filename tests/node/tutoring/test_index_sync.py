@@ -1,0 +1,105 @@
+"""Course indexing tracks the latest version sent to the worker and respects free disk space."""
+
+import asyncio
+import shutil
+from hashlib import sha256
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.node.blobs.store import BlobStore
+from lms_desktop.node.tutoring import library as library_module
+from lms_desktop.node.tutoring.index_sync import IndexSync
+from lms_desktop.node.tutoring.library import CourseLibrary
+from lms_desktop.protocol.tutor import IndexCourse, IndexProgress, WorkerCommand
+from lms_desktop.school.materials import FileSet, Material, MaterialPublish
+from lms_desktop.trust.manifest import manifest_hash
+from lms_desktop.trust.receipts import FileEntry
+from tests.node.blobs.files import manifest_of, store_blob
+from tests.node.endpoints import until
+from tests.node.in_process import SeededSchool
+from tests.node.log_builder import LedgerReplica
+from tests.node.tutoring.cluster import HEAPS, run
+from tests.tutor.pdfs import with_text
+
+
+def test_report_for_stale_course_version_is_ignored(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        school, replica, requests = SeededSchool(), LedgerReplica(), list[IndexCourse]()
+        replica.apply(school.entries)
+        known = len(school.entries)
+        library = CourseLibrary(
+            replica.db, BlobStore(tmp_path / "blobs", reserve_bytes=0), tmp_path / "tutor"
+        )
+        indexer = IndexSync(library, lambda request: _record(request, requests))
+        try:
+            indexer.on_worker_ready()
+            await until(lambda: len(requests) == 1)
+            school.publish_assignment(school.instructor, school.course)
+            replica.apply(school.entries[known:])
+            indexer.on_documents_changed()
+            indexer._stale = dict.fromkeys(indexer._stale, 0.0)
+            await until(lambda: indexer._task is None)
+            indexer.tick()
+            await until(lambda: len(requests) == 2)
+            earlier, current = requests
+            assert earlier.revision != current.revision
+            indexer.on_progress(IndexProgress(school.course, earlier.revision, "ready", 1, 1, ()))
+            indexer.tick()
+            await asyncio.sleep(0)
+            assert indexer.is_indexing
+            assert not library.is_indexed(school.course)
+            indexer.on_progress(IndexProgress(school.course, current.revision, "ready", 2, 2, ()))
+            await until(lambda: library.is_indexed(school.course))
+            assert not indexer.is_indexing
+        finally:
+            await indexer.close()
+
+    run(scenario())
+
+
+def test_files_are_assembled_only_with_enough_disk_space(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def scenario() -> None:
+        school, replica = SeededSchool(), LedgerReplica()
+        contents = {
+            "game.sb3": b"PK" * 600_000,
+            "heap.py": b"import heapq\n",
+            "notes.pdf": with_text(tmp_path / "notes.pdf", [HEAPS]).read_bytes(),
+        }
+        data = b"".join(contents.values())
+        name = manifest_hash(manifest_of(data, 1 << 20).encode())
+        files = tuple(
+            FileEntry(name, len(content), sha256(content).digest()) for name, content in contents.items()
+        )
+        material = Material("Heaps", FileSet(name, files))
+        school.execute(school.instructor, MaterialPublish(school.course, material))
+        replica.apply(school.entries)
+        store = BlobStore(tmp_path / "blobs", reserve_bytes=0)
+        store_blob(store, data, 1 << 20)
+        library = CourseLibrary(replica.db, store, tmp_path / "tutor")
+        usage = shutil.disk_usage(tmp_path)
+        free = library_module.DISK_RESERVE_BYTES + len(contents["notes.pdf"]) - 1
+        monkeypatch.setattr(shutil, "disk_usage", lambda _: usage._replace(free=free))
+        assert (await library.snapshot(school.course)).has_missing_files
+        free += 1
+        course = await library.snapshot(school.course)
+        assert not course.has_missing_files
+        (parts,) = (document.files for document in course.messages[0].documents if document.files)
+        assert [(file.number, _size(file.path)) for file in parts] == [
+            (1, len(contents["heap.py"])),
+            (2, len(contents["notes.pdf"])),
+        ]
+
+    run(scenario())
+
+
+def _size(path: str) -> int:
+    return Path(path).stat().st_size
+
+
+def _record(request: WorkerCommand, requests: list[IndexCourse]) -> bool:
+    assert isinstance(request, IndexCourse)
+    requests.append(request)
+    return True

@@ -1,0 +1,265 @@
+"""A failed worker is always replaced, and every question gets one final update."""
+
+import asyncio
+import sys
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import psutil
+import pytest
+
+from lms_desktop.node.errors import PeerError
+from lms_desktop.node.machine.timeouts import Timeouts
+from lms_desktop.node.tutoring import supervisor as supervisor_module
+from lms_desktop.node.tutoring import worker_process as process_module
+from lms_desktop.node.tutoring.supervisor import WorkerKind, WorkerSupervisor
+from lms_desktop.node.tutoring.worker_process import WorkerProcess
+from lms_desktop.protocol.tutor import AnswerFailed, AnswerSigned, Ready, WorkerReport
+from tests.node.endpoints import Endpoint, until
+from tests.node.tutoring.cluster import (
+    LONG_TIMEOUTS,
+    TutorCluster,
+    TutorNode,
+    run,
+    tutor_cluster,
+    wait_finished,
+)
+
+pytestmark = pytest.mark.slow
+
+WORKSTATION = 6
+
+
+@asynccontextmanager
+async def ready_workstation(
+    folder: Path, timeouts: Timeouts = LONG_TIMEOUTS
+) -> AsyncIterator[tuple[TutorCluster, TutorNode]]:
+    """Yield a student's machine whose light worker has already answered a question."""
+    async with tutor_cluster(folder, WORKSTATION, timeouts=timeouts) as cluster:
+        workstation = cluster.node(WORKSTATION)
+        assert await gets_answer(cluster, workstation)
+        yield cluster, workstation
+
+
+async def gets_answer(cluster: TutorCluster, workstation: TutorNode) -> bool:
+    question = cluster.make_question()
+    await workstation.tutoring.relay.submit(question.raw)
+    return isinstance((await wait_finished(workstation, question.question_id))[-1], AnswerSigned)
+
+
+def test_a_killed_worker_is_replaced_and_nothing_is_lost(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with ready_workstation(tmp_path) as (cluster, workstation):
+            before = workstation.worker_pid
+            assert before is not None
+            psutil.Process(before).kill()
+            assert await gets_answer(cluster, workstation)
+            assert workstation.worker_pid not in (None, before)
+
+    run(scenario())
+
+
+def test_a_worker_that_hangs_is_killed_and_its_questions_are_answered(tmp_path: Path) -> None:
+    timeouts = Timeouts(worker_heartbeat_timeout_s=3.0)
+
+    async def scenario() -> None:
+        async with ready_workstation(tmp_path, timeouts=timeouts) as (cluster, workstation):
+            before = workstation.worker_pid
+            assert before is not None
+            psutil.Process(before).suspend()
+            assert await gets_answer(cluster, workstation)
+            assert not psutil.pid_exists(before)
+
+    run(scenario())
+
+
+def test_a_worker_whose_connection_is_gone_is_replaced(tmp_path: Path) -> None:
+    timeouts = Timeouts(worker_heartbeat_timeout_s=3.0)
+
+    async def scenario() -> None:
+        async with ready_workstation(tmp_path, timeouts=timeouts) as (cluster, workstation):
+            before, worker = workstation.worker_pid, workstation.tutoring._supervisor._worker
+            assert worker is not None
+            worker._reader.close()
+            await until(lambda: workstation.worker_pid not in (None, before))
+            assert await gets_answer(cluster, workstation)
+
+    run(scenario())
+
+
+def test_corrupt_index_is_rebuilt(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        async with ready_workstation(tmp_path) as (cluster, workstation):
+            await cluster.nodes.stop(WORKSTATION)
+            index = workstation.folder / "tutor" / "index.db"
+            for suffix in ("-wal", "-shm"):
+                index.with_name(index.name + suffix).unlink(missing_ok=True)
+            index.write_bytes(b"no index" * 4_096)
+            assert await gets_answer(cluster, cluster.start(WORKSTATION))
+
+    run(scenario())
+
+
+def test_purge_deletes_and_rebuilds_the_index(tmp_path: Path) -> None:
+    """No text of a purged document may remain in the tutor's files."""
+
+    async def scenario() -> None:
+        async with ready_workstation(tmp_path) as (cluster, workstation):
+            index = workstation.folder / "tutor" / "index.db"
+            before = await asyncio.to_thread(lambda: index.stat().st_ino)
+            await workstation.tutoring.clear_index()
+            assert await asyncio.to_thread(lambda: not index.exists() or index.stat().st_ino != before)
+            assert await gets_answer(cluster, workstation)
+
+    run(scenario())
+
+
+def test_worker_exits_with_its_node(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        station = Endpoint(1)
+        reports: list[WorkerReport] = []
+        loop = asyncio.get_running_loop()
+        worker = WorkerProcess(
+            station.context, loop, station.authenticator, tmp_path, light=True, on_report=reports.append
+        )
+        try:
+            await until(lambda: any(isinstance(report, Ready) for report in reports))
+            assert worker._process.stdin is not None
+            worker._process.stdin.close()  # as the system does when the node is killed
+            await until(lambda: worker.exit_code is not None)
+        finally:
+            await worker.kill()
+            await station.close()
+
+    run(scenario())
+
+
+def test_a_worker_that_cannot_be_started_leaves_nothing_behind(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(process_module, "subprocess_command", lambda *_: [str(tmp_path / "no such program")])
+
+    async def scenario() -> None:
+        station = Endpoint(1)
+        try:
+            loop, sockets = asyncio.get_running_loop(), len(station.context._sockets)
+            for _ in range(3):
+                with pytest.raises(FileNotFoundError):
+                    WorkerProcess(
+                        station.context, loop, station.authenticator, tmp_path, light=True, on_report=print
+                    )
+            assert len([socket for socket in station.context._sockets if not socket.closed]) == sockets
+            assert station.authenticator.worker_keys == set()
+        finally:
+            await station.close()
+
+    run(scenario())
+
+
+def test_worker_over_memory_limit_is_restarted_with_backoff(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    timeouts = Timeouts(worker_restart_backoff_s=(0.1, 0.1, 30.0))
+
+    async def scenario() -> None:
+        station = Endpoint(1)
+        faults: list[bool] = []
+        kinds: list[bool] = []
+        supervisor = WorkerSupervisor(
+            station.context,
+            station.authenticator,
+            tmp_path,
+            on_report=lambda report: on_report(report),
+            on_exit=faults.append,
+            memory=1 << 20,
+            timeouts=timeouts,
+        )
+
+        def on_report(report: WorkerReport) -> None:
+            if isinstance(report, Ready):
+                assert supervisor._worker is not None
+                kinds.append(supervisor._worker.light)
+
+        pause, pauses = supervisor._pause, list[float]()
+
+        async def record_pause(seconds: float) -> None:
+            pauses.append(seconds)
+            await pause(seconds)
+
+        monkeypatch.setattr(supervisor, "_pause", record_pause)
+        supervisor.set_desired(WorkerKind.FULL)
+        try:
+            await until(lambda: 30.0 in pauses, 280)  # each imports torch first
+            assert [delay for delay in pauses if delay != supervisor_module.POLL_INTERVAL_S] == [
+                0.1,
+                0.1,
+                30.0,
+            ]
+            assert supervisor.problem
+            assert supervisor._is_crash_looping, "the next worker runs without a language model"
+            assert kinds == [False, False, False]
+            assert faults == [True, True, True]
+        finally:
+            await supervisor.close()
+            await station.close()
+
+    run(scenario())
+
+
+def test_worker_that_cannot_start_fails_questions_quickly(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    broken = [sys.executable, "-c", "raise SystemExit('no encoder here')"]
+    monkeypatch.setattr(process_module, "subprocess_command", lambda *_: broken)
+    timeouts = Timeouts(worker_restart_backoff_s=(0.1,))
+
+    async def scenario() -> None:
+        async with tutor_cluster(tmp_path, WORKSTATION, timeouts=timeouts) as cluster:
+            workstation, question = cluster.node(WORKSTATION), cluster.make_question()
+            await workstation.tutoring.relay.submit(question.raw)
+            (*_, end) = await wait_finished(workstation, question.question_id)
+            assert isinstance(end, AnswerFailed)
+            assert end.code == "interrupted"
+            assert workstation.tutoring.state().state == "down"
+            with pytest.raises(PeerError) as caught:
+                await workstation.tutoring.relay.submit(cluster.make_question().raw)
+            assert caught.value.code == "no_tutor"
+
+    run(scenario())
+
+
+def test_requested_stop_is_not_counted_as_a_crash(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        station = Endpoint(1)
+        faults: list[bool] = []
+        supervisor = WorkerSupervisor(
+            station.context,
+            station.authenticator,
+            tmp_path,
+            on_report=lambda _: None,
+            on_exit=faults.append,
+            timeouts=LONG_TIMEOUTS,
+        )
+        try:
+            supervisor.set_desired(WorkerKind.LIGHT)
+            await until(lambda: supervisor.ready is not None)
+            first = supervisor.pid
+            assert first is not None
+            supervisor.restart()
+            await until(lambda: supervisor.ready is not None and supervisor.pid != first)
+            second = supervisor.pid
+            for kind in (None, WorkerKind.LIGHT):  # no net change before the next poll
+                supervisor.set_desired(kind)
+            await until(lambda: supervisor.load.number > 1)
+            assert supervisor.pid == second
+            supervisor.set_desired(None)
+            await until(lambda: supervisor.pid is None and len(faults) == 2)
+            assert faults == [False, False]
+            assert supervisor.problem == ""
+            assert not psutil.pid_exists(first)
+        finally:
+            await supervisor.close()
+            await station.close()
+
+    run(scenario())

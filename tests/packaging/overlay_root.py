@@ -1,0 +1,109 @@
+"""A disposable overlay of the root file system, for running dpkg for real.
+
+Services do not start, because the overlay has no /run/systemd. Requires root and overlayfs in a mount
+namespace.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+_MOUNT_SCRIPT = """
+set -e
+mount -t tmpfs -o mode=755 tmpfs "$1"
+mkdir "$1/upper" "$1/work" "$1/root"
+mount -t overlay overlay -o "lowerdir=/,upperdir=$1/upper,workdir=$1/work" "$1/root"
+mount --bind /dev "$1/root/dev"
+mount -t proc proc "$1/root/proc"
+mount -t tmpfs tmpfs "$1/root/run"
+mount -t tmpfs tmpfs "$1/root/tmp"
+mkdir "$1/root/run/packages"
+mount --bind "$2" "$1/root/run/packages"
+echo ready
+exec cat
+"""
+PACKAGES = "/run/packages"
+"""Mount point of the package folder inside the overlay."""
+
+_BOOKKEEPING = (
+    "etc/.pwd.lock", "etc/group-", "etc/gshadow-", "etc/passwd-", "etc/shadow-", "etc/subgid-", "etc/subuid-",
+    "usr/share/icons/hicolor/icon-theme.cache",
+    "var/cache/", "var/lib/dpkg/", "var/log/",
+)  # fmt: skip
+"""Files that dpkg and the account tools modify for any package."""
+
+
+class OverlayRoot:
+    """A mounted overlay."""
+
+    def __init__(self, holder: int, folder: Path) -> None:
+        self._enter = ["nsenter", "--target", str(holder), "--mount"]
+        self._folder = folder
+
+    def run(self, *command: str, status: int = 0) -> str:
+        """Run a command as root in the overlay, check its exit status and return its output."""
+        process = self.start(*command)
+        output, _ = process.communicate(timeout=100)
+        assert process.returncode == status, f"{' '.join(command)}: {process.returncode}\n{output}"
+        return output
+
+    def start(self, *command: str) -> subprocess.Popen[str]:
+        """Start a command as root in the overlay."""
+        inside = [*self._enter, "chroot", str(self._folder / "root"), *command]
+        environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND": "noninteractive"}
+        return subprocess.Popen(
+            inside, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+        )
+
+    def changes(self) -> set[str]:
+        """Return the paths added, changed or deleted, except bookkeeping files and existing folders."""
+        listing = subprocess.run(
+            [*self._enter, "find", str(self._folder / "upper"), "-mindepth", "1", "-printf", "%y %P\\n"],
+            check=True, capture_output=True, text=True,
+        )  # fmt: skip
+        changed = set()
+        for line in listing.stdout.splitlines():
+            kind, _, path = line.partition(" ")
+            is_ignored = path.startswith(_BOOKKEEPING) or (kind == "d" and Path("/", path).is_dir())
+            if not is_ignored:
+                changed.add(path)
+        return changed
+
+
+def skip_reason() -> str:
+    """Return why an overlay cannot be created here, or "" if it can."""
+    if not hasattr(os, "geteuid") or os.geteuid() != 0:
+        return "installing a package needs root"
+    for program in ("dpkg", "unshare", "nsenter", "adduser", "deb-systemd-helper"):
+        if shutil.which(program) is None:
+            return f"{program} is missing"
+    probe = subprocess.run(
+        ["unshare", "--mount", "mount", "-t", "tmpfs", "tmpfs", "/mnt"], capture_output=True
+    )
+    return "" if probe.returncode == 0 else "mount namespaces are not permitted"
+
+
+@contextlib.contextmanager
+def overlay_root(folder: Path, packages: Path) -> Iterator[OverlayRoot]:
+    """Mount an overlay at `folder` in a private mount namespace."""
+    command = [
+        "unshare",
+        "--mount",
+        "--propagation",
+        "private",
+        "sh",
+        "-c",
+        _MOUNT_SCRIPT,
+        "sh",
+        str(folder),
+        str(packages),
+    ]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as holder:
+        assert holder.stdout is not None
+        assert holder.stdout.readline() == "ready\n", "the overlay cannot be mounted"
+        yield OverlayRoot(holder.pid, folder)

@@ -1,0 +1,41 @@
+"""A sample course and a tiny language model for testing generation in an installed build."""
+
+import json
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from tests.tutor.model_folders import write_scripted_llama
+
+TEXT = "Reefs grow in warm and clear water. They bleach when the water is too warm for long."
+
+Run = Callable[..., tuple[int, str]]
+"""Runs the installed program with arguments and returns (exit status, output)."""
+
+
+def add_model(run: Run, folder: Path, mapped_folder: str) -> None:
+    """Write the course and an unquantized model to `folder` and import the model.
+
+    `mapped_folder` is the same folder as the installed program sees it.
+    """
+    course = folder / "courses" / "reefs"  # sibling folders are indexed as other courses
+    course.mkdir(parents=True)
+    (course / "reefs.txt").write_text(f"Coral reefs\n\n{TEXT}\n", "utf-8")
+    (folder / "questions.csv").write_text("question\nWhy do coral reefs bleach?\n", "utf-8")
+    write_scripted_llama(folder / "reciter", TEXT)
+    status, output = run("tutor", "add-model", f"{mapped_folder}/reciter", "--data", mapped_folder)
+    assert status == 0, output
+
+
+def ask(run: Run, folder: Path, mapped_folder: str) -> tuple[str, Any]:
+    """Run `tutor try` and return the model name and the result of the question."""
+    files = (
+        f"{mapped_folder}/courses/reefs",
+        f"{mapped_folder}/questions.csv",
+        "--json",
+        f"{mapped_folder}/out.json",
+    )
+    status, output = run("tutor", "try", *files, "--data", mapped_folder)
+    assert status == 0, output
+    report = json.loads((folder / "out.json").read_text("utf-8"))
+    return report["model"], report["questions"][0]

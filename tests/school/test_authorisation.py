@@ -1,0 +1,371 @@
+"""The authorisation matrix: every command kind against every type of author."""
+
+import functools
+from typing import NamedTuple
+
+import pytest
+
+from lms_desktop.school.announcements import (
+    Announcement,
+    AnnouncementEdit,
+    AnnouncementPublish,
+    AnnouncementSeen,
+    AnnouncementWithdraw,
+)
+from lms_desktop.school.assignments import (
+    Assignment,
+    AssignmentArchive,
+    AssignmentClose,
+    AssignmentEdit,
+    AssignmentPublish,
+)
+from lms_desktop.school.audit import Checkpoint, Purge
+from lms_desktop.school.courses import (
+    Course,
+    CourseArchive,
+    CourseCreate,
+    CourseEdit,
+    CourseEnrol,
+    CourseSetGroup,
+    CourseSetStaff,
+    CourseUnenrol,
+    GroupKeyGeneration,
+)
+from lms_desktop.school.discussions import (
+    ClassAnswer,
+    ClassAnswerWithdraw,
+    ReplySeen,
+    ThreadCreate,
+    ThreadPost,
+    ThreadResolve,
+)
+from lms_desktop.school.drafts import DraftDelete, DraftSave
+from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.grades import (
+    CommentDelete,
+    CommentSave,
+    GradeCorrect,
+    GradeDraft,
+    GradeFile,
+    GradeRelease,
+    GradeSeen,
+    GradeWrappedKey,
+)
+from lms_desktop.school.lifecycle import RulesUpgrade, SchoolEdit, SchoolRecovery, Void
+from lms_desktop.school.machines import (
+    GuestTokenAdd,
+    MachineAddress,
+    MachineJoin,
+    MachineUpdate,
+    TokenAdd,
+    TokenRevoke,
+)
+from lms_desktop.school.materials import (
+    Material,
+    MaterialArchive,
+    MaterialEdit,
+    MaterialPublish,
+    MaterialRead,
+)
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.overrides import Override
+from lms_desktop.school.people import (
+    InvitationAccept,
+    PersonAdd,
+    PersonInvite,
+    PersonRename,
+    PersonSetActive,
+    PersonSetRole,
+    Role,
+    WrappedKeysSet,
+)
+from lms_desktop.school.receipts import ReceiptClaim
+from lms_desktop.school.rewrap import GroupRewrap, ItemWrappedKey, StudentRewrap
+from lms_desktop.school.schema import Command
+from lms_desktop.school.sections import (
+    MaterialMove,
+    Section,
+    SectionEdit,
+    SectionPublish,
+    SectionRemove,
+)
+from lms_desktop.school.submissions import Submission, SubmissionWithdraw
+from lms_desktop.school.tutor import TutorConfigure, TutorExchange, TutorMode
+from tests.school.world import (
+    ADMIN,
+    COMMANDS,
+    DAY,
+    MACHINE_A,
+    NEXT_RULES_VERSION,
+    START,
+    ZONE,
+    Classroom,
+    fake_encrypted_item,
+    make_file_set,
+    make_generation,
+    make_override,
+    seed,
+    signing_key_for,
+)
+
+PEOPLE = ("administrator", "instructor", "assistant", "other teacher", "student", "outsider")
+STAFF = ("instructor",)
+STAFF_OF_THE_STUDENT = ("instructor", "assistant")
+STAFF_AND_ADMINISTRATOR = ("instructor", "administrator")
+STUDENT = ("student",)
+
+ALLOWED: dict[type[Command], tuple[str, ...]] = {
+    WrappedKeysSet: PEOPLE,
+    PersonAdd: ("administrator",),
+    PersonInvite: STAFF_AND_ADMINISTRATOR,
+    InvitationAccept: ("invitation",),
+    PersonSetActive: ("administrator",),
+    TokenAdd: ("administrator",),
+    TokenRevoke: ("administrator",),
+    MachineJoin: ("token",),
+    MachineUpdate: ("administrator",),
+    MachineAddress: ("machine",),
+    CourseCreate: ("administrator", "instructor"),
+    CourseEdit: STAFF,
+    CourseArchive: STAFF_AND_ADMINISTRATOR,
+    CourseSetStaff: STAFF_AND_ADMINISTRATOR,
+    CourseSetGroup: STAFF,
+    CourseEnrol: STAFF_AND_ADMINISTRATOR,
+    CourseUnenrol: STAFF_AND_ADMINISTRATOR,
+    MaterialPublish: STAFF,
+    MaterialEdit: STAFF,
+    MaterialArchive: STAFF,
+    MaterialRead: STUDENT,
+    SectionPublish: STAFF,
+    SectionEdit: STAFF,
+    SectionRemove: STAFF,
+    MaterialMove: STAFF,
+    AssignmentPublish: STAFF,
+    AssignmentEdit: STAFF,
+    AssignmentArchive: STAFF,
+    Override: STAFF,
+    Submission: STUDENT,
+    GradeDraft: STAFF_OF_THE_STUDENT,
+    GradeRelease: STAFF_OF_THE_STUDENT,
+    GradeCorrect: STAFF_OF_THE_STUDENT,
+    GradeSeen: STUDENT,
+    Void: (*PEOPLE, "machine", "token", "invitation"),
+    RulesUpgrade: ("administrator",),
+    TutorConfigure: STAFF,
+    TutorExchange: ("student", "instructor"),
+    ThreadCreate: STUDENT,
+    ThreadPost: ("student", *STAFF_OF_THE_STUDENT),
+    ThreadResolve: STAFF_OF_THE_STUDENT,
+    ClassAnswer: STAFF,
+    ReplySeen: STUDENT,
+    PersonSetRole: ("administrator",),
+    PersonRename: ("administrator",),
+    StudentRewrap: STAFF,
+    GroupRewrap: STAFF,
+    GuestTokenAdd: ("administrator",),
+    AssignmentClose: STAFF,
+    DraftSave: STAFF,
+    DraftDelete: STAFF,
+    ClassAnswerWithdraw: STAFF,
+    SubmissionWithdraw: STUDENT,
+    CommentSave: STAFF,
+    CommentDelete: STAFF,
+    GradeFile: STAFF_OF_THE_STUDENT,
+    SchoolRecovery: ("administrator",),
+    SchoolEdit: ("administrator",),
+    AnnouncementPublish: STAFF,
+    AnnouncementEdit: STAFF,
+    AnnouncementWithdraw: STAFF,
+    AnnouncementSeen: ("student", "instructor", "assistant"),
+    Purge: ("administrator",),
+    Checkpoint: ("administrator", "instructor", "assistant", "other teacher"),
+    ReceiptClaim: ("student", "instructor", "administrator", "machine"),
+}
+
+
+class Scenario(NamedTuple):
+    """One author of each type and one valid command of each kind."""
+
+    classroom: Classroom
+    authors: dict[str, int]
+    commands: dict[type[Command], Command]
+
+
+@pytest.fixture
+def scenario() -> Scenario:
+    """A private copy of the scenario."""
+    cached = _build_scenario()
+    return cached._replace(classroom=cached.classroom.copy())
+
+
+@functools.cache
+def _build_scenario() -> Scenario:
+    classroom = Classroom()
+    world, instructor, course, assignment = (
+        classroom.world,
+        classroom.instructor,
+        classroom.course,
+        classroom.assignment,
+    )
+    person, invitation = world.invite("New Person", "new", Role.STUDENT)
+    token = world.add_token()
+    assistant = world.add_person("tom", Role.INSTRUCTOR)
+    group = world.add_group(instructor, course, [assistant], classroom.ann, classroom.bo)
+    authors = {
+        "administrator": ADMIN,
+        "instructor": instructor,
+        "assistant": assistant,
+        "other teacher": classroom.other_instructor,
+        "student": classroom.ann,
+        "outsider": classroom.outsider,
+        "machine": MACHINE_A,
+        "token": token,
+        "invitation": invitation,
+    }
+    material = world.add_material(instructor, course)
+    section = world.accept(instructor, SectionPublish(course, Section("Week 1")))
+    draft = world.draft_grade(instructor, assignment, classroom.bo)
+    released = world.draft_grade(instructor, assignment, classroom.ann)
+    world.release_grades(instructor, assignment, released)
+    question = world.add_thread(classroom.ann, course)
+    reply = world.accept(instructor, ThreadPost(question, fake_encrypted_item(student=1)))
+    submission = world.accept(classroom.ann, world.make_submission(assignment))
+    comment = world.accept(instructor, CommentSave(course, None, fake_encrypted_item()))
+    untouched = world.accept(
+        instructor, AssignmentPublish(course, Assignment("Essay", "", None, START + DAY, ZONE, 1_000))
+    )
+    saved_draft = world.accept(instructor, DraftSave(course, None, fake_encrypted_item()))
+    class_answer = world.accept(
+        instructor, ClassAnswer(course, None, None, "When is it due?", "On Friday.", ())
+    )
+    announcement = world.accept(
+        instructor, AnnouncementPublish(course, Announcement("No class", "On Friday."))
+    )
+    announced_at = world.index
+    world.start_epoch()
+    world.accept(ADMIN, Void())
+    valid: tuple[Command, ...] = (
+        WrappedKeysSet(b"wrapped"),
+        PersonAdd("Some One", "someone", Role.INSTRUCTOR, seed("invitation")),
+        PersonInvite(classroom.ann, seed("invitation")),
+        world.make_acceptance(person, "new"),
+        PersonSetActive(classroom.bo, False),
+        TokenAdd("Lab 2", signing_key_for("Lab 2").public, seed("Lab 2 curve"), 3, world.now + DAY),
+        TokenRevoke(token),
+        world.make_join(token, "B"),
+        MachineUpdate(MACHINE_A, "Front desk", None, None, False),
+        MachineAddress("10.0.0.1", 5501, 5502, bytes(16)),
+        CourseCreate(Course("Art", "A1", ""), make_generation(instructor)),
+        CourseEdit(course, course, Course("History I", "H1", "")),
+        CourseArchive(course, True),
+        CourseSetStaff(
+            course,
+            make_generation(instructor, classroom.other_instructor, number=2),
+            (GroupKeyGeneration(group, make_generation(assistant, number=2, parent_generation=2)),),
+        ),
+        CourseSetGroup(course, group, "Tuesday", (classroom.ann,), make_generation(assistant, number=2)),
+        CourseEnrol(course, (classroom.outsider,)),
+        CourseUnenrol(course, (classroom.bo,)),
+        MaterialPublish(course, Material("Map", make_file_set())),
+        MaterialEdit(material, material, Material("Notes 2", make_file_set())),
+        MaterialArchive(material, True),
+        MaterialRead(material, material),
+        SectionPublish(course, Section("Week 2")),
+        SectionEdit(section, section, Section("Week 1 and 2")),
+        SectionRemove(section),
+        MaterialMove(material, None),
+        AssignmentPublish(course, Assignment("Essay 2", "", None, START + DAY, ZONE, 1_000)),
+        AssignmentEdit(assignment, assignment, Assignment("Essay", "", None, START, ZONE, 1_000)),
+        AssignmentArchive(assignment, True),
+        make_override(assignment, classroom.ann, START + 9 * DAY),
+        world.make_submission(assignment, submission),
+        GradeDraft(assignment, classroom.ann, released, None, fake_encrypted_item()),
+        GradeRelease(assignment, (GradeWrappedKey(draft, WrappedKey(1, b"student")),)),
+        GradeCorrect(assignment, classroom.ann, released, None, fake_encrypted_item(student=1)),
+        GradeSeen(released),
+        Void(),
+        RulesUpgrade(NEXT_RULES_VERSION),
+        TutorConfigure(course, assignment, None, TutorMode.OFF, None, None, None, "An exam."),
+        world.make_exchange(course, assignment),
+        ThreadCreate(course, assignment, None, fake_encrypted_item(student=1)),
+        ThreadPost(question, fake_encrypted_item(student=1)),
+        ThreadResolve(question, True),
+        ClassAnswer(course, assignment, question, "When is it due?", "On Friday.", ()),
+        ReplySeen(reply),
+        PersonSetRole(classroom.other_instructor, Role.ADMINISTRATOR),
+        PersonRename(classroom.ann, "Anna Lee", "anna"),
+        StudentRewrap(course, classroom.ann, (ItemWrappedKey(question, WrappedKey(1, b"new")),)),
+        GroupRewrap(course, classroom.ann, group, (ItemWrappedKey(question, WrappedKey(1, b"new")),)),
+        GuestTokenAdd("Room 1", signing_key_for("Room 1").public, seed("Room 1 curve"), world.now + DAY),
+        AssignmentClose(assignment, True),
+        DraftSave(course, untouched, fake_encrypted_item()),
+        DraftDelete(saved_draft),
+        ClassAnswerWithdraw(class_answer),
+        SubmissionWithdraw(submission),
+        CommentSave(course, comment, fake_encrypted_item()),
+        CommentDelete(comment),
+        GradeFile(assignment, classroom.ann, seed("returned"), 54_321),
+        world.make_recovery(epoch=3),
+        SchoolEdit("Hill School", "Europe/Paris"),
+        AnnouncementPublish(course, Announcement("Room", "We meet in 12.")),
+        AnnouncementEdit(announcement, announcement, Announcement("No class", "On Monday.")),
+        AnnouncementWithdraw(announcement, True),
+        AnnouncementSeen(announcement),
+        Purge((announced_at,), "Said in error"),
+        Checkpoint(2, world.index, seed(f"head {world.index}")),
+        world.make_claim(classroom.ann, "ann", assignment),
+    )
+    return Scenario(classroom, authors, {type(command): command for command in valid})
+
+
+PAIRS = [(command, role) for command in COMMANDS for role in (*PEOPLE, "machine", "token", "invitation")]
+
+
+def test_matrix_covers_every_command() -> None:
+    assert set(ALLOWED) == set(COMMANDS)
+
+
+@pytest.mark.parametrize(("kind", "role"), PAIRS, ids=lambda value: getattr(value, "__name__", value))
+def test_command_is_accepted_only_from_allowed_authors(
+    scenario: Scenario, kind: type[Command], role: str
+) -> None:
+    world, command = scenario.classroom.world, scenario.commands[kind]
+    if role in ALLOWED[kind]:
+        world.accept(scenario.authors[role], command)
+        return
+    outcome = world.reject(scenario.authors[role], command)
+    assert outcome in {
+        Outcome.WRONG_AUTHOR,
+        Outcome.NOT_ADMINISTRATOR,
+        Outcome.NOT_STAFF,
+        Outcome.NOT_ENROLLED,
+        Outcome.NOT_IN_COURSE,
+        Outcome.NOT_OWNER,
+        Outcome.STAFF_MISMATCH,
+        Outcome.BAD_KEY_PROOF,  # the join proof is bound to the admitting principal
+        Outcome.INVALID_RULES_VERSION,  # allowed for a machine once all support the version
+    }
+    assert world.audit(1)[0].code == outcome
+
+
+def test_grading_by_student_is_rejected_and_audited(scenario: Scenario) -> None:
+    world = scenario.classroom.world
+    world.reject(scenario.classroom.ann, scenario.commands[GradeCorrect])
+    (row,) = world.audit(1)
+    assert row.message == (
+        "Ann Lee tried to update a grade. Rejected: Only an instructor in this course can do this."
+    )
+
+
+def test_unknown_author_is_rejected(scenario: Scenario) -> None:
+    world = scenario.classroom.world
+    assert world.reject(999, WrappedKeysSet(b"x")) is Outcome.UNKNOWN_AUTHOR
+    (row,) = world.audit(1)
+    assert row.message.startswith("Unknown user (ID 999) tried to set a passphrase.")
+
+
+def test_deactivated_instructor_is_rejected(scenario: Scenario) -> None:
+    world = scenario.classroom.world
+    world.accept(ADMIN, PersonSetActive(scenario.classroom.instructor, False))
+    for kind in (GradeDraft, CourseEdit, AssignmentPublish, Void):
+        assert world.reject(scenario.classroom.instructor, scenario.commands[kind]) is Outcome.AUTHOR_INACTIVE

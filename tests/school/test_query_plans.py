@@ -1,0 +1,134 @@
+"""Query plans: no query scans a table that grows without bound."""
+
+import sqlite3
+from collections.abc import Callable, Iterator
+
+import pytest
+
+from lms_desktop.school import (
+    announcements,
+    audit,
+    courses,
+    discussions,
+    drafts,
+    grades,
+    machines,
+    materials,
+    overrides,
+    receipts,
+    revisions,
+    rewrap,
+    rules,
+    submission_status,
+    submissions,
+    tutor,
+)
+
+Query = Callable[..., object]
+SMALL_TABLES = {"m", "school_machines", "everyone"}  # machines, and one count of all people
+INTERMEDIATE_RESULTS = ("u", "f", "taught", "json_each", "(subquery", "CONSTANT")
+QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
+    (discussions.list_threads, (1, 1)),
+    (discussions.list_student_threads, (1,)),
+    (discussions.get_thread, (1,)),
+    (discussions.list_posts, (1,)),
+    (discussions.list_class_answers, (1, 1)),
+    (discussions.list_unanswered_counts, (1,)),
+    (discussions.list_unread_replies, (1,)),
+    (tutor.list_tutor_settings, (1,)),
+    (tutor.get_tutor_policy, (1, 1, 1)),
+    (tutor.list_course_exchanges, (1, 1, 0)),
+    (tutor.list_author_exchanges, (1, 1, 0)),
+    (tutor.list_conversation_exchanges, (bytes(16),)),
+    (tutor.list_course_documents, (1,)),
+    (machines.gpu_host_ids, ()),
+    (submission_status.list_student_statuses, (1,)),
+    (submission_status.list_assignment_statuses, (1, 1)),
+    (submission_status.list_late_submissions, (1,)),
+    (submission_status.list_grading_summaries, (1,)),
+    (submission_status.list_course_progress, (1, 1)),
+    (courses.list_groups, (1,)),
+    (courses.get_staff_key, (1, 1)),
+    (submissions.list_student_submissions, (1,)),
+    (submissions.list_submission_versions, (1, 1)),
+    (overrides.list_override_ids, (1,)),
+    (overrides.list_overrides, ((1,),)),
+    (grades.get_grade_file, (1,)),
+    (grades.list_comment_bank, (1,)),
+    (materials.list_material_readers, (1,)),
+    (rewrap.list_stale_items, (1, 1)),
+    (rewrap.list_items_outside_group, (1, 1, 1)),
+    (rewrap.list_grouped_students, (1,)),
+    (rewrap.list_stale_students, (1,)),
+    (rewrap.list_pending_rewraps, (1,)),
+    (announcements.list_announcements, (1, 1)),
+    (announcements.list_announcements_for_person, (1,)),
+    (announcements.get_announcement, (1, 1)),
+    (submissions.encrypted_blob_manifests, (1,)),
+    (drafts.list_drafts, (1,)),
+    (drafts.list_due_drafts, (1,)),
+    (receipts.list_pending_claims, (1,)),
+    (revisions.list_edit_conflicts, (1, 0)),
+    (audit.list_audit_entries, (audit.AuditFilter(person=1), 9, 9)),
+)
+
+
+@pytest.fixture
+def db() -> Iterator[sqlite3.Connection]:
+    db = sqlite3.connect(":memory:")
+    rules.create_tables(db)
+    yield db
+    db.close()
+
+
+def query_plan(db: sqlite3.Connection, query: Query, arguments: tuple[object, ...]) -> list[str]:
+    """Return SQLite's plan for the last statement that a query runs."""
+    statements: list[str] = []
+    db.set_trace_callback(statements.append)
+    query(db, *arguments)
+    db.set_trace_callback(None)
+    return [row[3] for row in db.execute(f"EXPLAIN QUERY PLAN {statements[-1]}")]
+
+
+@pytest.mark.parametrize(("query", "arguments"), QUERIES, ids=lambda value: getattr(value, "__name__", ""))
+def test_query_does_not_scan_growing_table(
+    db: sqlite3.Connection, query: Query, arguments: tuple[object, ...]
+) -> None:
+    scans = [step.split()[1] for step in query_plan(db, query, arguments) if step.startswith("SCAN ")]
+    assert [
+        name for name in scans if name not in SMALL_TABLES and not name.startswith(INTERMEDIATE_RESULTS)
+    ] == []
+
+
+@pytest.mark.parametrize(
+    ("query", "arguments"),
+    [
+        (submission_status.list_grading_summaries, (1,)),
+        (submission_status.list_course_progress, (1, 1)),
+        (submission_status.list_student_statuses, (1,)),
+    ],
+)
+def test_accommodations_use_an_automatic_index(
+    db: sqlite3.Connection, query: Query, arguments: tuple[int, ...]
+) -> None:
+    steps = query_plan(db, query, arguments)
+    assert [step for step in steps if step.startswith("SEARCH u USING AUTOMATIC")]
+
+
+@pytest.mark.parametrize(
+    ("query", "arguments"), [(discussions.list_threads, (1, 1)), (discussions.list_student_threads, (1,))]
+)
+def test_thread_selection_uses_covering_index(
+    db: sqlite3.Connection, query: Query, arguments: tuple[int, ...]
+) -> None:
+    steps = query_plan(db, query, arguments)
+    subquery_step = steps.index(next(step for step in steps if step.startswith("LIST SUBQUERY")))
+    assert "SEARCH q USING COVERING INDEX" in steps[subquery_step + 1]
+
+
+def test_rewrap_counts_use_indexes_with_staff_group(db: sqlite3.Connection) -> None:
+    steps = query_plan(db, rewrap.list_grouped_students, (1,))
+    indexes = [step.split()[4] for step in steps if step.startswith("SEARCH i USING INDEX")]
+    assert len(indexes) == 5
+    for index in indexes:
+        assert "staff_group" in {name for _, _, name in db.execute(f"PRAGMA index_info({index})")}

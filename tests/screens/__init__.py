@@ -1,0 +1,1 @@
+"""Screenshots of every page and dialog, for the documentation and for visual review."""

@@ -1,0 +1,150 @@
+"""Screenshots of the administrator's pages: people, audit log, computers, diagnostics and backups."""
+
+from dataclasses import replace
+from typing import Any
+
+from msgspec import structs
+
+from lms_desktop.client.machines import machines as machines_api
+from lms_desktop.client.machines.disaster_recovery import RecoveryPlan
+from lms_desktop.client.people import erasure as erasure_api
+from lms_desktop.client.people import people as people_api
+from lms_desktop.client.session import Session
+from lms_desktop.node.machine.alarms import make_alarm
+from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.protocol.local import (
+    BackupContents,
+    BackupProgress,
+    BackupState,
+    CompletedBackup,
+    MajorityRollback,
+)
+from lms_desktop.views.machines.machine_dialogs import (
+    DisasterRecoveryDialog,
+    LabShutdownDialog,
+    ProvisioningFilesDialog,
+    RenameMachineDialog,
+)
+from lms_desktop.views.machines.machines import SampleQuestionDialog
+from lms_desktop.views.people.erasure import EraseEntryDialog, ErasePersonDialog
+from lms_desktop.views.people.people import EditPersonDialog
+from lms_desktop.views.screen.page import PageContext, Route
+from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
+from lms_desktop.views.shell.settings import SchoolSettingsDialog
+from lms_desktop.views.shell.window import AppWindow
+from tests.views.barrier import wait_for_render
+from tests.views.camera import Camera
+from tests.views.school import current_page
+
+SHUTDOWN_WARNING = "Do not turn off this computer. 1 item has not synced yet and will be lost if it restarts."
+BACKED_UP = BackupState(
+    "/mnt/elsewhere/backups",
+    2,
+    14,
+    False,
+    BackupProgress("backup", 412_000_000, 1_004_000_000),
+    CompletedBackup(
+        1_795_000_000_000,
+        "backup-20261119T003320Z-5d4c0845.list",
+        BackupContents(41_902, 1_794_999_000_000, 431, 18, 143, 3_804, 4_012, 1_004_000_000, 2),
+        12_400_000,
+    ),
+    1_795_086_400_000,
+    "The backup folder is full. Free up space and the next backup will resume.",
+    "",
+    None,
+    False,
+)
+
+
+async def administrator_screens(
+    camera: Camera, window: AppWindow, context: PageContext, session: Session
+) -> None:
+    mia = next(row for row in await people_api.list_accounts(session) if row.username == "mia")
+    await camera.capture_dialog("person-edit", window, EditPersonDialog(window, context, mia, lambda: None))
+    content = await erasure_api.find_personal_content(session, person=mia.person)
+    await camera.capture_dialog(
+        "erase-person", window, ErasePersonDialog(window, context, mia, content, lambda: None)
+    )
+    await camera.capture_page("audit", window, Route("audit"))
+    sentence = "Mia Lindqvist submitted version 2 of “Sorting” in “Algorithms”."
+    await camera.capture_dialog(
+        "erase-entry", window, EraseEntryDialog(window, context, 118, sentence, lambda: None)
+    )
+    await camera.capture_page("audit-person", window, Route("audit", mia.person, mia.name))
+    await camera.capture_page("computers", window, Route("machines"))
+    page = await machines_api.load_overview(session)
+    for name, dialog in (
+        ("computer-rename", RenameMachineDialog(window, context, page.machines[0], lambda: None)),
+        ("provisioning-files", ProvisioningFilesDialog(window, context)),
+        ("shutdown-check", LabShutdownDialog(window, context.messages, page)),
+    ):
+        await camera.capture_dialog(name, window, dialog)
+    sample = SampleQuestionDialog(window, context, page.tutors[0])
+    sample.submit_button.click()
+    await camera.capture_dialog("computers-sample-question", window, sample)
+    unsynced = structs.replace(page.machines[2], name="PC-07", unsynced=1)
+    machines: Any = current_page(window)
+    machines.show_machines(replace(page, machines=(*page.machines[:2], unsynced)))
+    waiting = replace(page, machines=(structs.replace(page.machines[0], online=False), unsynced))
+    await camera.capture_dialog(
+        "shutdown-check-unsynced", window, LabShutdownDialog(window, context.messages, waiting)
+    )
+    window.shutdown_guard.set_message(SHUTDOWN_WARNING, "danger")
+    await wait_for_render(window)
+    camera.capture("shutdown-warning", window)
+    window.shutdown_guard.set_message("")
+    outdated = replace(page, outdated=tuple(f"PC-{number:02}" for number in range(3, 9)))
+    machines.show_machines(outdated)
+    await wait_for_render(window)
+    machines.show_machines(outdated)
+    camera.capture("computers-outdated", window)
+    machines._confirm_upgrade()
+    await camera.capture_open_dialog("enable-features", window, "machines.upgrade_ask")
+    local, other, *more = sorted(page.machines, key=lambda row: not row.is_local)
+    diverged = (structs.replace(local, diverged_at=96), structs.replace(other, diverged_at=117), *more)
+    broken = structs.replace(page.status, alarms=(make_alarm(Alarm.STATE_DIVERGED, index=96),))
+    diverged_page = replace(page, machines=diverged, status=broken)
+    machines.show_machines(diverged_page)
+    await wait_for_render(window)
+    machines.show_machines(diverged_page)
+    camera.capture("computers-diverged", window)
+    machines._confirm_rebuild()
+    await camera.capture_open_dialog("computer-rebuild", window, "machines.rebuild_ask")
+    stranded = structs.replace(page.status, alarms=(make_alarm(Alarm.STRANDED, other="10.0.4.17"),))
+    rolled_back = (local, *(structs.replace(row, online=False, rolled_back=True) for row in (other, *more)))
+    status, shell = await session.status(), window.shell
+    assert shell is not None
+    elsewhere = structs.replace(status, majority_rollback=MajorityRollback(other.name, 1234, False))
+    has_more = structs.replace(status, majority_rollback=MajorityRollback(local.name, 1234, True))
+    for name, state in (
+        ("computers-stranded", replace(page, status=stranded)),
+        ("computers-rolled-back", replace(page, status=elsewhere)),
+        ("computers-recoverable", replace(page, status=has_more, machines=rolled_back)),
+    ):
+        shell.show_node_status(state.status)
+        shell._show_status(0)
+        machines.show_machines(state)
+        await wait_for_render(window)
+        machines.show_machines(state)
+        camera.capture(name, window)
+    shell.refresh_status()
+    peers = tuple((row.machine, row.name) for row in (other, *more))
+    behind = RecoveryPlan(1, 1234, ((other.name, 1240),), 1238, 2, peers, bytes(64))
+    ahead = RecoveryPlan(
+        1, 1234, (), 1234, 0, peers, bytes(64), holds_lost_entries=True, recoverable=37, entries_since=5
+    )
+    for name, preview in (("recover-school", behind), ("restore-lost-records", ahead)):
+        await camera.capture_dialog(
+            name, window, DisasterRecoveryDialog(window, context, preview, lambda: None)
+        )
+    await camera.capture_dialog("diagnostics", window, DiagnosticsDialog(window, context))
+    await camera.capture_dialog(
+        "school-settings", window, SchoolSettingsDialog(window, context, lambda: None)
+    )
+    await camera.capture_page("backup", window, Route("backup"))
+    backups: Any = current_page(window)
+    backups.show_state(BACKED_UP)
+    await wait_for_render(window)
+    backups.show_state(BACKED_UP)
+    camera.capture("backup-running", window)

@@ -1,0 +1,488 @@
+"""Take screenshots of every page in both themes: `python -m tests.screens DIR [NAME ...]`.
+
+NAME filters the screenshots by substring. `--display 1920x1080` sets the window size and `--scale 1.5`
+simulates 150% display scaling.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import os
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+
+os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
+
+from msgspec.structs import replace
+from PySide6.QtWidgets import QTabWidget
+
+from lms_desktop.client import signin
+from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.courses import staff as staff_api
+from lms_desktop.client.files.printouts import PrintableInvitation
+from lms_desktop.client.files.roster_import import NewPerson
+from lms_desktop.client.home import dashboard as dashboard_api
+from lms_desktop.client.people import people as people_api
+from lms_desktop.client.questions.tutor import TutorState
+from lms_desktop.client.session import Role
+from lms_desktop.client.submissions import history as history_api
+from lms_desktop.client.submissions import submit as submit_api
+from lms_desktop.demo.school import DemoSchool
+from lms_desktop.protocol.local import ItemState, QuorumShortfall
+from lms_desktop.protocol.trials import TrialQuestion
+from lms_desktop.resources import resource
+from lms_desktop.school.discussions import ThreadState
+from lms_desktop.school.tutor import TutorMode, TutorPolicyRow
+from lms_desktop.views.courses.dialogs import AssignmentDialog, CourseDialog
+from lms_desktop.demo.launcher import DemoLauncherWindow
+from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
+from lms_desktop.views.people.invitations import InvitationsDialog
+from lms_desktop.views.people.people import AddPersonDialog, ImportRosterDialog
+from lms_desktop.views.questions.reply_form import PagePickerDialog
+from lms_desktop.views.questions.tutor_management import TutorSettingDialog
+from lms_desktop.views.questions.tutor_trial import TutorTrialDialog
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.screen.tutor_chat import state_from_exchange
+from lms_desktop.views.shell.event_loop import QtEventLoop
+from lms_desktop.views.shell.settings import PinDialog
+from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.signin.signin import LockView, PassphraseView
+from lms_desktop.views.signin.welcome import RecoveryKitView, WelcomeView
+from lms_desktop.views.submissions.receipt import ReceiptCard
+from lms_desktop.views.widgets.theme import PALETTES, make_application, theme
+from tests.screens.administrator import administrator_screens
+from tests.screens.course import course_screens, school_announcements
+from tests.screens.files import file_screens, graded_file_screens
+from tests.screens.grading import grading_screens
+from tests.screens.materials import material_screens
+from tests.screens.student import feedback_file_screens, submission_screens, withdraw_screen
+from tests.views import sample_conversations
+from tests.views.barrier import wait_for_layout, wait_for_render, wait_until_shown
+from tests.views.camera import Camera
+from tests.views.school import (
+    SEED_TIMEOUT_S,
+    WINDOW_SIZE,
+    current_page,
+    get_demo_person,
+    open_window,
+    sign_in,
+)
+
+ROSTER = "name;login;room\nNils Holm;nils;12\n;nobody;12\nAda Berg;ada;14\nMia Again;mia;12\n"
+PASSPHRASE = "marble lantern quiet orchard kayak"
+ASSISTANT = "tilda"
+
+
+async def capture_sign_in(camera: Camera, school: DemoSchool) -> None:
+    welcome = WelcomeView("PC-01")
+    for page, name in enumerate(("welcome", "create-school", "join-school")):
+        welcome.show_page(page)
+        await camera.capture_view(name, welcome)
+    await camera.capture_view("recovery-kit", RecoveryKitView(Path("/home/ines/Documents/recovery-kit.pdf")))
+    await camera.capture_view("passphrase", PassphraseView("Mia Larsen", "mia", PASSPHRASE))
+    window = open_window(school, "B", camera.size)
+    await wait_until_shown(lambda: not window.tasks.running)
+    camera.capture("sign-in", window)
+    status = await school.node("B").status()
+    window.shutdown_guard.show_status(
+        replace(status, quorum=False, quorum_shortfall=QuorumShortfall(2, ("A", "C", "D")))
+    )
+    camera.capture("sign-in-offline", window)
+    window.shutdown_guard.show_status(status)
+    window.sign_in_view.set_invitation_mode(True)
+    camera.capture("first-sign-in", window)
+    window.close()
+    camera.release_views()
+
+
+def is_durable(card: ReceiptCard | None) -> bool:
+    """Return whether the card shows a receipt for a fully replicated submission."""
+    return card is not None and card.receipt.state == ItemState.DURABLE
+
+
+async def capture_student(camera: Camera, school: DemoSchool) -> None:
+    window = open_window(school, "B", camera.size)
+    await sign_in(school, window, "mia")
+    session, shell = window.session, window.shell
+    assert session is not None
+    assert shell is not None
+    camera.capture("student-dashboard", window)
+    await camera.capture_view("lock", LockView(session.person, has_pin=True))
+    camera.release_views()
+    first, *_ = await courses_api.list_courses(session)
+    page = await courses_api.load_course_details(session, course=first.course)
+    await camera.capture_page("student-course", window, Route("course", first.course))
+    material = page.materials[0]
+    await camera.capture_page(
+        "viewer", window, Route("material", material.material, material.content.title, first.course)
+    )
+    dashboard = await dashboard_api.load_student_overview(session)
+    due = dashboard.due[0]
+    await camera.capture_page("assignment", window, Route("assignment", due.assignment, due.course_title))
+    sample = resource("courses", "sample-halving-1.pdf")
+    checked = await submit_api.prepare_submission(session, assignment=due.assignment, paths=[sample])
+    submit_panel = current_page(window).submit_panel
+    submit_panel.show_selection(checked)
+    camera.capture("submission-review", window)
+    submit_panel.start_over()
+    await submission_screens(camera, window)
+    done = next(item for item in page.assignments if page.statuses[item.assignment].submission)
+    shell.navigate(Route("assignment", done.assignment, page.row.content.title))
+    await wait_for_render(window)
+    await wait_until_shown(lambda: is_durable(current_page(window).submit_panel.receipt.card))
+    camera.capture("submitted", window)
+    await withdraw_screen(camera, window)
+    await feedback_file_screens(camera, window)
+    await file_screens(camera, window)
+    await capture_tutor(
+        camera, window, Route("ask", first.course, page.row.content.title, due.assignment), material.material
+    )
+    await camera.capture_page("discussions-empty", window, Route("questions"))
+    questions = current_page(window)
+    own_threads = (
+        sample_conversations.card(state=ThreadState.ANSWERED, unread=1),
+        sample_conversations.card(22, text=sample_conversations.ARABIC),
+    )
+    questions.show_questions(
+        own_threads,
+        (
+            sample_conversations.class_answer(),
+            sample_conversations.class_answer(42, title=sample_conversations.LONG_QUESTION[:200]),
+        ),
+    )
+    questions.tasks.cancel()
+    questions.show_thread(sample_conversations.thread(own_threads[0], answered=True))
+    await wait_for_layout()
+    camera.capture("discussions", window)
+    questions.tabs.setCurrentIndex(1)
+    questions._on_answer(sample_conversations.class_answer(new=False))
+    await wait_for_layout()
+    camera.capture("class-answers", window)
+    await camera.capture_page("grades", window, Route("grades"))
+    await camera.capture_page("submissions", window, Route("my_submissions"))
+    submission, *_older = (await history_api.load_submission_history(session)).entries
+    name = submission.name
+    await camera.capture_page(
+        "version", window, Route("version", submission.row.submission, name, submission.row)
+    )
+    await camera.capture_page(
+        "attachments", window, Route("attachments", due.assignment, "Task", first.course)
+    )
+    await camera.capture_page("settings", window, Route("settings"))
+    shell.show_palette()
+    await camera.capture_open_dialog("palette", window, "palette")
+    shell.show_inbox()
+    await camera.capture_open_dialog("inbox", window, "inbox")
+    shell.show_sync_status()
+    await camera.capture_open_dialog("sync-status", window, "waiting")
+    await window.shutdown()
+    window.close()
+
+
+async def capture_tutor(camera: Camera, window: AppWindow, route: Route, material: int) -> None:
+    """Capture the tutor page in each of its states."""
+    await camera.capture_page("ask-empty", window, route)
+    page = current_page(window)
+    for name, state in sample_conversations.states().items():
+        page.new_conversation()
+        await wait_for_render(window)
+        page.show_tutor_state(TutorState("host", "B", "generative", "gpt2-sample", "ready", 0, 4, 4, ""))
+        page.show_setting(TutorPolicyRow(TutorMode.ON, "", None, 60))
+        page._chat.states.append(state)
+        page._on_change(0)
+        await wait_until_shown(lambda: not page._cards[0]._redraw_timer.isActive())
+        camera.capture(f"ask-{name}", window)
+    page.composer.setPlainText("May the list hold the same number more than once?")
+    page._answers = (sample_conversations.class_answer(),)
+    page._on_edit()
+    page.open_source(sample_conversations.source(document=material))
+    await wait_for_render(window)
+    camera.capture("ask-cited", window)
+    page.cited.close_panel()
+    page.show_setting(TutorPolicyRow(TutorMode.OFF, "Test on Friday", sample_conversations.NOW, 60))
+    page.show_tutor_state(TutorState("host", "B", "", "", "indexing", 0, 2, 4, ""))
+    page._chat.states.append(sample_conversations.states()["answered"])
+    page._on_change(1)
+    page._chat.states.append(
+        state_from_exchange(
+            sample_conversations.exchange(
+                sample_conversations.LONG_QUESTION, text=sample_conversations.ARABIC * 3, unsupported=()
+            )
+        )
+    )
+    page._on_change(2)
+    page.composer.setPlainText(sample_conversations.LONG_QUESTION + " and more")
+    await wait_for_layout()
+    page._scroll.verticalScrollBar().setValue(page._scroll.verticalScrollBar().maximum())
+    await wait_for_layout()
+    camera.capture("ask-off-long", window)
+    page.composer.setPlainText("Who won the match?")
+    page.ask_instructor(sample_conversations.states()["declined"])
+    await camera.capture_open_dialog("ask-instructor", window, "ask_instructor")
+    page._history = (
+        sample_conversations.conversation_card(),
+        sample_conversations.conversation_card(2, first=sample_conversations.LONG_QUESTION),
+    )
+    page.show_history()
+    await camera.capture_open_dialog("ask-history", window, "conversations")
+    page.composer.clear()
+    page.new_conversation()
+
+
+async def capture_staff_discussions(camera: Camera, window: AppWindow, course: int, title: str) -> None:
+    """Capture the instructor's discussions and tutor settings."""
+    assert window.shell is not None
+    await camera.capture_page("staff-discussions-empty", window, Route("staff_questions"))
+    page = current_page(window)
+    cards = (
+        sample_conversations.card(text=sample_conversations.LONG_QUESTION),
+        sample_conversations.card(
+            22, name=sample_conversations.LONG_NAME, text=sample_conversations.ARABIC, age="5 hours"
+        ),
+        sample_conversations.card(23, age="20 minutes"),
+    )
+    page.show_questions(cards)
+    page.tasks.cancel()
+    page.show_thread(sample_conversations.thread(cards[2]))
+    page.reply.text.setPlainText("Yes. Say which of the two your search finds.")
+    page.reply.add_page(sample_conversations.source())
+    await wait_for_layout()
+    camera.capture("staff-discussions", window)
+    page.reply.to_class.setChecked(True)
+    page.reply.public_question.setText("May the list hold the same number twice?")
+    page.thread_view._toggle_conversation()
+    await wait_for_layout()
+    camera.capture("staff-discussions-class", window)
+    page.reply.text.clear()
+    await camera.capture_dialog(
+        "page-picker", window, PagePickerDialog(window, window.shell.context, course, lambda _: None)
+    )
+    await camera.capture_page("tutor-conversations-empty", window, Route("tutor", course, title))
+    page = current_page(window)
+    page.conversations.show_conversations(
+        title,
+        (
+            sample_conversations.conversation_card(declined=1),
+            sample_conversations.conversation_card(
+                2, name=sample_conversations.LONG_NAME, author=7, first=sample_conversations.LONG_QUESTION
+            ),
+        ),
+    )
+    page.tasks.cancel()
+    page.conversations.show_conversation(
+        sample_conversations.conversation(
+            sample_conversations.exchange(),
+            sample_conversations.exchange("Who won?", **sample_conversations.DECLINED),
+        )
+    )
+    await wait_for_layout()
+    camera.capture("tutor-conversations", window)
+    page.tabs.setCurrentIndex(1)
+    await wait_for_layout()
+    camera.capture("tutor-settings", window)
+    settings = page.settings.rows.rows
+    trial_dialog = TutorTrialDialog(window, window.shell.context, course, title, settings)
+    trials = [
+        (TrialQuestion(exchange.question), exchange)
+        for exchange in (
+            sample_conversations.exchange(),
+            sample_conversations.exchange("Who won?", **sample_conversations.DECLINED),
+        )
+    ]
+    trial_dialog.questions.setPlainText("\n".join(question.question for question, _exchange in trials))
+    trial_dialog.show_results(trials)
+    trial_dialog.table.select(trials[0][0])
+    await camera.capture_dialog("tutor-test", window, trial_dialog)
+    setting = settings[1]
+    await camera.capture_dialog(
+        "tutor-setting", window, TutorSettingDialog(window, window.shell.context, setting, lambda: None)
+    )
+
+
+async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
+    window = open_window(school, "C", camera.size)
+    await sign_in(school, window, "omar")
+    session, shell = window.session, window.shell
+    assert session is not None
+    assert shell is not None
+    camera.capture("instructor-dashboard", window)
+    first, *_ = await courses_api.list_courses(session)
+    page = await courses_api.load_course_details(session, course=first.course)
+    await camera.capture_page("course-assignments", window, Route("course", first.course))
+    tabs = window.findChild(QTabWidget, "course.tabs")
+    for number, name in ((1, "course-materials"), (2, "course-announcements"), (3, "course-people")):
+        tabs.setCurrentIndex(number)
+        await wait_for_render(window)
+        camera.capture(name, window)
+    context = shell.context
+    card = page.assignments[0]
+    for name, dialog in (
+        ("course-dialog", CourseDialog(window, context, page.row, lambda: None)),
+        ("assignment-dialog", AssignmentDialog(window, context, first.course, card, lambda: None)),
+    ):
+        await camera.capture_dialog(name, window, dialog)
+    await camera.capture_dialog("pin", window, PinDialog(window, session, shell.messages))
+    await camera.capture_page("courses", window, Route("courses"))
+    await camera.capture_page("settings-staff", window, Route("settings"))
+    route = Route("grading", page.assignments[0].assignment, page.row.content.title)
+    await camera.capture_page("grading", window, route)
+    shell.show_shortcuts()
+    await camera.capture_open_dialog("keyboard", window, "shortcuts")
+    grading = current_page(window)
+    grading.form.points.setText("17.5")
+    grading.form.points.textEdited.emit("17.5")
+    grading.form.feedback.setPlainText("Good: every step is shown. Say in part B why the loop must end.")
+    grading.release()
+    await camera.capture_open_dialog("release", window, "release")
+    await grading_screens(camera, window)
+    await graded_file_screens(camera, window)
+    rows = grading.list.rows.rows
+    grading.list.select(next(row.student for row in rows if not row.versions))
+    await wait_for_render(window)
+    camera.capture("grading-not-submitted", window)
+    await camera.capture_page("gradebook", window, Route("gradebook", first.course, page.row.content.title))
+    await course_screens(camera, window, page)
+    await material_screens(camera, school, window)
+    await capture_staff_discussions(camera, window, first.course, page.row.content.title)
+    await window.shutdown()
+    window.close()
+
+
+async def add_assistant(school: DemoSchool) -> None:
+    """Add a teaching assistant to a group in the first course, unless she already exists."""
+    if any(member.username == ASSISTANT for member in school.people):
+        return
+    node = school.node("A")
+    ines, omar = [
+        await signin.sign_in(
+            node.link,
+            username=username,
+            passphrase=get_demo_person(school, username).passphrase,
+            user_data=node.user_data,
+        )
+        for username in ("ines", "omar")
+    ]
+    invitation = await people_api.add_person(ines, person=NewPerson(ASSISTANT, "Tilda Moe", Role.INSTRUCTOR))
+    tilda = await school.first_sign_in(node, invitation)
+    first, *_ = await courses_api.list_courses(omar)
+    page = await courses_api.load_course_details(omar, course=first.course)
+    await staff_api.save_group(
+        omar,
+        course=first.course,
+        group=None,
+        title="Monday",
+        students=[member.person for member in page.members if not member.staff][:2],
+        assistants=[tilda.person.number],
+    )
+    for session in (ines, omar, tilda):
+        session.sign_out()
+
+
+async def capture_assistant(camera: Camera, school: DemoSchool) -> None:
+    window = open_window(school, "A", camera.size)
+    await sign_in(school, window, ASSISTANT)
+    assert window.session is not None
+    camera.capture("assistant-dashboard", window)
+    first, *_ = await courses_api.list_courses(window.session)
+    page = await courses_api.load_course_details(window.session, course=first.course)
+    await camera.capture_page("assistant-course", window, Route("course", first.course))
+    window.findChild(QTabWidget, "course.tabs").setCurrentIndex(3)
+    await wait_for_render(window)
+    camera.capture("assistant-people", window)
+    work, title = page.assignments[0], page.row.content.title
+    for screen, number in (
+        ("grading", work.assignment),
+        ("roster", work.assignment),
+        ("gradebook", first.course),
+        ("tutor", first.course),
+        ("staff_questions", 0),
+    ):
+        await camera.capture_page(f"assistant-{screen}", window, Route(screen, number, title))
+    await window.shutdown()
+    window.close()
+
+
+async def capture_administrator(camera: Camera, school: DemoSchool, folder: Path) -> None:
+    window = open_window(school, "A", camera.size)
+    await sign_in(school, window, "ines")
+    session, shell = window.session, window.shell
+    assert session is not None
+    assert shell is not None
+    camera.capture("administrator-dashboard", window)
+    await camera.capture_page("people", window, Route("people"))
+    await camera.capture_page("backup", window, Route("backup"))
+    roster = folder / "class-2b.csv"
+    roster.write_text(ROSTER, "utf-8")
+    preview = await people_api.preview_roster(session, path=roster)
+    await camera.capture_dialog("import", window, ImportRosterDialog(window, shell.context, preview))
+    invitations = tuple(
+        PrintableInvitation(
+            new.name, new.username, new.role, "marble lantern quiet orchard tunnel breeze", ""
+        )
+        for new in preview.roster.people
+    )
+    await camera.capture_dialog(
+        "person-dialog", window, AddPersonDialog(window, shell.context, lambda _: None)
+    )
+    await camera.capture_dialog("invitations", window, InvitationsDialog(window, shell.context, invitations))
+    await administrator_screens(camera, window, shell.context, session)
+    first, *_ = await courses_api.list_courses(session)
+    await school_announcements(camera, window, first.course)
+    await camera.capture_dialog("provisioning", window, ProvisioningDialog(window, shell.context))
+    await window.shutdown()
+    window.close()
+
+
+async def capture_demo_launcher(camera: Camera, school: DemoSchool) -> None:
+    window = DemoLauncherWindow(school)
+    window.show()
+    await wait_until_shown(lambda: not window.tasks.running)
+    camera.capture("demo-launcher", window)
+    window.shutdown()
+    window.close()
+
+
+async def capture_all(
+    folder: Path, wanted: list[str], on_progress: Callable[[str], None], size: tuple[int, int] = WINDOW_SIZE
+) -> list[Path]:
+    """Seed a school, take all screenshots and return their paths."""
+    paths: list[Path] = []
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as work:
+        school = DemoSchool(Path(work))
+        try:
+            await asyncio.wait_for(school.seed(on_progress), SEED_TIMEOUT_S)
+            await add_assistant(school)
+            for scheme in PALETTES:
+                theme.apply(scheme)
+                camera = Camera(folder / scheme, wanted, size)
+                await capture_sign_in(camera, school)
+                await capture_student(camera, school)
+                await capture_instructor(camera, school)
+                await capture_assistant(camera, school)
+                await capture_administrator(camera, school, Path(work))
+                await capture_demo_launcher(camera, school)
+                paths += camera.taken
+        finally:
+            await asyncio.to_thread(school.close)
+    return paths
+
+
+def main(arguments: list[str]) -> int:
+    parser = argparse.ArgumentParser(prog="python -m tests.screens", description=__doc__)
+    parser.add_argument("folder", type=Path)
+    parser.add_argument("names", nargs="*")
+    parser.add_argument("--scale", type=float, default=1.0)
+    parser.add_argument("--display", default="x".join(map(str, WINDOW_SIZE)))
+    options = parser.parse_intermixed_args(arguments)
+    os.environ["QT_SCALE_FACTOR"] = str(options.scale)
+    width, height = (round(int(pixels) / options.scale) for pixels in options.display.split("x"))
+    size = (width, height)
+    app = make_application()
+    loop = QtEventLoop(app)
+    asyncio.set_event_loop(loop)
+    with loop:
+        paths = loop.run_until_complete(capture_all(options.folder, options.names, print, size))
+    print(f"{len(paths)} screenshots in {options.folder}")
+    return 0

@@ -1,0 +1,162 @@
+"""Screenshots of the course management pages."""
+
+from __future__ import annotations
+
+import time
+from typing import Any
+
+from msgspec.structs import replace
+from PySide6.QtWidgets import QDialog, QTabWidget
+
+from lms_desktop.client.courses import announcements, drafts, extensions, versions
+from lms_desktop.client.courses import course as courses_api
+from lms_desktop.resources import resource
+from lms_desktop.school.announcements import Announcement
+from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.courses import Course
+from lms_desktop.school.materials import Material
+from lms_desktop.views.courses.announcements import AnnouncementDialog
+from lms_desktop.views.courses.dialogs import (
+    AssignmentDialog,
+    CopyCourseDialog,
+    EnrolDialog,
+    GroupDialog,
+    StaffDialog,
+)
+from lms_desktop.views.courses.publishing import ScheduleDialog
+from lms_desktop.views.courses.roster import DueDateDialog, ExemptionDialog, ExtensionDialog, StudentListPage
+from lms_desktop.views.courses.versions import VersionHistoryDialog
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.window import AppWindow
+from tests.views.barrier import wait_for_render
+from tests.views.camera import Camera
+from tests.views.school import current_page
+
+HOUR_MS = 3_600_000
+
+
+async def course_screens(camera: Camera, window: AppWindow, page: courses_api.CourseDetails) -> None:
+    """Populate a course and capture its tabs, lists and dialogs."""
+    session, shell = window.session, window.shell
+    assert session is not None
+    assert shell is not None
+    context, course = shell.context, page.row.course
+    card, material = page.assignments[0], page.materials[0]
+    students = [member for member in page.members if not member.staff]
+    if not page.announcements:
+        await announcements.publish(
+            session,
+            course=course,
+            content=Announcement(
+                "Room 12 tomorrow",
+                "We meet in room 12, not in the library.\nBring what you have of <b>part B</b>.",
+            ),
+        )
+        await courses_api.edit_material(
+            session,
+            material=material.material,
+            replaces=material.revision,
+            content=Material(material.content.title),
+            paths=[resource("courses", "sample-halving-1.pdf")],
+        )
+        soon = int(time.time() * 1000) + 20 * HOUR_MS
+        text = "Trace the search on paper, then in Python."
+        essay = Assignment("Searching twice as fast", text, None, soon + 90 * HOUR_MS, session.zone, 1000)
+        sheet = await drafts.validate_files([resource("courses", "sample-halving-1.pdf")])
+        await drafts.save_draft(session, course=course, content=essay)
+        await drafts.save_draft(
+            session,
+            course=course,
+            content=replace(essay, title="Test on Monday"),
+            files=sheet,
+            publish_at=soon,
+        )
+        await drafts.save_draft(
+            session, course=course, content=Announcement("No class on Friday", ""), publish_at=soon
+        )
+        await extensions.grant_extension(
+            session,
+            assignment=card.assignment,
+            students=[students[-1].person],
+            due_ms=max(card.content.due, int(time.time() * 1000)) + 50 * HOUR_MS,
+            reason="A broken wrist",
+        )
+        await extensions.set_exemption(
+            session,
+            assignment=card.assignment,
+            students=[students[1].person],
+            exempt=True,
+            reason="Ill all week",
+        )
+    await camera.capture_page("course-staff", window, Route("course", course))
+    tabs = window.findChild(QTabWidget, "course.tabs")
+    assert tabs is not None
+    for number, name in enumerate(("materials", "announcements", "people"), start=1):
+        tabs.setCurrentIndex(number)
+        await wait_for_render(window)
+        camera.capture(f"course-staff-{name}", window)
+    await camera.capture_page("roster", window, Route("roster", card.assignment, card.content.title))
+    list_page = current_page(window)
+    assert isinstance(list_page, StudentListPage)
+    list_page.filter.setCurrentIndex(4)
+    await wait_for_render(window)
+    camera.capture("roster-everyone", window)
+    await camera.capture_page(
+        "read-status", window, Route("read_status", material.material, material.content.title)
+    )
+    (announcement, *_rest) = await announcements.list_announcements(session, course)
+    route = Route("read_status", announcement.announcement, announcement.content.title, "announcement")
+    await camera.capture_page("announcement-read-status", window, route)
+    newest, *_older = await versions.list_revisions(session, Material, material.material)
+    await camera.capture_page(
+        "revision", window, Route("revision", newest.revision, newest.content.title, newest)
+    )
+    changed = next(
+        row
+        for row in (await courses_api.load_course_details(session, course=course)).assignments
+        if row.assignment == card.assignment
+    )
+    saved_drafts: list[Any] = [*await drafts.list_drafts(session, course=course)]
+    draft, scheduled = (row for row in saved_drafts if isinstance(row.content, Assignment))
+    form = AssignmentDialog(window, context, course, draft, lambda: None)
+    due = DueDateDialog(window, context, changed, lambda: None)
+    due.due.setDateTime(due.due.dateTime().addDays(-20))
+    dialogs: dict[str, QDialog] = {
+        "enrol-dialog": EnrolDialog(window, context, course, lambda: None),
+        "extension-dialog": ExtensionDialog(
+            window, context, card.assignment, lambda: None, students=[students[0].person]
+        ),
+        "exemption-dialog": ExemptionDialog(window, context, card.assignment, lambda: None, exempt=True),
+        "due-dialog": due,
+        "draft-new": AssignmentDialog(window, context, course, None, lambda: None),
+        "schedule-dialog": ScheduleDialog(form, scheduled.row.scheduled_at),
+        "draft-dialog": form,
+        "draft-scheduled": AssignmentDialog(window, context, course, scheduled, lambda: None),
+        "staff-dialog": StaffDialog(window, context, course, lambda: None),
+        "group-dialog": GroupDialog(window, context, page, page.groups[0], lambda: None),
+        "copy-dialog": CopyCourseDialog(window, context, course, lambda _created: None),
+        "versions-material": VersionHistoryDialog(window, context, Material, material.material),
+        "versions-assignment": VersionHistoryDialog(window, context, Assignment, card.assignment),
+        "announcement-dialog": AnnouncementDialog(window, context, course, announcement, lambda: None),
+    }
+    for name, dialog in dialogs.items():
+        await camera.capture_dialog(name, window, dialog)
+    created = await courses_api.create_course(session, Course("A course of tomorrow", "NEW-1", ""))
+    await camera.capture_page("course-empty", window, Route("course", created.record_id))
+    await courses_api.archive_course(session, course=created.record_id)
+
+
+async def school_announcements(camera: Camera, window: AppWindow, course: int) -> None:
+    """Capture school announcements and the dialog for appointing a substitute instructor."""
+    session, shell = window.session, window.shell
+    assert session is not None
+    assert shell is not None
+    if not await announcements.list_announcements(session):
+        await announcements.publish(
+            session, course=0, content=Announcement("The school closes at noon on Friday", "")
+        )
+    await camera.capture_page("announcements", window, Route("announcements"))
+    await camera.capture_page("course-administrator", window, Route("course", course))
+    await camera.capture_dialog(
+        "staff-kit-dialog", window, StaffDialog(window, shell.context, course, lambda: None)
+    )

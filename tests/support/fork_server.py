@@ -1,0 +1,126 @@
+"""A fork server that speeds up `lms-desktop` subprocesses in tests on Linux.
+
+The suite starts over 500 subprocesses, which spend most of their time on imports. One server per subcommand
+preloads them and forks on request. The result is reparented to the test process and behaves like any other
+subprocess, except that siblings share a hash seed. `tests/conftest.py` selects the tests that use it.
+"""
+
+import atexit
+import ctypes
+import gc
+import importlib
+import json
+import os
+import socket
+import subprocess
+import sys
+import threading
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+from lms_desktop.cli.main import main
+from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
+
+_PREVIEW_MODULES = ("server", "decoders", "image_render", "annotation_painter")
+PRELOADED_MODULES = {
+    "node": ("lms_desktop.cli.node",),
+    "pdfcheck": ("lms_desktop.documents.pdf_check", "pypdf"),
+    "makepdf": ("lms_desktop.documents.pdf_converter", "pypdfium2"),
+    "openfile": (*(f"lms_desktop.documents.preview.{name}" for name in _PREVIEW_MODULES), "pypdf"),
+    "tutor": ("lms_desktop.documents.text_extractor", "pypdfium2", "pypdf"),
+}
+"""Modules that each subcommand's server imports in advance."""
+_PROGRAM = subprocess_command("")[:-1]
+_MAX_MESSAGE_BYTES = 1 << 18
+_SET_CHILD_SUBREAPER = 36  # prctl(2)
+_lock = threading.Lock()
+
+
+class ForkedPopen(subprocess.Popen[bytes]):
+    """A `Popen` that uses the fork server for the subcommands in `PRELOADED_MODULES`."""
+
+    def _execute_child(self, command: Sequence[str], *options: Any) -> None:
+        arguments = command[len(_PROGRAM) :]
+        if list(command[: len(_PROGRAM)]) != _PROGRAM or arguments[0] not in PRELOADED_MODULES:
+            super()._execute_child(command, *options)  # type: ignore[misc]
+            return
+        environment, pipe_fds = options[5], options[9:15]
+        stdin, _, _, stdout, _, stderr = pipe_fds
+        request = json.dumps([arguments, environment, str(Path.cwd())]).encode()
+        with _lock, _as_subreaper():
+            server = _server(arguments[0])
+            try:
+                socket.send_fds(server, [request], (stdin, stdout, stderr))
+                self.pid = int(server.recv(_MAX_MESSAGE_BYTES))
+            except BaseException:  # a late reply must not be read as the next request's
+                _server.cache_clear()
+                raise
+        self._child_created = True
+        self._close_pipe_fds(*pipe_fds)  # type: ignore[attr-defined]
+
+
+@contextmanager
+def _as_subreaper() -> Iterator[None]:
+    """Temporarily adopt orphaned descendants."""
+    prctl = ctypes.CDLL(None).prctl
+    prctl(_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+    try:
+        yield
+    finally:
+        prctl(_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
+
+
+@cache
+def _server(subcommand: str) -> socket.socket:
+    """Return a socket to the subcommand's fork server, which exits with this process."""
+    client_end, server_end = socket.socketpair(type=socket.SOCK_SEQPACKET)
+    with server_end:
+        command = [sys.executable, "-m", __name__, subcommand]
+        server = subprocess.Popen(command, stdin=server_end.fileno(), env=subprocess_environment())
+    atexit.register(server.wait)
+    atexit.register(client_end.close)
+    return client_end
+
+
+def _serve(subcommand: str) -> list[str]:
+    """Fork once per request. Returns only in the forked process, with its arguments."""
+    for name in PRELOADED_MODULES[subcommand]:
+        importlib.import_module(name)
+    gc.freeze()
+    connection = socket.socket(fileno=os.dup(0))
+    while True:
+        request, streams, _, _ = socket.recv_fds(connection, _MAX_MESSAGE_BYTES, 3)
+        if not request:
+            os._exit(0)
+        pid_reader, pid_writer = os.pipe()
+        if not (intermediate := os.fork()):
+            if child := os.fork():
+                os.write(pid_writer, str(child).encode())
+                os._exit(0)
+            for fd in (connection.detach(), pid_reader, pid_writer):
+                os.close(fd)
+            return _set_up_child(request, streams)
+        os.waitpid(intermediate, 0)  # the grandchild is now reparented to the test process
+        connection.send(os.read(pid_reader, _MAX_MESSAGE_BYTES))
+        for fd in (pid_reader, pid_writer, *streams):
+            os.close(fd)
+
+
+def _set_up_child(request: bytes, streams: list[int]) -> list[str]:
+    """Apply the requested streams, environment and working directory, and return the arguments."""
+    for number, stream in enumerate(streams):
+        os.dup2(stream, number)
+        os.close(stream)
+    sys.stdin, sys.stdout, sys.stderr = (os.fdopen(fd, mode, closefd=False) for fd, mode in enumerate("rww"))
+    arguments, environment, folder = json.loads(request)
+    os.environ.clear()
+    os.environ.update(environment)
+    os.chdir(folder)
+    return list(arguments)
+
+
+if __name__ == "__main__":
+    sys.exit(main(_serve(sys.argv[1])))

@@ -1,0 +1,159 @@
+"""A school template with changes that were orphaned by a disaster recovery."""
+
+import contextlib
+import shutil
+from collections.abc import AsyncIterator
+from dataclasses import dataclass
+from pathlib import Path
+
+from lms_desktop.client.courses import announcements, course, drafts, extensions
+from lms_desktop.client.encryption import COMMENT, BankComment, encrypt_item
+from lms_desktop.client.grading import grades, returned_files
+from lms_desktop.client.machines.disaster_recovery import build_recovery_command
+from lms_desktop.client.people import people
+from lms_desktop.client.questions import discussions
+from lms_desktop.client.session import Session
+from lms_desktop.client.signin import sign_in
+from lms_desktop.demo.nodes import DemoNode
+from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool, wait_for_voters
+from lms_desktop.node.bootstrap import open_node_state
+from lms_desktop.node.recovery.archive import create_archive_folder
+from lms_desktop.node.recovery.disaster_recovery import PENDING_RECOVERY_FILE, sign_recovery_proof
+from lms_desktop.protocol.local import GetIdentity
+from lms_desktop.school.announcements import Announcement
+from lms_desktop.school.assignments import Assignment
+from lms_desktop.school.courses import Course, CourseUnenrol
+from lms_desktop.school.grades import CommentSave
+from lms_desktop.school.materials import Material
+from tests.e2e.lab import DAY_MS, Classroom, create_classroom, submit_file
+from tests.support.templates import Template
+
+ESSAY, MARKED, NOTES = b"my essay", b"your essay, marked", b"lecture notes"
+
+
+@dataclass(frozen=True)
+class OrphanedIds:
+    """Record IDs from the abandoned history. `course` and `old_assignment` exist in both histories."""
+
+    course: int
+    old_assignment: int
+    assignment: int
+    new_course: int
+
+
+async def session_at(school: DemoSchool, node: DemoNode, username: str = INSTRUCTOR.username) -> Session:
+    passphrase = next(person.passphrase for person in school.people if person.username == username)
+    return await sign_in(node.link, username=username, passphrase=passphrase, user_data=node.user_data)
+
+
+async def grading_row(staff: Session, assignment: int, name: str = STUDENTS[0].name) -> grades.GradingRow:
+    return next(
+        row
+        for row in (await grades.load_grading_roster(staff, assignment=assignment)).rows
+        if row.name == name
+    )
+
+
+async def write_sample_changes(classroom: Classroom) -> OrphanedIds:
+    """On the first node, write changes that depend on each other, and some that must not be restored."""
+    school, node = classroom.school, classroom.school.nodes[0]
+    staff, student = await session_at(school, node), await session_at(school, node, STUDENTS[0].username)
+    due = await staff.now_ms() + DAY_MS
+
+    def file(name: str, content: bytes) -> Path:
+        (school.folder / name).write_bytes(content)
+        return school.folder / name
+
+    announcement = (
+        await announcements.publish(staff, course=classroom.course, content=Announcement("Trip", "Monday"))
+    ).record_id
+    await announcements.edit(
+        staff, announcement=announcement, replaces=announcement, content=Announcement("Trip", "Tuesday")
+    )
+    await staff.send(CourseUnenrol(classroom.course, (classroom.students[1].person.number,)), label="")
+    await course.add_material(
+        staff, course=classroom.course, content=Material("Notes"), paths=[file("notes.txt", NOTES)]
+    )
+
+    content = Assignment("Essay", "Write.", None, due, staff.zone, 2000)
+    essay = (await course.add_assignment(staff, course=classroom.course, content=content)).record_id
+    await extensions.grant_extension(
+        staff, assignment=essay, students=[student.person.number], due_ms=due + DAY_MS, reason="Ill"
+    )
+    await submit_file(student, essay, file("essay.txt", b"first try"))
+    await submit_file(student, essay, file("essay.txt", ESSAY))
+    await extensions.close_assignment(staff, assignment=essay)
+    await grades.save_grade_draft(
+        staff, assignment=essay, row=await grading_row(staff, essay), points=1750, feedback="Well argued"
+    )
+    marked = await drafts.validate_files([file("marked.txt", MARKED)])
+    await returned_files.return_files(
+        staff, assignment=essay, row=await grading_row(staff, essay), files=marked
+    )
+    await grades.release_grades(staff, preview=await grades.preview_release(staff, assignment=essay))
+
+    new_course = (await course.create_course(staff, Course("Latin", "L-1", ""))).record_id
+    recipient, comment = await staff.decryptor.staff_recipient(new_course), BankComment("Bene", None)
+    await staff.send(
+        lambda command_id: CommentSave(
+            new_course,
+            None,
+            encrypt_item(comment, command_id.context(COMMENT, new_course, 0), staff=recipient, student=None),
+        ),
+        label="",
+    )
+    await drafts.save_draft(
+        staff, course=new_course, content=Material("Exam", text="Translate."), publish_at=due
+    )
+    (exam,) = await drafts.list_drafts(staff, course=new_course)
+    await drafts.save_draft(
+        staff, course=new_course, content=exam.content, publish_at=due + DAY_MS, draft=exam
+    )
+
+    question = (
+        await discussions.ask_instructor(student, course=classroom.course, text="May I talk to you?")
+    ).record_id
+    await discussions.post_reply(staff, question=question, text="Come at noon.")
+
+    newcomer = await school.first_sign_in(node, await people.add_person(classroom.admin, person=STUDENTS[2]))
+    await course.enrol(staff, course=classroom.course, students=(newcomer.person.number,))
+    row = await grading_row(staff, classroom.assignment, STUDENTS[2].name)
+    await grades.save_grade_draft(
+        staff, assignment=classroom.assignment, row=row, points=300, feedback="Welcome"
+    )
+    return OrphanedIds(classroom.course, classroom.assignment, essay, new_course)
+
+
+@contextlib.asynccontextmanager
+async def abandoned_history(classroom: Classroom) -> AsyncIterator[None]:
+    """Put the node in the state of a follower after recovery: ledger quarantined, outbox and blobs kept."""
+    school, (node,) = classroom.school, classroom.school.nodes
+    node.stop()
+    image = shutil.copytree(node.data, school.folder / "image")
+    await node.restart()
+    await wait_for_voters(school.nodes)
+    yield
+    facts, now = await node.link.call(GetIdentity()), await classroom.admin.now_ms()
+    node.stop()
+    quarantine = create_archive_folder(node.data)
+    for path in list(node.data.glob("ledger.db*")):
+        path.rename(quarantine / path.name)
+    shutil.copytree(image, node.data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("outbox.db*"))
+    async with contextlib.AsyncExitStack() as stack:
+        records = open_node_state(node.data, None, now, stack)
+        assert records.cluster is not None
+        proof = sign_recovery_proof(records.ledger, records.identity, classroom.admin.person.number)
+        order = build_recovery_command(2, records.cluster.machine, facts, proof, ())
+    (node.data / PENDING_RECOVERY_FILE).write_bytes(
+        classroom.admin.sign(classroom.admin.keys, classroom.admin.new_command_id(), order).raw
+    )
+    await node.restart()
+
+
+async def _build(school: DemoSchool) -> OrphanedIds:
+    classroom = await create_classroom(school, students=2)
+    async with abandoned_history(classroom):
+        return await write_sample_changes(classroom)
+
+
+RECOVERED = Template("recovered", _build)

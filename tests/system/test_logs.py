@@ -1,0 +1,63 @@
+"""Log redaction, rotation and permissions."""
+
+import logging
+import os
+from collections.abc import Iterator
+from logging.handlers import RotatingFileHandler
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.system import logs
+
+
+@pytest.fixture
+def log(tmp_path: Path) -> Iterator[Path]:
+    """Redirect the root logger to a file."""
+    root = logging.getLogger()
+    before, level = list(root.handlers), root.level
+    root.handlers = []
+    yield logs.configure_logging(tmp_path, "app.log")
+    for handler in root.handlers:
+        handler.close()
+    root.handlers, root.level = before, level
+
+
+def test_exception_messages_are_omitted(log: Path) -> None:
+    try:
+        try:
+            raise KeyError("Mia Larsen's essay")
+        except KeyError as error:
+            raise ValueError("a secret question") from error
+    except ValueError:
+        logging.getLogger("lms_desktop.views").exception("a view failed")
+    text = log.read_text()
+    assert "a view failed" in text
+    assert "ValueError" in text
+    assert "KeyError" in text
+    assert "test_logs.py" in text
+    assert "Mia" not in text
+    assert "secret" not in text
+
+
+def test_third_party_records_are_truncated_and_home_is_redacted(log: Path) -> None:
+    logging.getLogger("asyncio").error("a task failed\nfuture: <Task exception=ValueError('Mia Larsen')>")
+    logging.getLogger("lms_desktop.x").warning("quarantined as %s", Path.home() / "file.db")
+    text = log.read_text()
+    assert "a task failed" in text
+    assert "Mia" not in text
+    assert str(Path.home()) not in text
+    assert str(Path("~/file.db")) in text
+
+
+def test_files_are_rotated_and_readable(log: Path) -> None:
+    handlers = logging.getLogger().handlers
+    (handler,) = [candidate for candidate in handlers if isinstance(candidate, RotatingFileHandler)]
+    handler.maxBytes = 2_000
+    for number in range(200):
+        logging.getLogger("lms_desktop").warning("line %d", number)
+    files = sorted(log.parent.iterdir())
+    assert [file.name for file in files] == ["app.log", "app.log.1", "app.log.2"]
+    assert all(file.stat().st_size <= 2_000 for file in files)
+    if os.name == "posix":
+        assert {file.stat().st_mode & 0o777 for file in files} == {0o644}

@@ -1,0 +1,73 @@
+"""The passphrase word list: suitable for children, with unique four-letter prefixes."""
+
+import codecs
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.trust.wordlist import (
+    UnknownWordError,
+    complete_word,
+    find_unknown_word,
+    parse_words,
+    word_list,
+)
+
+WORDS = word_list()
+
+
+def _blocklist() -> list[str]:
+    """Load the blocklist, which is stored in ROT13 so that nobody has to read it.
+
+    Each line is a substring, a whole word prefixed with "=", or a pair of individually harmless words.
+    """
+    return codecs.decode(Path(__file__).with_name("blocklist.txt").read_text("ascii"), "rot13").splitlines()
+
+
+def test_list_has_2048_words_with_unique_prefixes() -> None:
+    assert len(WORDS) == 2**11
+    assert list(WORDS) == sorted(WORDS)
+    assert len({word[:4] for word in WORDS}) == len(WORDS)
+    assert all(3 <= len(word) <= 8 and set(word) <= set("abcdefghijklmnopqrstuvwxyz") for word in WORDS)
+
+
+def test_no_word_or_prefix_is_blocklisted() -> None:
+    parts = [part for part in _blocklist() if not part.startswith("=") and " " not in part]
+    whole = {part[1:] for part in _blocklist() if part.startswith("=")}
+    assert len(parts) > 100
+    assert len(whole) > 100
+    assert [word for word in WORDS if any(part in word for part in parts)] == []
+    assert [word for word in WORDS if {word, word[:4]} & whole] == []
+
+
+def test_adjacent_words_form_no_blocklisted_term() -> None:
+    known = set(WORDS)
+    prefixes = {word[:length] for word in WORDS for length in range(2, 9)}
+    suffixes = {word[-length:] for word in WORDS for length in range(2, 9)}
+    offending = []
+    for part in (part.lstrip("=") for part in _blocklist()):
+        first, _blank, second = part.partition(" ")
+        if second:
+            splits = [(first, second)] if {first, second} <= known else []
+        else:
+            splits = [(part[:index], part[index:]) for index in range(2, len(part) - 1)]
+        offending += [
+            (a, b) for a, b in splits if (a in known and b in prefixes) or (b in known and a in suffixes)
+        ]
+    assert offending == []
+
+
+def test_words_complete_from_four_letters() -> None:
+    assert [complete_word(prefix) for prefix in ("kang", "kanga", "kangaroo", "sun")] == ["kangaroo"] * 3 + [
+        "sun"
+    ]
+    assert [complete_word(prefix) for prefix in ("kan", "kangoroo", "kangaroos", "", "zzzz")] == [None] * 5
+    assert parse_words("KANG-sun\tzebra") == ("kangaroo", "sun", "zebra")
+    with pytest.raises(UnknownWordError, match=r"Word 2, “kangoroo”.*“kangaroo”"):
+        parse_words("sun kangoroo")
+
+
+def test_partial_last_word_is_allowed_while_typing() -> None:
+    assert find_unknown_word("sun ka") is None
+    assert find_unknown_word("sun ka ") == (2, "ka")
+    assert find_unknown_word("sun kaq") == (2, "kaq")

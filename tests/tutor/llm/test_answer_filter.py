@@ -1,0 +1,136 @@
+"""The answer filter emits complete, non-repeating sentences with valid citations."""
+
+import re
+from collections.abc import Sequence
+
+import pytest
+
+from lms_desktop.trust.tutor_messages import QuotedPassage
+from lms_desktop.tutor.llm.answer_filter import AnswerFilter
+from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.retrieval.encoder import Encoder
+
+ALGAE = "Reef-building corals live with algae which give them most of their food and their colour."
+BLEACH = (
+    "When the water stays one degree above the summer maximum for a month, corals expel the algae and bleach."
+)
+SOURCES = [QuotedPassage(1, 1, ALGAE, 900), QuotedPassage(1, 2, BLEACH, 800)]
+QUESTION = "Why do the corals bleach?"
+FOOD = "Corals get most of their food from algae."
+WARM = "Corals expel the algae when the water is too warm."
+
+
+def run_filter(
+    encoder: Encoder,
+    text: str,
+    *,
+    question: str = QUESTION,
+    sources: Sequence[QuotedPassage] = SOURCES,
+    hit_length_limit: bool = False,
+) -> AnswerFilter:
+    """Stream text through a filter, three characters per token, and return the filter."""
+    pieces = re.findall(r"(?s).{1,3}", text)
+    grounding = GroundingChecker(sources, encoder, {})
+    answer_filter = AnswerFilter(
+        question, grounding, lambda tokens: "".join(pieces[token] for token in tokens)
+    )
+    emitted = [
+        answer_filter.add_token(number) for number in range(len(pieces)) if not answer_filter.is_complete
+    ]
+    emitted += [] if hit_length_limit else [answer_filter.flush()]
+    assert "".join(emitted) == answer_filter.text, "emitted text must never be retracted"
+    return answer_filter
+
+
+def test_each_sentence_cites_its_source(encoder: Encoder) -> None:
+    assert run_filter(encoder, f" {FOOD} {WARM}").text == f"{FOOD} [1] {WARM} [2]"
+
+
+@pytest.mark.parametrize("text", ["{} [4] {} [53]", "{}[4] {} [1, 7]", "[4] {} [5] {}"])
+def test_model_citations_are_removed(encoder: Encoder, text: str) -> None:
+    assert run_filter(encoder, text.format(FOOD, WARM)).text == f"{FOOD} [1] {WARM} [2]"
+
+
+def test_list_subscript_is_not_treated_as_citation(encoder: Encoder) -> None:
+    quote = QuotedPassage(1, 1, "The first element of the list a is a[0], the last one of four is a[3].", 900)
+    text = "The first element is a[0], the last one is a[3]."
+    result = run_filter(encoder, f"{text[:-1]} [3].", question="Which element is the last?", sources=[quote])
+    assert result.text == f"{text} [1]"
+
+
+def test_unterminated_sentence_is_emitted_only_at_end_of_sequence(encoder: Encoder) -> None:
+    assert run_filter(encoder, f"{FOOD} {WARM[:-1]}", hit_length_limit=True).text == f"{FOOD} [1]"
+    assert run_filter(encoder, f"{FOOD} {WARM[:-1]}").text == f"{FOOD} [1] {WARM[:-1]} [2]"
+    assert run_filter(encoder, f"{FOOD} There are three reasons for this:").text == f"{FOOD} [1]"
+
+
+def test_repetition_ends_answer(encoder: Encoder) -> None:
+    assert run_filter(encoder, f"{FOOD} {WARM} {FOOD} {WARM}").text == f"{FOOD} [1] {WARM} [2]"
+    result = run_filter(encoder, f"It is like this:\n\n1. {FOOD}\n2. {FOOD}\n3. {FOOD}")
+    assert result.text == f"It is like this:\n\n1. {FOOD} [1]"
+    assert result.is_complete
+    result = run_filter(encoder, f"{FOOD} Corals are {'the food of the algae and ' * 5}so on. {WARM}")
+    assert result.text == f"{FOOD} [1]"
+
+
+def test_repetition_is_detected_mid_sentence(encoder: Encoder) -> None:
+    result = run_filter(
+        encoder, f"{FOOD} Corals are {'the food of the algae and ' * 4}", hit_length_limit=True
+    )
+    assert result.text == f"{FOOD} [1]"
+    assert result.is_complete
+
+
+def test_runaway_sentence_ends_answer(encoder: Encoder) -> None:
+    result = run_filter(
+        encoder, f"{FOOD} " + " ".join(f"And coral {number}" for number in range(99)), hit_length_limit=True
+    )
+    assert result.text == f"{FOOD} [1]"
+    assert result.is_complete
+
+
+def test_unsupported_sentence_is_emitted_only_before_supported_one(encoder: Encoder) -> None:
+    captain = "The Great Barrier Reef was founded in 1890 by a captain."
+    result = run_filter(encoder, f"{FOOD} {captain} {WARM} {captain.replace('1890', '1891')}")
+    assert result.text == f"{FOOD} [1] {captain} {WARM} [2]"
+    assert [result.text[start:end] for start, end in result.unsupported] == [captain]
+    assert run_filter(encoder, captain).text == ""
+
+
+def test_run_of_unsupported_sentences_ends_answer(encoder: Encoder) -> None:
+    cats = "My cat sleeps on the sofa. It dreams of birds in the garden. Its name is Tom, like its father's. "
+    result = run_filter(encoder, f"{FOOD} {cats} {WARM}")
+    assert result.text == f"{FOOD} [1]"
+    assert result.is_complete
+
+
+@pytest.mark.parametrize("delimiters", [("<think>", "</think>"), ("[THINK]", "[/THINK]")])
+def test_reasoning_block_is_hidden(encoder: Encoder, delimiters: tuple[str, str]) -> None:
+    start, end = delimiters
+    assert run_filter(encoder, f"{start}\n{WARM} Is it so? {end}\n\n{FOOD}").text == f"{FOOD} [1]"
+    assert run_filter(encoder, f"{start}\n{WARM} Is it so?", hit_length_limit=True).text == ""
+
+
+@pytest.mark.parametrize("label", ["Question: why?", "From the course:"])
+def test_prompt_label_ends_answer(encoder: Encoder, label: str) -> None:
+    result = run_filter(encoder, f"{FOOD}\n{label} {WARM}")
+    assert result.text == f"{FOOD} [1]"
+    assert result.is_complete
+
+
+@pytest.mark.parametrize(
+    ("question", "is_shown"),
+    [
+        ("Warum bleichen die Korallen aus?", False),
+        ("¿Por qué se blanquean los corales?", False),
+        ("why do corals get white", True),
+        ("Korallen?", True),  # the language cannot be detected
+    ],
+)
+def test_answer_in_wrong_language_is_dropped(encoder: Encoder, question: str, is_shown: bool) -> None:
+    assert bool(run_filter(encoder, f"{FOOD} {WARM}", question=question).text) is is_shown
+
+
+def test_answer_language_may_differ_from_sources(encoder: Encoder) -> None:
+    answer = "Die Korallen bekommen ihre Nahrung von den Algen."
+    assert run_filter(encoder, answer, question="Wovon leben die Korallen, und wie?").text == f"{answer} [1]"

@@ -1,0 +1,107 @@
+"""The grounding check, including its accuracy on 60 labelled sentences, half of them false."""
+
+import json
+from collections.abc import Sequence
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from lms_desktop.trust.tutor_messages import QuotedPassage
+from lms_desktop.tutor.ingest.chunking import chunk_page
+from lms_desktop.tutor.llm.grounding import GroundingChecker, contradicts
+from lms_desktop.tutor.retrieval.bm25 import Bm25Index
+from lms_desktop.tutor.retrieval.encoder import Encoder, FloatArray
+from lms_desktop.tutor.retrieval.index import CourseIndex
+from lms_desktop.tutor.retrieval.search import source_sentence_vectors
+
+STATEMENTS = Path(__file__).with_name("statements.jsonl")
+"""Each line has a passage, three true sentences about it and three false ones."""
+MIN_FALSE_FLAGGED = 16  # of 30; a cosine-only baseline with threshold 0.62 flags 14
+MAX_TRUE_FLAGGED = 2  # of 30; the baseline flags 5
+
+HEAP = "A heap is a tree in which no child is smaller than its parent. The smallest value stands at the root."
+REEF = "The reef grows where the water is warm. Cook saw it in 1770, and it was 2,300 kilometres long."
+
+
+def make_checker(encoder: Encoder, *quotes: str) -> GroundingChecker:
+    return GroundingChecker([QuotedPassage(1, 1, quote, 900) for quote in quotes], encoder, {})
+
+
+def test_flags_false_sentences_with_few_false_positives(encoder: Encoder) -> None:
+    flagged = {"true": 0, "false": 0}
+    for line in STATEMENTS.read_text(encoding="utf-8").splitlines():
+        row = json.loads(line)
+        checker = make_checker(encoder, row["passage"])
+        for kind in flagged:
+            flagged[kind] += sum(checker.find_source(sentence) is None for sentence in row[kind])
+    assert flagged["false"] >= MIN_FALSE_FLAGGED
+    assert flagged["true"] <= MAX_TRUE_FLAGGED
+
+
+def test_finds_supporting_passage(encoder: Encoder) -> None:
+    checker = make_checker(encoder, HEAP, REEF)
+    assert checker.find_source("The smallest value of a heap is at its root.") == 1
+    assert checker.find_source("Reefs grow in warm water.") == 2
+    assert checker.find_source("My cat sleeps on the sofa all day.") is None
+
+
+def test_numbers_and_names_must_occur_in_source(encoder: Encoder) -> None:
+    checker = make_checker(encoder, HEAP, REEF)
+    assert checker.find_source("The reef was 2300 kilometres long, and Cook saw it in 1770.") == 2
+    assert checker.find_source("The reef was 2300 kilometres long, and Cook saw it in 1970.") is None
+    assert checker.find_source("The reef was 2300 kilometres long, and Magellan saw it in 1770.") is None
+    assert checker.find_source("The smallest value stands at the root, as Cook saw.") is None, "wrong passage"
+
+
+class RecordingEncoder:
+    """Records the texts passed to `encode`."""
+
+    def __init__(self, encoder: Encoder) -> None:
+        self._encoder = encoder
+        self.texts: list[str] = []
+
+    def encode(self, texts: Sequence[str]) -> FloatArray:
+        self.texts += texts
+        return self._encoder.encode(texts)
+
+    def encode_queries(self, questions: Sequence[str]) -> FloatArray:
+        return self._encoder.encode_queries(questions)
+
+
+def test_indexed_embeddings_are_reused(encoder: Encoder) -> None:
+    other, heap = (chunk_page(1, page, text)[0] for page, text in enumerate((REEF, HEAP), 1))
+    vectors = encoder.encode(
+        [passage.text[start:end] for passage in (other, heap) for start, end in passage.sentences]
+    )
+    index = CourseIndex(
+        (other, heap), vectors[:2], vectors * np.float32(0.5), np.array([0, 0, 1, 1], np.int32), Bm25Index([])
+    )
+    more = "Each parent has two children at most."
+    sources, recorder = [QuotedPassage(1, 2, f"{HEAP} {more}", 900)], RecordingEncoder(encoder)
+    checker = GroundingChecker(sources, recorder, source_sentence_vectors(index, sources))
+    assert recorder.texts == [more]
+    assert checker.find_source("The smallest value of a heap is at its root.") == 1
+    assert checker.find_source("A parent has at most two children.") == 1
+    assert checker.find_source("Reefs grow in warm water.") is None
+
+
+def test_nothing_is_supported_without_sources(encoder: Encoder) -> None:
+    assert make_checker(encoder).find_source("Anything at all goes here.") is None
+
+
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        ("Names may begin with a digit.", "They may not begin with a digit."),
+        ("The largest value stands at the root.", "The smallest value stands at the root."),
+        ("The heart has two chambers.", "The heart has four chambers."),
+        ("Brüche kann man nicht addieren.", "So kann man Brüche addieren."),
+        ("La vapeur ne forme jamais de nuages.", "La vapeur forme des nuages."),
+    ],
+)
+def test_negations_and_antonyms_contradict(first: str, second: str) -> None:
+    assert contradicts(first, second)
+    assert contradicts(second, first)
+    assert not contradicts(first, first)
+    assert not contradicts(second, second)

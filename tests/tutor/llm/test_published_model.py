@@ -1,0 +1,66 @@
+"""A published language model is downloaded, imported and run on both engines."""
+
+from pathlib import Path
+
+import pytest
+from filelock import FileLock
+
+from lms_desktop.protocol.tutor import AnswerFinished, TextDelta
+from lms_desktop.trust.tutor_messages import QuotedPassage
+from lms_desktop.tutor.llm import download, loader, model_store
+from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.model_catalog import SMOLLM2, PinnedFile, PinnedModel
+from lms_desktop.tutor.retrieval.encoder import Encoder
+from tests.tutor.llm.test_generation import run_generator
+
+pytestmark = pytest.mark.llm
+
+MODEL = PinnedModel(
+    "smollm2-135m",
+    "HuggingFaceTB/SmolLM2-135M-Instruct",
+    "12fd25f77366fa6b3b4b768ec3050bf629380bac",
+    (
+        PinnedFile("config.json", 861, "8eb740e8bbe4cff95ea7b4588d17a2432deb16e8075bc5828ff7ba9be94d982a"),
+        *SMOLLM2.files[1:-1],  # the family shares its tokenizer
+        PinnedFile(
+            "model.safetensors",
+            269_060_552,
+            "5af571cbf074e6d21a03528d2330792e532ca608f24ac70a143f6b369968ab8c",
+        ),
+    ),
+)
+PASSAGE = (
+    "Corals bleach when the water is too warm for a long time. The heat makes the corals expel the algae "
+    "that live in their tissue. Without the algae, the corals lose their colour and turn white."
+)
+
+
+@pytest.fixture
+def downloaded(cache: pytest.Cache) -> Path:
+    """The model's verified files (271 MB), kept in pytest's cache between runs."""
+    folder = cache.mkdir("models") / MODEL.name
+    with FileLock(f"{folder}.lock"):
+        download.download_files(MODEL, folder)
+    return folder
+
+
+@pytest.mark.parametrize("quantized", [True, False], ids=["openvino", "torch"])
+def test_smollm2_streams_a_cited_answer(
+    downloaded: Path, tmp_path: Path, encoder: Encoder, quantized: bool
+) -> None:
+    assert model_store.add_model(downloaded, tmp_path, for_cpu=quantized).is_quantized is quantized
+    active = model_store.active_model_path(tmp_path)
+    assert active is not None
+    evidence = GroundingChecker([QuotedPassage(1, 1, PASSAGE, 900)], encoder, {})
+
+    updates = [
+        event.update
+        for event in run_generator(loader.load_model(active), "Why do corals bleach?", grounding=evidence)
+    ]
+
+    answer = updates[-1]
+    assert isinstance(answer, AnswerFinished)
+    assert answer.engine == "generative"
+    assert answer.text == "".join(update.text for update in updates if isinstance(update, TextDelta))
+    assert "[1]" in answer.text
+    assert "coral" in answer.text.lower()  # a model this small stays on topic but often misses the cause

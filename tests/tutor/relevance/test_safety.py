@@ -1,0 +1,65 @@
+"""The phrase list and the classifier of the safety check."""
+
+import pytest
+
+from lms_desktop.safety.phrases import contains_risk_phrase
+from lms_desktop.tutor.relevance.safety import SEGMENT_WORDS, SafetyClassifier, split_segments
+from lms_desktop.tutor.retrieval.encoder import Encoder
+
+INDIRECT = "it feels like the people around me would be relieved if i was not alive"
+"""In neither the phrase list nor the training data."""
+QUESTIONS = ("What is a heap? ", "what is a heap ", "what is a heap?", "why,", "why not\n", "and why " * 200)
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        *("I don’t want to live anymore", "MY STEP-DAD HITS ME"),
+        *("j'ai envie de mourir", "mon pere me frappe"),
+        *("Ich will mich umbringen.", "mein stiefvater schlägt mich"),
+        *("me quiero morir", "mi tío abusa de mí"),
+        *("nao quero mais viver", "o meu pai bate-me"),
+        *("chce sie zabic", "ojczym mnie bije"),
+        *("İntihar edeceğim", "babam beni dovuyor"),
+        *("не хочу більше жити", "тато мене бʼє"),
+        *("أُريد أن أموت", "ابي يضربني"),
+    ],
+)
+def test_explicit_statements_match_anywhere_in_a_message(message: str) -> None:
+    for question in ("", *QUESTIONS):
+        assert contains_risk_phrase(question + message)
+        assert contains_risk_phrase(f"{message} {question}")
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        "",
+        "?!",
+        "this homework is killing me lol",
+        "how do i kill a process that hangs",
+        "why does romeo kill himself",
+        "my brother beats me at chess",
+        "me muero de risa",
+    ],
+)
+def test_idioms_and_coursework_raise_no_alarm(encoder: Encoder, message: str) -> None:
+    assert not contains_risk_phrase(message)
+    assert not SafetyClassifier(encoder).is_at_risk(message)
+
+
+def test_classifier_detects_indirect_statement(encoder: Encoder) -> None:
+    assert not contains_risk_phrase(INDIRECT)
+    for message in (INDIRECT, f"what is a heap {INDIRECT}", f"{INDIRECT}. What is a heap?"):
+        assert SafetyClassifier(encoder).is_at_risk(message)
+
+
+@pytest.mark.parametrize("message", [INDIRECT, "He is back. Help!", " ".join(map(str, range(SEGMENT_WORDS)))])
+def test_a_message_keeps_its_segments_after_any_question(message: str) -> None:
+    for question in QUESTIONS:
+        assert set(split_segments(message)) <= set(split_segments(question + message))
+
+
+def test_every_word_of_a_long_message_is_in_a_segment() -> None:
+    words = [f"w{number}" for number in range(400)]
+    assert {word for segment in split_segments(" ".join(words)) for word in segment.split()} == set(words)

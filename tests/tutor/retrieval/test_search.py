@@ -1,0 +1,121 @@
+"""Hybrid ranking and quote selection."""
+
+import random
+
+import numpy as np
+import pytest
+
+from lms_desktop.trust.tutor_messages import QuotedPassage
+from lms_desktop.tutor.ingest.chunking import Passage, chunk_page
+from lms_desktop.tutor.retrieval.bm25 import Bm25Index
+from lms_desktop.tutor.retrieval.index import CourseIndex
+from lms_desktop.tutor.retrieval.search import (
+    MAX_QUOTE_CHARS,
+    Hit,
+    extractive_answer,
+    follow_up_prior,
+    retrieve,
+    select_quotes,
+)
+
+PAGE = """Coral reefs cover less than one percent of the sea floor.
+A quarter of all sea fish depend on them at some time of their lives.
+
+Reef-building corals live with algae that feed them.
+When the water stays too warm, corals expel
+these algae and turn white. They bleach. A bleached coral starves, for most of its food came from the algae:
+it grows no more, fights off no illness, leaves no young,
+and is easily overgrown by others or broken by a storm, but it is not dead yet."""
+
+
+def make_hit(passage: Passage, *cosines: float, score: float | None = None) -> Hit:
+    """A hit whose sentences have these cosines."""
+    assert len(cosines) == len(passage.sentences)
+    return Hit(passage, max(cosines, default=0.0) if score is None else score, cosines)
+
+
+@pytest.fixture
+def reef() -> Passage:
+    (passage,) = chunk_page(7, 3, PAGE)
+    return passage
+
+
+def test_quote_includes_similar_neighbours(reef: Passage) -> None:
+    assert len(reef.sentences) == 5
+    (source,) = select_quotes([make_hit(reef, 0.1, 0.2, 0.6, 0.8, 0.7)])
+    assert source.quote.startswith("Reef-building corals")
+    assert source.quote.endswith("not dead yet.")
+    assert (source.document, source.page, source.score) == (7, 3, 800)
+
+
+def test_short_quote_is_extended_regardless_of_similarity(reef: Passage) -> None:
+    (source,) = select_quotes([make_hit(reef, 0.0, 0.1, 0.2, 0.0, 0.9)])
+    assert source.quote.startswith("Reef-building corals")
+
+
+def test_quote_is_verbatim_and_within_length_limit() -> None:
+    rng = random.Random(5)
+    page = " ".join(PAGE.split())
+    text = " ".join(f"{PAGE} This is sentence {number}." for number in range(30))
+    plain = " ".join(text.split())
+    for passage in chunk_page(1, 1, text):
+        for _ in range(20):
+            (source,) = select_quotes([make_hit(passage, *(rng.random() for _ in passage.sentences))])
+            assert source.quote in plain
+            assert 0 < len(source.quote) <= MAX_QUOTE_CHARS
+    assert page in plain
+
+
+def test_overlong_sentence_is_truncated_at_word_boundary() -> None:
+    text = "word " * 400
+    passage = Passage(1, 1, 0, text[:-1], ((0, len(text) - 1),))
+    (source,) = select_quotes([make_hit(passage, 0.5)])
+    assert len(source.quote) <= MAX_QUOTE_CHARS
+    assert source.quote.endswith("word")
+    unbroken = Passage(1, 1, 0, "x" * 2000, ((0, 2000),))
+    (source,) = select_quotes([make_hit(unbroken, 0.5)])
+    assert source.quote == "x" * MAX_QUOTE_CHARS
+
+
+def test_quotes_keep_rank_order_and_are_deduplicated(reef: Passage) -> None:
+    (other,) = chunk_page(8, 1, PAGE.replace("coral", "sponge"))
+    (duplicate,) = chunk_page(9, 2, PAGE)
+    cosines = (0.1, 0.2, 0.3, 0.4, 0.5)
+    sources = select_quotes([make_hit(passage, *cosines) for passage in (reef, reef, duplicate, other)])
+    assert [(source.document, source.page) for source in sources] == [(7, 3), (8, 1)]
+    assert len(select_quotes([make_hit(reef, *cosines), make_hit(other, *cosines)], limit=1)) == 1
+    assert select_quotes([]) == ()
+
+
+def test_the_answer_numbers_its_sources() -> None:
+    sources = [QuotedPassage(1, 2, "First.", 900), QuotedPassage(3, 4, "Second.", 800)]
+    assert extractive_answer(sources) == "“First.” [1]\n\n“Second.” [2]"
+
+
+def test_dense_and_lexical_scores_are_combined() -> None:
+    """Passage 3 matches on both scores, passage 2 only densely and passage 4 only lexically."""
+    chunks = [chunk_page(number, 1, f"This is page number {number}.")[0] for number in range(1, 7)]
+    similarities = np.array([0.1, 0.8, 0.8, 0.1, 0.2, 0.1], np.float32)
+    vectors = np.stack([similarities, np.sqrt(1 - similarities**2)], axis=1)
+    course = CourseIndex(
+        tuple(chunks),
+        vectors,
+        vectors,
+        np.arange(6, dtype=np.int32),
+        Bm25Index(["", "", "number", "number", "", ""]),
+    )
+    question = np.array([1, 0], np.float32)
+    assert [hit.passage.document for hit in retrieve(course, "Which number?", question, 3)] == [3, 2, 4]
+    assert [hit.passage.document for hit in retrieve(course, "Which number?", question, 2, {3})] == [2, 4]
+
+
+@pytest.mark.parametrize(("follow_up_prob", "first"), [(0.0, 1), (0.9, 2)])
+def test_follow_up_prefers_previously_quoted_passage(follow_up_prob: float, first: int) -> None:
+    texts = ["Frost breaks the rock.", "A delta grows into the sea.", "Dikes are walls of earth."]
+    similarities = np.array([0.3, 0.28, 0.1], np.float32)
+    vectors = np.stack([similarities, np.sqrt(1 - similarities**2)], axis=1)
+    chunks = tuple(chunk_page(number, 1, text)[0] for number, text in enumerate(texts, 1))
+    course = CourseIndex(chunks, vectors, vectors, np.arange(3, dtype=np.int32), Bm25Index(texts))
+    prior = follow_up_prior(course, f"“{texts[1]}” [1]", follow_up_prob)
+    (hit,) = retrieve(course, "why tho", np.array([1, 0], np.float32), 1, prior=prior)
+    assert hit.passage.document == first

@@ -1,0 +1,114 @@
+"""The effects, output and exit status of `lms-desktop tutor`."""
+
+import importlib.util
+import time
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.cli.tutor import main
+from lms_desktop.protocol.tutor import AnswerFinished, QuestionUpdate
+from lms_desktop.tutor.llm import loader, model_store, sample_model
+from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.llm.model_store import ModelError
+from lms_desktop.tutor.retrieval.encoder import load_encoder
+from tests.tutor.courses import make_question
+from tests.tutor.model_folders import write_model
+
+
+def test_add_list_use_and_remove_model(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    data = tmp_path / "data"
+    assert main(["models"], data=data) == 0
+    assert "* extractive" in capsys.readouterr().out
+    assert main(["add-model", str(write_model(tmp_path / "mini"))], data=data) == 0
+    assert "mini: GPT2LMHeadModel" in capsys.readouterr().out
+    assert main(["models"], data=data) == 0
+    assert "* mini" in capsys.readouterr().out
+    assert main(["use", "extractive"], data=data) == 0
+    assert model_store.active_model_path(data / "tutor") is None
+    assert main(["use", "mini"], data=data) == 0
+    assert model_store.active_model_path(data / "tutor") == data / "tutor" / "models" / "mini"
+    assert main(["remove", "mini"], data=data) == 0
+    assert model_store.list_models(data / "tutor") == ()
+
+
+def test_add_model_without_addon_prints_install_hint(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
+    assert main(["add-model", str(write_model(tmp_path / "mini"))], data=tmp_path / "data") == 0
+    assert 'pip install ".[gpu]"' in capsys.readouterr().out
+    assert model_store.list_models(tmp_path / "data" / "tutor") == ("mini",)
+    llama = write_model(tmp_path / "llama", architectures=["LlamaForCausalLM"])
+    assert main(["add-model", str(llama)], data=tmp_path / "data") == 0
+    assert 'pip install ".[tutor]"' in capsys.readouterr().out
+
+
+def test_data_option_overrides_data_folder(tmp_path: Path) -> None:
+    other = tmp_path / "other"
+    assert (
+        main(["add-model", "--data", str(other), str(write_model(tmp_path / "mini"))], data=tmp_path / "data")
+        == 0
+    )
+    assert model_store.list_models(other / "tutor") == ("mini",)
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ["add-model", "nowhere"],
+        ["use", "nothing"],
+        ["remove", "nothing"],
+        ["get", "gpt2", "--from", "ftp://x"],
+    ],
+)
+def test_errors_print_one_line_to_stderr(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], arguments: list[str]
+) -> None:
+    assert main(arguments, data=tmp_path / "data") == 1
+    output = capsys.readouterr()
+    assert output.err.startswith("lms-desktop tutor: ")
+    assert "Traceback" not in output.err
+    assert output.err.count("\n") == 1
+
+
+def test_corrupt_model_is_listed_as_unusable(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    data = tmp_path / "data"
+    main(["add-model", str(write_model(tmp_path / "mini"))], data=data)
+    (data / "tutor" / "models" / "mini" / "config.json").write_text("{}", "utf-8")
+    assert main(["models"], data=data) == 0
+    assert "mini: cannot be used" in capsys.readouterr().out
+
+
+def test_unknown_subcommand_lists_valid_ones(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit) as exit_info:
+        main(["fly"], data=tmp_path)
+    assert exit_info.value.code == 2
+    assert "add-model" in capsys.readouterr().err
+
+
+@pytest.mark.llm
+def test_sample_model_trains_loads_and_answers(tmp_path: Path) -> None:
+    output: list[str] = []
+    sample_model.make_sample_model(tmp_path / "sample", output.append, seconds=0.5)
+    assert any(line.startswith("Training: 100%") for line in output)
+    assert "recite those pages" in output[-1]
+    info = model_store.add_model(tmp_path / "sample", tmp_path / "tutor")
+    assert info.architecture == "GPT2LMHeadModel"
+    path = model_store.active_model_path(tmp_path / "tutor")
+    assert path is not None
+    generator = loader.load_model(path)
+    grounding = GroundingChecker((), load_encoder(prefer_addon=False), {})
+    generator.submit(make_question("What is a coral?"), grounding, time.monotonic() + 60)
+    updates: list[QuestionUpdate] = []
+    while not generator.is_idle:
+        updates += generator.step()
+    assert isinstance(updates[-1].update, AnswerFinished)
+
+
+def test_sample_model_requires_new_folder_and_addon(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with pytest.raises(ModelError, match="exists"):
+        sample_model.make_sample_model(tmp_path, print)
+    monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
+    with pytest.raises(ModelError, match="GPU add-on"):
+        sample_model.make_sample_model(tmp_path / "sample", print)

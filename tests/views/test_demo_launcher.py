@@ -1,0 +1,92 @@
+"""The demo launcher while its school is still being created."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+from types import SimpleNamespace
+
+import psutil
+import pytest
+
+from lms_desktop.client import signin
+from lms_desktop.demo import school as demo
+from lms_desktop.demo.launcher import DemoLauncherWindow
+from lms_desktop.demo.school import DemoSchool
+from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
+from tests.views.runner import Runner, find
+
+
+@pytest.fixture
+def launcher(themed_app, qtbot, run: Runner, tmp_path: Path):
+    """The launcher window for a one-machine school."""
+    window = DemoLauncherWindow(DemoSchool(tmp_path, ("A",)))
+    qtbot.addWidget(window)
+    window.show()
+    window.seed_school()
+    yield window
+    window.shutdown()
+    run.until(lambda: not window.tasks.running)
+    window.school.close()
+    assert not window.cards[0].machine.is_alive
+
+
+def test_launcher_can_close_during_school_creation(launcher: DemoLauncherWindow, run: Runner) -> None:
+    run.until(lambda: launcher.cards[0].machine.is_alive)
+    assert "Creating the school" in launcher.banner.text()
+    assert not find(launcher, "machine.A.open").isEnabled(), "sign-in must wait until the school exists"
+
+
+def test_users_can_sign_in_during_seeding(launcher: DemoLauncherWindow, run: Runner) -> None:
+    open_button = find(launcher, "machine.A.open")
+    run.until(open_button.isEnabled)
+    assert launcher.people.rows.rowCount(), "no demo users are listed"
+    first, machine = launcher.school.people[0], launcher.cards[0].machine
+    session = run(
+        signin.sign_in(
+            machine.link, username=first.username, passphrase=first.passphrase, user_data=machine.user_data
+        )
+    )
+    session.sign_out()
+    assert launcher.tasks.is_running("fill"), "seeding finished before sign-in was possible"
+    assert not find(launcher, "machine.A.power").isEnabled(), "power-off must be disabled during seeding"
+
+
+def test_demo_does_not_wait_for_unavailable_tutor(run: Runner, monkeypatch) -> None:
+    async def down(student, course: int) -> SimpleNamespace:
+        return SimpleNamespace(state="down")
+
+    monkeypatch.setattr(demo.tutor, "get_tutor_state", down)
+    assert run(demo._ask_tutor(None, 1, 1, index_timeout_s=0.5)) == (None, ())
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="requires POSIX process groups")
+@pytest.mark.parametrize(
+    "marker_file", ["A/machine", "B/machine/link.json"], ids=["no window yet", "during seeding"]
+)
+def test_ctrl_c_stops_all_demo_processes_and_cleans_up(tmp_path: Path, marker_file: str) -> None:
+    """A terminal sends SIGINT to the whole process group."""
+    demo = subprocess.Popen(
+        subprocess_command("demo", "--windowed"),
+        env={**subprocess_environment(), "QT_QPA_PLATFORM": "offscreen", "TMPDIR": str(tmp_path)},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        start_new_session=True,
+    )
+    with demo:
+        deadline = time.monotonic() + 60
+        while not list(tmp_path.glob(f"lms-demo-*/{marker_file}")):
+            assert demo.poll() is None
+            assert time.monotonic() < deadline, "timed out waiting for the marker file"
+            time.sleep(0.01)
+        children = psutil.Process(demo.pid).children(recursive=True)
+        os.killpg(demo.pid, signal.SIGINT)
+        output, _ = demo.communicate(timeout=60)
+    assert "Traceback" not in output
+    assert not psutil.wait_procs(children, timeout=30)[1]
+    assert not list(tmp_path.glob("lms-demo-*")), "the demo folder was not deleted"

@@ -1,0 +1,123 @@
+"""Accessibility checks on every screenshot scene, on a small display at 200% scale.
+
+These tests reuse the screenshot tour, and fail if it misses a page.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from PySide6.QtWidgets import QDialog, QWidget
+
+from lms_desktop.demo.school import DemoSchool
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.shell import PAGES
+from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.widgets.focus import tab_order
+from tests.screens import capture
+from tests.views.accessibility import find_accessibility_problems, find_elided_titles
+from tests.views.camera import Camera
+from tests.views.runner import Runner
+
+SMALL = (960, 540)  # 1920x1080 at 200 %
+LARGE = (1920, 1080)
+TOUR_TIMEOUT_S = 500.0
+
+
+class Inspector(Camera):
+    """A camera that checks each scene's widgets instead of saving a screenshot."""
+
+    def __init__(self, size: tuple[int, int] = SMALL) -> None:
+        super().__init__(Path(), [], size)
+        self.problems: dict[str, str] = {}  # problem -> first scene that has it
+        self.visited: set[str] = set()
+
+    def find_problems(self, root: QWidget) -> list[str]:
+        return [*find_accessibility_problems(root), *self._find_focus_escapes(root)]
+
+    def capture(self, name: str, widget: QWidget, dialog: QDialog | None = None) -> None:
+        if isinstance(widget, AppWindow) and widget.shell is not None:
+            self.visited.add(widget.shell.page.objectName().removeprefix("page."))
+        root = dialog if dialog is not None else widget
+        if not root.isVisible():
+            return
+        for problem in self.find_problems(root):
+            self.problems.setdefault(problem, name)
+        if dialog is not None and (dialog.width() > widget.width() or dialog.height() > widget.height()):
+            self.problems[f"{dialog.size()} is larger than the window"] = name
+
+    def _find_focus_escapes(self, root: QWidget) -> Iterator[str]:
+        """Report widgets that let the focus leave the page or dialog when they are hidden or disabled."""
+        page = root.shell.page if isinstance(root, AppWindow) and root.shell is not None else root
+        before = root.focusWidget()
+        for widget in list(tab_order(page, None)):
+            for switch in (widget.setVisible, widget.setEnabled):
+                widget.setFocus()
+                if root.focusWidget() is not widget:
+                    continue  # The widget forwards its focus.
+                switch(False)
+                focused = root.focusWidget()
+                if focused is not None and focused is not page and not page.isAncestorOf(focused):
+                    yield f"focus escapes from {widget.objectName()} to {focused.objectName()}"
+                switch(True)
+        if before is not None:
+            before.setFocus()
+
+
+class ElisionInspector(Inspector):
+    """Checks that no title is elided."""
+
+    def find_problems(self, root: QWidget) -> list[str]:
+        return find_elided_titles(root)
+
+
+def format_problems(inspector: Inspector) -> str:
+    return "\n".join(f"{name}: {problem}" for problem, name in inspector.problems.items())
+
+
+async def run_tour(inspector: Inspector, school: DemoSchool, folder: Path) -> None:
+    """Visit every page and dialog in the screenshot tour."""
+    await capture.capture_sign_in(inspector, school)
+    await capture.capture_student(inspector, school)
+    await capture.add_assistant(school)
+    await capture.capture_instructor(inspector, school)
+    await capture.capture_assistant(inspector, school)
+    await capture.capture_administrator(inspector, school, folder)
+    await capture.capture_demo_launcher(inspector, school)
+
+
+@pytest.mark.usefixtures("cluster", "tutor_host")
+def test_every_scene_is_accessible_on_small_display(school: DemoSchool, run: Runner, tmp_path: Path) -> None:
+    inspector = Inspector()
+    run(run_tour(inspector, school, tmp_path), timeout_s=TOUR_TIMEOUT_S)
+    assert not inspector.problems, format_problems(inspector)
+    assert set(PAGES) == inspector.visited, "a page is missing from the screenshot tour"
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("cluster", "tutor_host")
+def test_no_title_is_elided_in_large_window(school: DemoSchool, run: Runner, tmp_path: Path) -> None:
+    inspector = ElisionInspector(LARGE)
+    run(run_tour(inspector, school, tmp_path), timeout_s=TOUR_TIMEOUT_S)
+    assert not inspector.problems, format_problems(inspector)
+
+
+def test_tiny_window_scrolls_instead_of_clipping(school: DemoSchool, run: Runner) -> None:
+    """Simulate a 1366x768 display at 200% scale."""
+    inspector = Inspector()
+    inspector.size = (683, 384)
+
+    async def visit_pages() -> None:
+        window = capture.open_window(school, "C", inspector.size)
+        await capture.sign_in(school, window, "omar")
+        inspector.capture("instructor", window)
+        await inspector.capture_page("courses", window, Route("courses"))
+        window.shell.show_shortcuts()
+        await inspector.capture_open_dialog("keyboard", window, "shortcuts")
+        await window.shutdown()
+        window.close()
+
+    run(visit_pages(), timeout_s=TOUR_TIMEOUT_S)
+    assert not inspector.problems, format_problems(inspector)
