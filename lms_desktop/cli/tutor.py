@@ -19,7 +19,7 @@ from lms_desktop.protocol.trials import VERDICT_LABELS, read_questions
 from lms_desktop.system import filesystem
 from lms_desktop.tutor.llm import model_store
 from lms_desktop.tutor.llm.download import discard_download, download_and_install, download_files
-from lms_desktop.tutor.llm.loader import missing_requirement, should_quantize
+from lms_desktop.tutor.llm.loader import missing_requirement
 from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo
 from lms_desktop.tutor.llm.remote import activate_endpoint, probe_endpoint, read_endpoint_config
 from lms_desktop.tutor.model_catalog import MINILM, MINILM_FOLDER, MODEL_CATALOG
@@ -69,7 +69,7 @@ def _run_subcommand(options: argparse.Namespace, tutor_dir: Path) -> None:
             _list_models(tutor_dir)
         case "add-model":
             progress = _ProgressLine(_("Copying {name}").format(name=options.source.name))
-            info = model_store.add_model(options.source, tutor_dir, progress, for_cpu=should_quantize())
+            info = model_store.add_model(options.source, tutor_dir, progress)
             progress.finish()
             _print_added(info)
         case "use" if options.name.startswith(("http://", "https://")):
@@ -110,9 +110,7 @@ def _run_subcommand(options: argparse.Namespace, tutor_dir: Path) -> None:
                 progress.finish()
                 print(_("The sentence encoder is installed in {folder}.").format(folder=MINILM_FOLDER))
             else:
-                info = download_and_install(
-                    published, tutor_dir, address=address, for_cpu=should_quantize(), progress=progress
-                )
+                info = download_and_install(published, tutor_dir, address=address, progress=progress)
                 progress.finish()
                 _print_added(info)
         case "try":

@@ -32,7 +32,6 @@ def download_and_install(
     tutor_dir: Path,
     *,
     address: str = "",
-    for_cpu: bool = False,
     progress: ProgressCallback | None = None,
     sleep: Callable[[float], None] = time.sleep,
 ) -> ModelInfo:
@@ -42,7 +41,6 @@ def download_and_install(
         published: The model to download.
         tutor_dir: The tutor's data directory.
         address: Base URL of a mirror to use instead of the Hugging Face Hub.
-        for_cpu: Quantize the model to int8 if its architecture allows it.
         progress: Called with the downloaded and total bytes.
         sleep: Waits between retries.
 
@@ -51,11 +49,7 @@ def download_and_install(
     """
     folder = model_store.staging_folder(tutor_dir, published.name)
     download_files(published, folder, address=address, progress=progress, sleep=sleep)
-    if not (for_cpu and model_store.can_be_quantized(folder, model_store.validate_model(folder))):
-        return model_store.install_staged(folder, published.name, tutor_dir)
-    info = model_store.add_model(folder, tutor_dir, name=published.name, for_cpu=True)
-    discard_download(tutor_dir, published.name)
-    return info
+    return model_store.install_staged(folder, published.name, tutor_dir)
 
 
 def download_files(

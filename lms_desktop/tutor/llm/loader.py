@@ -9,12 +9,11 @@ import psutil
 
 from lms_desktop.errors import translatable
 from lms_desktop.i18n import N_
-from lms_desktop.tutor.llm import model_store, openvino_engine, torch_engine
+from lms_desktop.tutor.llm import model_store, torch_engine
 from lms_desktop.tutor.llm.generation import AnswerGenerator
 from lms_desktop.tutor.llm.model_store import ModelError
 from lms_desktop.tutor.llm.scheduler import OutOfMemoryError, Scheduler, step_token_budget
 from lms_desktop.tutor.llm.tokenizer import Tokenizer
-from lms_desktop.tutor.retrieval.encoder import has_gpu
 
 MAX_CONTEXT_TOKENS: Final = 2_048  # enough for passages, history and answer; limits the KV cache
 NO_ADDON: Final = N_(
@@ -37,18 +36,9 @@ def has_gpu_engine() -> bool:
 
 def missing_requirement(info: model_store.ModelInfo) -> str:
     """Return an untranslated message saying why this machine cannot run the model, or "" if it can."""
-    if has_gpu_engine() and not info.is_quantized:
-        return ""
-    if info.architecture not in model_store.CPU_ARCHITECTURES:
-        return NO_GPU_ADDON
-    if not has_cpu_engine():
+    if info.is_gguf:
         return NO_ADDON
-    return "" if info.is_quantized else NOT_QUANTIZED
-
-
-def should_quantize() -> bool:
-    """Return whether to quantize new models: the CPU engine is installed and there is no usable GPU."""
-    return has_cpu_engine() and not (has_gpu_engine() and has_gpu())
+    return "" if has_gpu_engine() else NO_GPU_ADDON
 
 
 def load_model(folder: Path, memory_limit: int = 0) -> AnswerGenerator:
@@ -92,7 +82,7 @@ def load_model(folder: Path, memory_limit: int = 0) -> AnswerGenerator:
 
 def _load(folder: Path, info: model_store.ModelInfo, memory_limit: int) -> AnswerGenerator:
     tokenizer, config = Tokenizer(folder), json.loads((folder / "config.json").read_text("utf-8"))
-    backend = openvino_engine if info.is_quantized else torch_engine
+    backend = torch_engine
     context = min(info.context_length, MAX_CONTEXT_TOKENS, config.get("sliding_window") or MAX_CONTEXT_TOKENS)
     inference_engine, slots = backend.load_engine(folder, info, tokenizer, context, memory_limit)
     queue = Scheduler(

@@ -1,8 +1,8 @@
 """Validates, installs, activates and removes the language models on this machine.
 
-A model is a Hugging Face directory that contains only data: configuration, tokenizer, chat template and
-safetensors weights (https://github.com/huggingface/safetensors). Anything that could execute code (pickles,
-Python files, `auto_map`) is rejected without being loaded. This module does not import PyTorch.
+A model is a directory that contains only data: either one GGUF file, or a Hugging Face configuration,
+tokenizer, chat template and safetensors weights. Anything that could execute code (pickles, Python files,
+`auto_map`) is rejected without being loaded. This module does not import PyTorch.
 """
 
 import json
@@ -22,10 +22,12 @@ from safetensors import SafetensorError, safe_open
 from lms_desktop.errors import translatable
 from lms_desktop.i18n import _, format_decimal
 from lms_desktop.system import filesystem
-from lms_desktop.tutor.llm.quantize import QUANTIZATION_CONFIG, InvalidWeightsError, quantize_model
+from lms_desktop.tutor.llm.gguf_header import read_gguf_header
 from lms_desktop.tutor.model_catalog import file_sha256
 
 CHECKSUM_FILE: Final = "SHA256SUMS"
+GGUF_FILE: Final = "model.gguf"
+"""The name of a GGUF model's only file in the store."""
 ACTIVE_FILE: Final = "active"
 ENDPOINT_FILE: Final = "endpoint.json"
 """Used in place of a model name to select a model server (see `remote.EndpointConfig`)."""
@@ -35,6 +37,7 @@ MAX_HEADER_BYTES: Final = 16 << 20  # 100,000 tensors; parsing takes ten times a
 MAX_CONFIG_VALUE: Final = 1 << 32  # for layer, head and token counts
 MIN_FREE_DISK_BYTES: Final = 500 << 20
 RUNTIME_OVERHEAD_BYTES: Final = 600 << 20  # PyTorch, transformers and activations
+GGUF_OVERHEAD_BYTES: Final = 300 << 20  # llama.cpp and its compute buffers
 KV_CACHE_FRACTION: Final = 0.5  # of the memory that remains after loading the model
 MIN_KV_CACHE_TOKENS: Final = 2048
 
@@ -57,11 +60,6 @@ ARCHITECTURES: Final = frozenset(
 )
 """Causal language models that are built into transformers and use standard attention with a KV cache."""
 
-CPU_ARCHITECTURES: Final = frozenset(
-    {"LlamaForCausalLM", "MistralForCausalLM", "Qwen2ForCausalLM", "Qwen3ForCausalLM"}
-)
-"""The architectures that `openvino_engine` supports."""
-
 _ALLOWED_FILES: Final = frozenset(
     {
         "config.json",
@@ -77,6 +75,15 @@ _ALLOWED_FILES: Final = frozenset(
         CHECKSUM_FILE,
     }
 )
+_GGUF_FIELDS: Final = {
+    "max_position_embeddings": "context_length",
+    "num_hidden_layers": "block_count",
+    "hidden_size": "embedding_length",
+    "num_attention_heads": "attention.head_count",
+    "num_key_value_heads": "attention.head_count_kv",
+    "head_dim": "attention.key_length",
+}
+"""The GGUF metadata field for each key of config.json."""
 _MODEL_NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 _CHUNK_BYTES: Final = 1 << 20
 _IGNORED_FILES: Final = frozenset({"README.md", "LICENSE", "LICENSE.txt", "USE_POLICY.md", ".gitattributes"})
@@ -98,7 +105,7 @@ class ModelInfo:
 
     Attributes:
         context_length: Size of the context window in tokens.
-        is_quantized: The weights are int8 and can only run on the CPU engine.
+        is_gguf: The model runs on llama.cpp, from `GGUF_FILE` in its directory, and not on transformers.
         memory_bytes: Estimated minimum memory for inference.
     """
 
@@ -107,18 +114,52 @@ class ModelInfo:
     parameters: int
     file_bytes: int
     context_length: int
-    is_quantized: bool
+    is_gguf: bool
     memory_bytes: int
 
 
 def validate_model(folder: Path) -> ModelInfo:
-    """Validate a model directory without loading or executing anything in it.
+    """Validate a model directory or a GGUF file without loading or executing anything in it.
 
     Raises:
         ModelError: The directory is missing; it contains symlinks or executable, unknown or corrupt files;
             the architecture is unsupported; the context window is too small; or a checksum does not match.
     """
+    if _is_gguf_file(folder):
+        return _inspect_gguf(folder, folder.stem)
     sizes = _list_files(folder)
+    if GGUF_FILE in sizes:
+        info = _inspect_gguf(folder / GGUF_FILE, folder.name)
+    else:
+        info = _inspect_safetensors(folder, sizes)
+    if CHECKSUM_FILE in sizes:
+        _verify_checksums(folder, sizes)
+    return info
+
+
+def _is_gguf_file(path: Path) -> bool:
+    return path.suffix.lower() == ".gguf" and path.is_file()
+
+
+def _inspect_gguf(path: Path, name: str) -> ModelInfo:
+    try:
+        header = read_gguf_header(path)
+    except ValueError as error:
+        raise ModelError(
+            translatable("{path} is incomplete or is not a GGUF file. Download it again.", path=path)
+        ) from error
+    if header.metadata.get("split.count", 1) not in (0, 1):
+        raise ModelError(
+            translatable("{name} is one part of a split model. Choose a single-file GGUF model.", name=name)
+        )
+    architecture = str(header.metadata.get("general.architecture"))[:60]
+    config = {key: header.metadata.get(f"{architecture}.{field}") for key, field in _GGUF_FIELDS.items()}
+    context, size = _validate_context_length(name, config), path.stat().st_size
+    memory = size + 2 * _kv_cache_elements(config) + GGUF_OVERHEAD_BYTES
+    return ModelInfo(name, architecture, header.parameters, size, context, True, memory)
+
+
+def _inspect_safetensors(folder: Path, sizes: dict[str, int]) -> ModelInfo:
     config = _read_json(folder / "config.json")
     if _contains_key(config, "auto_map") or _contains_key(
         _read_json(folder / "tokenizer_config.json", {}), "auto_map"
@@ -130,7 +171,7 @@ def validate_model(folder: Path) -> ModelInfo:
             )
         )
     architecture = _validate_architecture(folder, config)
-    context = _validate_context_length(folder, config)
+    context = _validate_context_length(folder.name, config)
     if "tokenizer.json" not in sizes:
         raise ModelError(
             translatable(
@@ -139,14 +180,8 @@ def validate_model(folder: Path) -> ModelInfo:
             )
         )
     parameters = _count_parameters(folder, [name for name in sizes if name.endswith(".safetensors")])
-    quantized, size = config.get("quantization_config") == QUANTIZATION_CONFIG, sum(sizes.values())
-    if quantized and config.get("tie_word_embeddings"):  # quantization stores tied embeddings twice
-        parameters -= (_positive_int(config, "vocab_size") or 0) * (_positive_int(config, "hidden_size") or 0)
-    needed = _estimate_memory(config, size if quantized else parameters * 4, quantized=quantized)
-    info = ModelInfo(folder.name, architecture, parameters, size, context, quantized, needed)
-    if CHECKSUM_FILE in sizes:
-        _verify_checksums(folder, sizes)
-    return info
+    memory = 4 * (parameters + _kv_cache_elements(config)) + RUNTIME_OVERHEAD_BYTES  # float32
+    return ModelInfo(folder.name, architecture, parameters, sum(sizes.values()), context, False, memory)
 
 
 def check_memory(info: ModelInfo, available: int | None = None) -> None:
@@ -176,34 +211,26 @@ def add_model(
     progress: ProgressCallback | None = None,
     *,
     name: str = "",
-    for_cpu: bool = False,
 ) -> ModelInfo:
     """Validate a model, copy it into the model store and activate it.
 
     Args:
-        source: A Hugging Face model directory.
+        source: A Hugging Face model directory or a GGUF file.
         tutor_dir: The tutor's data directory.
-        progress: Reports copying progress. Not called while quantizing.
+        progress: Reports copying progress.
         name: Defaults to the name of `source`.
-        for_cpu: Quantize the weights to int8 if the architecture allows it.
 
     Raises:
         ModelError: The model is invalid, or does not fit in memory or on disk. The store is unchanged.
     """
     source = source.absolute()
-    name = _validate_name(name or source.name)
     info = validate_model(source)
-    will_quantize = for_cpu and can_be_quantized(source, info)
-    if not will_quantize:
-        check_memory(info)
+    name = _validate_name(name or info.name)
+    check_memory(info)
     temporary = Path(tempfile.mkdtemp(prefix=".adding-", dir=models_folder(tutor_dir)))
     try:
         check_disk_space(temporary, name, info.file_bytes)
-        if will_quantize:
-            _copy_quantized(source, temporary, name)
-            check_memory(replace(validate_model(temporary), name=name))
-        else:
-            _copy(source, temporary, info.file_bytes, progress)
+        _copy(source, temporary, info.file_bytes, progress)
         return install_staged(temporary, name, tutor_dir)
     except OSError as error:
         raise ModelError(
@@ -232,7 +259,7 @@ def install_staged(folder: Path, name: str, tutor_dir: Path) -> ModelInfo:
     Raises:
         ModelError: The model is invalid or could not be moved.
     """
-    validate_model(folder)
+    info = validate_model(folder)
     _write_checksums(folder)
     folder.chmod(0o755)  # the node may run under a different account
     destination = models_folder(tutor_dir) / name
@@ -247,16 +274,7 @@ def install_staged(folder: Path, name: str, tutor_dir: Path) -> ModelInfo:
             )
         ) from error
     activate_model(tutor_dir, name)
-    return validate_model(destination)
-
-
-def can_be_quantized(folder: Path, info: ModelInfo) -> bool:
-    """Return whether the model is not yet quantized and is supported by the int8 CPU engine."""
-    config = _read_json(folder / "config.json")
-    rotary = config.get("rope_scaling") or config.get("rope_parameters") or {}
-    has_default_rope = isinstance(rotary, dict) and rotary.get("rope_type", "default") == "default"
-    is_supported = has_default_rope and config.get("hidden_act", "silu") == "silu"
-    return is_supported and not info.is_quantized and info.architecture in CPU_ARCHITECTURES
+    return replace(info, name=name, file_bytes=sum(_list_files(destination).values()))
 
 
 def check_disk_space(folder: Path, name: str, size: int) -> None:
@@ -340,7 +358,7 @@ def _list_files(folder: Path) -> dict[str, int]:
     if not folder.is_dir():
         raise ModelError(
             translatable(
-                "{folder} is not a folder. Specify the folder that contains the model's config.json.",
+                "{folder} is not a model. Specify a GGUF file or the folder that contains config.json.",
                 folder=folder,
             )
         )
@@ -364,17 +382,18 @@ def _list_files(folder: Path) -> dict[str, int]:
                     path=entry,
                 )
             )
-        if not entry.is_file() or (entry.name not in _ALLOWED_FILES and entry.suffix != ".safetensors"):
+        is_weights = entry.suffix == ".safetensors" or entry.name == GGUF_FILE
+        if not entry.is_file() or not (is_weights or entry.name in _ALLOWED_FILES):
             raise ModelError(
                 translatable("{path} is not a recognised model file. Remove it and try again.", path=entry)
             )
         size = entry.stat().st_size
-        if entry.suffix != ".safetensors" and size > MAX_JSON_BYTES:
+        if not is_weights and size > MAX_JSON_BYTES:
             raise ModelError(
                 translatable("{path} is too large ({size}).", path=entry, size=_format_size(size))
             )
         sizes[entry.name] = size
-    if "config.json" not in sizes:
+    if "config.json" not in sizes and GGUF_FILE not in sizes:
         raise ModelError(
             translatable("{folder} is not a model folder: config.json is missing.", folder=folder)
         )
@@ -426,7 +445,7 @@ def _validate_architecture(folder: Path, config: dict[str, Any]) -> str:
                 "{name} has the unsupported architecture {kind!r:.60}. Supported architectures: {supported}."
             ).format(name=folder.name, kind=name, supported=", ".join(sorted(ARCHITECTURES)))
         )
-    if config.get("quantization_config", QUANTIZATION_CONFIG) != QUANTIZATION_CONFIG:
+    if config.get("quantization_config"):
         raise ModelError(
             translatable(
                 "{name} uses an unsupported quantization format. Download the original weights.",
@@ -436,14 +455,14 @@ def _validate_architecture(folder: Path, config: dict[str, Any]) -> str:
     return name
 
 
-def _validate_context_length(folder: Path, config: dict[str, Any]) -> int:
+def _validate_context_length(name: str, config: dict[str, Any]) -> int:
     context = _positive_int(config, "max_position_embeddings", "n_positions", "n_ctx")
     if context is None or context < MIN_CONTEXT_TOKENS:
         raise ModelError(
             translatable(
                 "{name} has a context window of {context} tokens, but the tutor needs at least "
                 "{minimum}. Choose another model.",
-                name=folder.name,
+                name=name,
                 context=context or translatable("an unknown number of"),
                 minimum=MIN_CONTEXT_TOKENS,
             )
@@ -451,23 +470,14 @@ def _validate_context_length(folder: Path, config: dict[str, Any]) -> int:
     return context
 
 
-def _estimate_memory(config: dict[str, Any], weight_bytes: int, *, quantized: bool) -> int:
-    """Estimate the bytes needed for the weights, the minimum KV cache and the runtime.
-
-    On a CPU, PyTorch uses float32, or bfloat16 if a benchmark at load time finds it faster. OpenVINO repacks
-    the int8 weights at the same size and keeps the KV cache in float16.
-    """
+def _kv_cache_elements(config: dict[str, Any]) -> int:
+    """Return the number of values in the smallest useful KV cache."""
     layers = _positive_int(config, "num_hidden_layers", "n_layer", "num_layers") or 0
     heads = _positive_int(config, "num_attention_heads", "n_head", "num_heads") or 1
     hidden_size = _positive_int(config, "hidden_size", "n_embd") or 0
     head_dim = _positive_int(config, "head_dim") or hidden_size // heads
-    kv_elements = (
-        2 * layers * (_positive_int(config, "num_key_value_heads") or heads) * head_dim * MIN_KV_CACHE_TOKENS
-    )
     return (
-        weight_bytes + 2 * kv_elements + RUNTIME_OVERHEAD_BYTES // 2
-        if quantized
-        else weight_bytes + 4 * kv_elements + RUNTIME_OVERHEAD_BYTES
+        2 * layers * (_positive_int(config, "num_key_value_heads") or heads) * head_dim * MIN_KV_CACHE_TOKENS
     )
 
 
@@ -543,7 +553,7 @@ def _read_header(path: Path) -> tuple[dict[str, int], int]:
             raise SafetensorError("header too large")
         with safe_open(path, "numpy") as tensors:
             names = tensors.keys()
-            elements = {name: _tensor_parameters(name, tensors.get_slice(name)) for name in names}
+            elements = {name: math.prod(tensors.get_slice(name).get_shape()) for name in names}
         if not elements:
             raise SafetensorError("no tensors")
     except SafetensorError as error:
@@ -551,11 +561,6 @@ def _read_header(path: Path) -> tuple[dict[str, int], int]:
             translatable("{path} is not a valid safetensors file. Download it again.", path=path)
         ) from error
     return elements, path.stat().st_size - 8 - length
-
-
-def _tensor_parameters(name: str, tensor: Any) -> int:
-    """Return the number of parameters in a tensor. Quantization scales do not count."""
-    return 0 if name.endswith(".scale") else int(math.prod(tensor.get_shape()))
 
 
 # --- installation ---
@@ -580,8 +585,9 @@ def models_folder(tutor_dir: Path) -> Path:
 
 def _copy(source: Path, folder: Path, total: int, progress: ProgressCallback | None) -> None:
     done = 0
-    for name in sorted(_list_files(source)):
-        with (source / name).open("rb") as reader, (folder / name).open("xb") as writer:
+    files = {GGUF_FILE: source} if source.is_file() else {name: source / name for name in _list_files(source)}
+    for name, path in files.items():
+        with path.open("rb") as reader, (folder / name).open("xb") as writer:
             while chunk := reader.read(_CHUNK_BYTES):
                 writer.write(chunk)
                 done += len(chunk)
@@ -589,22 +595,6 @@ def _copy(source: Path, folder: Path, total: int, progress: ProgressCallback | N
                     progress(done, total)
             writer.flush()
             os.fsync(writer.fileno())
-
-
-def _copy_quantized(source: Path, folder: Path, name: str) -> None:
-    try:
-        quantize_model(source, folder)
-    except MemoryError as error:
-        raise ModelError(
-            translatable("{name} is too large for this computer's memory. Choose a smaller model.", name=name)
-        ) from error
-    except InvalidWeightsError as error:
-        raise ModelError(
-            translatable("{name} is corrupt: some weights are missing or invalid. Copy it again.", name=name)
-        ) from error
-    for file in _list_files(source):
-        if not (file.endswith(".safetensors") or file in (SHARD_INDEX_FILE, CHECKSUM_FILE, "config.json")):
-            shutil.copyfile(source / file, folder / file)
 
 
 def _write_checksums(folder: Path) -> None:
@@ -650,7 +640,7 @@ def _verify_checksums(folder: Path, sizes: dict[str, int]) -> None:
 
 def _validate_name(name: str) -> str:
     """Return `name` if it is a portable directory name, otherwise raise `ModelError`."""
-    if not _MODEL_NAME.fullmatch(name) or name == ACTIVE_FILE:
+    if not _MODEL_NAME.fullmatch(name) or name.lower() in (ACTIVE_FILE, ENDPOINT_FILE):
         raise ModelError(
             _(
                 "{name!r} is not a valid model name. Rename the folder using up to 64 letters, digits, "

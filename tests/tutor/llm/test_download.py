@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from types import SimpleNamespace
 from typing import IO, Any
 
 import pytest
@@ -121,25 +120,6 @@ def test_model_is_downloaded_verified_and_activated(mirror: Mirror, tmp_path: Pa
     assert info.name == "small"
     assert progress_calls[-1] == (model.size, model.size)
     assert [done for done, _ in progress_calls] == sorted(done for done, _ in progress_calls)
-
-
-def test_download_is_kept_when_quantization_fails(
-    mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    shutil.rmtree(mirror.folder)
-    write_model(mirror.folder, architectures=["LlamaForCausalLM"], hidden_size=8, num_hidden_layers=0)
-    weights = {"model.embed_tokens.weight": (16, 8), "model.norm.weight": (8,)}
-    write_safetensors(mirror.folder / "model.safetensors", weights)
-    model, tutor = pin_model(mirror), tmp_path / "tutor"
-    with monkeypatch.context() as patch:
-        patch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=0))
-        with pytest.raises(ModelError, match="small needs about"):
-            download_and_install(model, tutor, address=mirror.address, for_cpu=True)
-    assert model_store.active_model_path(tutor) is None
-    mirror.requests.clear()
-    assert download_and_install(model, tutor, address=mirror.address, for_cpu=True).is_quantized
-    assert not mirror.requests, "the download should be reused"
-    assert sorted(entry.name for entry in (tutor / "models").iterdir()) == ["active", "small"]
 
 
 def test_installed_encoder_is_not_downloaded_again(mirror: Mirror, tmp_path: Path) -> None:
