@@ -1,4 +1,4 @@
-"""The tutor add-on: libraries for LLM inference on a CPU.
+"""The tutor add-on: llama.cpp, which runs GGUF models on a CPU.
 
 It is packaged separately because most computers never run a language model. `frozen/environment.py` adds its
 folder to `sys.path`.
@@ -15,27 +15,8 @@ from pathlib import Path
 import licences
 
 FOLDER = "addon"
-PACKAGES = ("jinja2", "markupsafe", "openvino", "tokenizers")
-EXCLUDED_FILES = (
-    "LICENSE",
-    "openvino/cmake/*",
-    "openvino/frontend/*/*",
-    "openvino/include/*",
-    "openvino/lib/*",
-    "openvino/tools/*",
-    "openvino/libs/*_frontend*",
-    "openvino/libs/*_gpu_*",
-    "openvino/libs/*_npu_*",
-    "openvino/libs/*_auto_*",
-    "openvino/libs/*_hetero_*",
-    "openvino/libs/cache.json",
-    "*.dist-info/*",
-    "../*",
-    "*.lib",
-    "*.pyc",
-    "*.pyi",
-)
-"""Model converters, non-CPU device plugins and development files."""
+PACKAGES = ("xllamacpp",)
+EXCLUDED_FILES = ("*.dist-info/*", "*.pyc")
 
 
 def gather(target: Path, search_path: list[str] = sys.path) -> Path:

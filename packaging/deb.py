@@ -55,7 +55,7 @@ learning management system for a computer lab that has no server
  The package bundles Python and Qt, and runs this machine's node as a service."""
 ADDON = """\
 language models for LMS Desktop's tutor
- Libraries for generating tutor answers on a CPU. Needed only on the computer that hosts the tutor."""
+ llama.cpp, for tutor answers on a CPU with AVX2. Needed only on the computer that hosts the tutor."""
 COPYRIGHT = """\
 LMS Desktop is licensed under the Apache License 2.0: /usr/share/common-licenses/Apache-2.0
 

@@ -120,8 +120,9 @@ def build(python_dir: Path | None, certificate: Path | None, date: int) -> list[
     if certificate:
         for program in BUNDLE.glob("*.exe"):
             sign(program, certificate)
-    libraries = addon.gather(ADDON / addon.FOLDER, [str(PACKAGES)]) / "openvino" / "libs"
-    shutil.copy(PACKAGES / "shiboken6" / "msvcp140.dll", libraries)  # not on every Windows
+    libraries = addon.gather(ADDON / addon.FOLDER, [str(PACKAGES)]) / "xllamacpp"
+    for runtime in ("msvcp140.dll", "vcomp140.dll"):  # the C++ and OpenMP runtimes are not on every Windows
+        shutil.copy(PACKAGES / "shiboken6" / runtime, libraries)
     installers = [
         msi.build(BUNDLE, HOME.parent / f"lms-desktop_{__version__}.msi", __version__, date),
         msi.build_addon(ADDON, HOME.parent / f"lms-desktop-tutor_{__version__}.msi", __version__, date),

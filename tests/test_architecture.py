@@ -30,7 +30,7 @@ ONLY_IMPORTED_BY = {
     "PySide6": QT,
     "shiboken6": QT,
     "qasync": QT,
-    "openvino": MODELS,
+    "xllamacpp": {"tutor/llm/llama_server.py"},
     "torch": MODELS,
     "transformers": MODELS,
     "sentence_transformers": MODELS,

@@ -105,6 +105,10 @@ def _dispatch_internal(arguments: list[str]) -> int | None:
             from lms_desktop.documents import text_extractor
 
             return text_extractor.main(rest)
+        case ["tutor", "llama", model, context_length, slots, threads]:
+            from lms_desktop.tutor.llm import llama_server
+
+            return llama_server.main(model, int(context_length), int(slots), int(threads))
         case ["pdfcheck"]:
             from lms_desktop.documents import pdf_check
 

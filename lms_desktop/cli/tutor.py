@@ -73,7 +73,9 @@ def _run_subcommand(options: argparse.Namespace, tutor_dir: Path) -> None:
             progress.finish()
             _print_added(info)
         case "use" if options.name.startswith(("http://", "https://")):
-            config = probe_endpoint(options.name, options.model, outside=options.outside)
+            key = options.api_key_file.read_text("utf-8-sig", "replace") if options.api_key_file else ""
+            print(_("Asking the server for a test answer…"), file=sys.stderr)
+            config = probe_endpoint(options.name, options.model, outside=options.outside, api_key=key.strip())
             activate_endpoint(config, tutor_dir)
             message = _("The tutor on this computer will switch to {model} at {address} in a few seconds.")
             print(message.format(model=config.model, address=config.address))
@@ -115,11 +117,6 @@ def _run_subcommand(options: argparse.Namespace, tutor_dir: Path) -> None:
                 _print_added(info)
         case "try":
             _run_trial(options, tutor_dir)
-        case "make-sample-model":
-            from lms_desktop.tutor.llm.sample_model import make_sample_model
-
-            make_sample_model(options.folder, lambda line: print(line, flush=True))
-            print(_("Add it with: lms-desktop tutor add-model {folder}").format(folder=options.folder))
 
 
 def _run_trial(options: argparse.Namespace, tutor_dir: Path) -> None:
@@ -307,6 +304,7 @@ def _build_parser(data: Path) -> argparse.ArgumentParser:
     use.add_argument(
         "--outside", action="store_true", help=_("allow questions to be sent to a server on the internet")
     )
+    use.add_argument("--api-key-file", type=Path, metavar="FILE", help=_("a file with the server's API key"))
     remove = add_subcommand("remove", _("delete an installed model"))
     remove.add_argument("name", metavar="NAME")
     fetch = add_subcommand("get", _("download and verify a language model or the sentence encoder"))
@@ -328,9 +326,4 @@ def _build_parser(data: Path) -> argparse.ArgumentParser:
         help=_("a CSV file with a “question” column and, for follow-ups, a “previous” column"),
     )
     trial.add_argument("--json", type=Path, metavar="FILE", help=_("write the results to this JSON file"))
-    sample = add_subcommand(
-        "make-sample-model",
-        _("train a toy model on the demo courses in under a minute (requires the add-on)"),
-    )
-    sample.add_argument("folder", type=Path, metavar="DIR", help=_("output folder; must not exist yet"))
     return parser

@@ -196,7 +196,7 @@ class Trial:
         self._reports: queue.SimpleQueue[WorkerReport] = queue.SimpleQueue()
         encoder = load_encoder(prefer_addon=has_gpu())
         self._safety = SafetyClassifier(encoder)
-        generation = None if model is None else GenerationThread(model, self._reports.put)
+        self._generation = generation = None if model is None else GenerationThread(model, self._reports.put)
         self._indexer = IndexerThread(scratch, encoder, self._reports.put)
         self._retrieval = RetrievalThread(self._indexer, generation, self._reports.put)
         self._threads = [
@@ -304,7 +304,9 @@ class Trial:
         )
 
     def close(self) -> None:
-        """Stop indexing and close the index, after which `scratch` can be deleted."""
+        """Stop the model and close the index, after which `scratch` can be deleted."""
+        if self._generation is not None:
+            self._generation.close()
         if self._indexer.is_alive():
             self._indexer.close()
 

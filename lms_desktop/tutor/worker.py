@@ -9,6 +9,7 @@
 The text of a question is never written to disk or to stderr.
 """
 
+import asyncio
 import os
 import queue
 import sys
@@ -16,6 +17,7 @@ import threading
 import time
 import traceback
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
@@ -62,8 +64,7 @@ from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.llm import loader
 from lms_desktop.tutor.llm.generation import AnswerGenerator
 from lms_desktop.tutor.llm.grounding import GroundingChecker
-from lms_desktop.tutor.llm.model_store import ENDPOINT_FILE, ModelError, active_model_path
-from lms_desktop.tutor.llm.remote import RemoteGenerator, open_endpoint
+from lms_desktop.tutor.llm.model_store import ModelError, active_model_path
 from lms_desktop.tutor.relevance.classifier import (
     BackgroundSet,
     Classification,
@@ -163,10 +164,11 @@ class Worker:
             default=0.0,
         )
         queued, generating, speed = 0, 0, 0
+        memory = self._process.memory_info().rss
         if self._generation is not None:
+            memory += self._generation.subprocess_memory
             (queued, generating), speed = self._generation.load, self._generation.tokens_per_second
         unclassified, classifying = self._retrieval.load
-        memory = self._process.memory_info().rss
         return Pong(
             number, queued + unclassified, generating + classifying, memory, int(longest * 1000), speed
         )
@@ -671,77 +673,83 @@ def _count_previous_hints(classifier: RelevanceClassifier, request: AuthorisedQu
 
 # --- generation ---
 
-_GenerationJob = tuple[AuthorisedQuestion, GroundingChecker, float]
-"""A question, its sources and its deadline in monotonic seconds."""
-
 
 class GenerationThread(threading.Thread):
-    """Loads the language model and streams its answers. Its public methods are thread-safe.
+    """Loads the language model and streams its answers on an event loop. Its public methods are thread-safe.
 
-    Questions queue here while the model loads. If loading fails, they get extractive answers.
+    Questions wait while the model loads. If loading fails, they get extractive answers. If the engine stops
+    later, the thread raises, so that the node restarts the worker.
     """
 
     def __init__(self, folder: Path, report: Callable[[WorkerReport], None]) -> None:
         super().__init__(name="generation", daemon=True)
         self._folder = folder
         self._report = report
-        self._inbox: queue.SimpleQueue[_GenerationJob | bytes] = queue.SimpleQueue()
-        self._generator: AnswerGenerator | RemoteGenerator | None = None
+        self._loop = asyncio.SelectorEventLoop()
+        self._closing = threading.Event()
+        self._generator: AnswerGenerator | None = None
         self.step_started_at: float | None = None
-        """The monotonic time at which the current prompt or forward pass started, or None when idle."""
+        """The monotonic time at which the event loop last responded, or None while the model loads."""
 
     @property
     def load(self) -> tuple[int, int]:
         """The numbers of queued and running generation requests."""
-        pending, running = self._generator.load if self._generator is not None else (0, 0)
-        return self._inbox.qsize() + pending, running
+        return self._generator.load if self._generator is not None else (0, 0)
 
     @property
     def tokens_per_second(self) -> int:
         """The model's measured throughput, or 0 if it is unknown."""
         return self._generator.tokens_per_second if self._generator is not None else 0
 
+    @property
+    def subprocess_memory(self) -> int:
+        """The resident bytes of the engine's own process, if it has one."""
+        return self._generator.backend.subprocess_memory if self._generator is not None else 0
+
     def submit(self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float) -> None:
         """Queue a question and its sources, to be answered before `deadline` (monotonic seconds)."""
-        self._inbox.put((request, grounding, deadline))
+        self._loop.call_soon_threadsafe(self._submit, request, grounding, deadline)
 
     def cancel(self, request_id: bytes) -> None:
         """Cancel a queued or running generation request."""
-        self._inbox.put(request_id)
+        self._loop.call_soon_threadsafe(self._cancel, request_id)
+
+    def close(self) -> None:
+        """Stop the thread and the engine. Does not wait for a model that is still loading."""
+        self._closing.set()
+        if self.step_started_at is not None:
+            self.join()
 
     def run(self) -> None:
-        try:
-            load = open_endpoint if self._folder.name == ENDPOINT_FILE else loader.load_model
-            self._generator = model = load(self._folder)
-            self._report(Ready("generative", model.name, ""))
-        except (ModelError, MemoryError) as error:
-            self._report(Ready("extractive", "", as_text(error)))
-        while True:
-            self.step_started_at = None
-            self._drain_inbox()
-            if self._generator is not None and not self._generator.is_idle:
-                self.step_started_at = time.monotonic()
-                for report in self._generator.step():
-                    self._report(report)
+        with ExitStack() as stack:
+            try:
+                backend = stack.enter_context(closing(loader.load_model(self._folder)))
+                self._generator = AnswerGenerator(backend, self._report)
+                ready = Ready("generative", backend.name, "")
+            except ModelError as error:
+                ready = Ready("extractive", "", as_text(error))
+            self.step_started_at = time.monotonic()
+            self._report(ready)
+            with asyncio.Runner(loop_factory=lambda: self._loop) as runner:
+                runner.run(self._watch())
 
-    def _drain_inbox(self) -> None:
-        """Process all queued jobs and cancellations, blocking for the first one if the model is idle."""
-        idle = self._generator is None or self._generator.is_idle
-        try:
-            while True:
-                item = self._inbox.get(block=idle)
-                idle, self.step_started_at = False, time.monotonic()
-                if isinstance(item, bytes):
-                    if self._generator is not None:
-                        self._generator.cancel(item)
-                elif self._generator is not None:
-                    self._generator.submit(*item)
-                else:
-                    request, grounding, _ = item
-                    finished = AnswerFinished("extractive", extractive_answer(grounding.sources), ())
-                    self._report(QuestionUpdate(request.id, finished))
-        except queue.Empty:
-            return
+    async def _watch(self) -> None:
+        while not self._closing.is_set():
+            self.step_started_at = time.monotonic()
+            if self._generator is not None:
+                self._generator.check_health()
+            await asyncio.sleep(POLL_INTERVAL_S)
+
+    def _submit(self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float) -> None:
+        if self._generator is not None:
+            self._generator.submit(request, grounding, deadline)
+        else:
+            finished = AnswerFinished("extractive", extractive_answer(grounding.sources), ())
+            self._report(QuestionUpdate(request.id, finished))
+
+    def _cancel(self, request_id: bytes) -> None:
+        if self._generator is not None:
+            self._generator.cancel(request_id)
 
 
 # --- entry point ---

@@ -1,6 +1,6 @@
 """Run a benchmark: `python -m tests.bench NAME [--quick] [--against COMMIT] [--json FILE]`.
 
-NAME is a module in this package (`class_` for `class`) that defines `measure(quick: bool) -> Mapping[str,
+NAME is a module in this package that defines `measure(quick: bool) -> Mapping[str,
 float]`. Metric names end in their unit. Results are printed as a table, and `--json` also writes them as one
 flat object.
 """
@@ -25,7 +25,6 @@ NAMES = (
     "backup",
     "bulk",
     "catchup",
-    "class",
     "cluster",
     "coldstart",
     "demo",

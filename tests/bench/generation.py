@@ -1,23 +1,25 @@
-"""SmolLM2-135M on this CPU, imported and loaded as the tutor does.
+"""SmolLM2-135M in Q8_0 on llama.cpp, imported and loaded as the tutor does.
 
 With unique random prompts: `one` and `eight` are tokens per second for that many concurrent requests,
 `eight_of_one` is the batching speedup, `first_p95_s` is the time to first token for thirty requests, and
-`memory_mb` is the process's resident memory afterwards.
+`memory_mb` is the resident memory afterwards, of which llama.cpp's process takes `engine_memory_mb`.
 
 With thirty different questions about one course, including the relevance check, retrieval and the real
 prompt: `pupils_first_p95_s` is the time to first token and `pupils_s` the time to the last answer.
 """
 
+import asyncio
+import itertools
 import json
 import os
 import random
-import shutil
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import AsyncGenerator, Mapping, Sequence
+from contextlib import aclosing, closing
 from pathlib import Path
 from unittest import mock
 
@@ -26,7 +28,8 @@ import psutil
 from lms_desktop.node.tutoring.worker_process import SINGLE_THREAD_BLAS_ENV
 from lms_desktop.protocol.tutor import AnswerFailed, AnswerFinished, AuthorisedQuestion, QuestionUpdate
 from lms_desktop.tutor.llm import loader, model_store
-from lms_desktop.tutor.llm.scheduler import NextToken, Scheduler, SchedulerEvent
+from lms_desktop.tutor.llm.backend import Backend, Chunk, Prompt
+from lms_desktop.tutor.llm.llama_backend import LlamaBackend
 from lms_desktop.tutor.trial import Trial, TrialCourse
 from tests.tutor import evaluation
 from tests.tutor.evaluation import Category
@@ -35,7 +38,8 @@ SEED = 1
 CLASS, QUICK_CLASS = 30, 10
 ANSWER_TOKENS = 64
 COURSE = "rivers"
-VOCABULARY_SIZE = 49_152
+WORDS = ("river", "stone", "bird", "king", "night", "ship", "garden", "fire")  # one token each
+TEMPLATE_TOKENS = 40
 MODEL = "HuggingFaceTB/SmolLM2-135M-Instruct"
 
 
@@ -66,17 +70,18 @@ def measure_pipeline(folder: Path, students: int) -> dict[str, float]:
         TrialCourse(folder, course.documents, {}, ()), folder, model_store.active_model_path(folder)
     )
     trial.build_index(lambda _done, _total: None)
-    first: dict[bytes, float] = {}
-    step = Scheduler.step
+    first: dict[int, float] = {}
+    stream, numbers = LlamaBackend.stream, itertools.count()
 
-    def timed_step(scheduler: Scheduler) -> list[SchedulerEvent]:
-        events = step(scheduler)
-        for event in events:
-            if isinstance(event, NextToken):
-                first.setdefault(event.id, time.perf_counter() - started_at)
-        return events
+    async def timed_stream(backend: LlamaBackend, prompt: Prompt) -> AsyncGenerator[Chunk, None]:
+        number = next(numbers)
+        async with aclosing(stream(backend, prompt)) as chunks:
+            async for chunk in chunks:
+                if chunk.text:
+                    first.setdefault(number, time.perf_counter() - started_at)
+                yield chunk
 
-    with mock.patch.object(Scheduler, "step", timed_step):
+    with mock.patch.object(LlamaBackend, "stream", timed_stream):
         started_at = time.perf_counter()
         for number, text in enumerate(questions()[:students], 1):
             trial._retrieval.submit(
@@ -101,49 +106,52 @@ def add_model(tutor_dir: Path) -> None:
     """Download the model unless it is cached, then install and activate it."""
     from huggingface_hub import snapshot_download
 
+    from tests.tutor.convert_gguf import convert
+
     fetched = snapshot_download(MODEL, allow_patterns=["*.json", "model.safetensors"], ignore_patterns="*/*")
     with tempfile.TemporaryDirectory(prefix="lms-bench-") as name:
-        copy = Path(shutil.copytree(fetched, Path(name, "smollm2-135m")))  # the cache holds links
-        model_store.add_model(copy, tutor_dir, for_cpu=True)
+        model_store.add_model(convert(Path(fetched), Path(name, "smollm2-135m.gguf")), tutor_dir)
 
 
 def measure_engine(tutor_dir: Path, students: int) -> dict[str, float]:
     """Load the active model and measure it with random prompts."""
     folder = model_store.active_model_path(tutor_dir)
     assert folder is not None
-    scheduler = loader.load_model(folder)._scheduler
-    assert isinstance(scheduler, Scheduler)
-    scheduler.stop_tokens = ()
     rng = random.Random(SEED)
 
     def ask(count: int) -> tuple[float, list[float]]:
-        prompts = [
-            [rng.randrange(VOCABULARY_SIZE) for _ in range(rng.randint(128, 256))] for _ in range(count)
+        texts = [
+            " ".join(rng.choices(WORDS, k=rng.randint(128, 256) - TEMPLATE_TOKENS)) for _ in range(count)
         ]
-        return _ask(scheduler, prompts)
+        return asyncio.run(_ask(backend, [f"{text}\nWrite a long story with these words." for text in texts]))
 
-    ask(1)  # to warm up
-    results = {
-        "one": 3 * ANSWER_TOKENS / sum(ask(1)[0] for _ in range(3)),
-        "eight": 8 * ANSWER_TOKENS / ask(8)[0],
-    }
-    results["eight_of_one"] = results["eight"] / results["one"]
-    results["first_p95_s"] = _p95(ask(students)[1])
-    results["memory_mb"] = psutil.Process().memory_info().rss / 1e6
+    with closing(loader.load_model(folder)) as backend:
+        ask(1)  # to warm up
+        results = {"one": statistics.harmonic_mean([ask(1)[0] for _ in range(3)]), "eight": ask(8)[0]}
+        results["eight_of_one"] = results["eight"] / results["one"]
+        results["first_p95_s"] = _p95(ask(students)[1])
+        results["engine_memory_mb"] = backend.subprocess_memory / 1e6
+        results["memory_mb"] = results["engine_memory_mb"] + psutil.Process().memory_info().rss / 1e6
     return results
 
 
-def _ask(scheduler: Scheduler, prompts: Sequence[Sequence[int]]) -> tuple[float, list[float]]:
-    """Submit the prompts concurrently. Return the total time and each time to first token, in seconds."""
-    first: dict[bytes, float] = {}
-    started_at = time.perf_counter()
-    for number, prompt in enumerate(prompts):
-        scheduler.submit(bytes([number]), number, prompt, ANSWER_TOKENS, float("inf"))
-    while not scheduler.is_idle:
-        for event in scheduler.step():
-            if isinstance(event, NextToken):
-                first.setdefault(event.id, time.perf_counter() - started_at)
-    return time.perf_counter() - started_at, list(first.values())
+async def _ask(backend: Backend, texts: Sequence[str]) -> tuple[float, list[float]]:
+    """Submit the prompts concurrently. Return tokens per second and each time to first token, in seconds."""
+    slots, started_at = asyncio.Semaphore(backend.slots), time.perf_counter()
+
+    async def token_times(text: str) -> list[float]:
+        times: list[float] = []
+        async with (
+            slots,
+            aclosing(backend.stream(Prompt([{"role": "user", "content": text}], text))) as chunks,
+        ):
+            while len(times) < ANSWER_TOKENS and (chunk := await anext(chunks, None)):
+                if chunk.text:
+                    times.append(time.perf_counter() - started_at)
+        return times
+
+    answers = await asyncio.gather(*map(token_times, texts))
+    return sum(map(len, answers)) / (time.perf_counter() - started_at), [times[0] for times in answers]
 
 
 if __name__ == "__main__":

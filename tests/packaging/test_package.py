@@ -123,7 +123,7 @@ def test_scenario_passes_without_python_installed(bundle: Path, tmp_path: Path) 
 
 @pytest.mark.llm
 def test_tutor_add_on_generates_answers(bundle: Path, tmp_path: Path) -> None:
-    """Import, quantize and query a model in Hugging Face format."""
+    """Import a GGUF model and query it with llama.cpp."""
     install_dir = tmp_path / "opt" / "lms-desktop"
     subprocess.run(["dpkg-deb", "-x", build("tutor"), tmp_path], check=True)
     shutil.copytree(bundle, install_dir, symlinks=True, dirs_exist_ok=True, copy_function=os.link)

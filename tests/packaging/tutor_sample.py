@@ -5,7 +5,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from tests.tutor.model_folders import write_scripted_llama
+from tests.tutor.scripted_gguf import write_scripted_gguf
 
 TEXT = "Reefs grow in warm and clear water. They bleach when the water is too warm for long."
 
@@ -14,7 +14,7 @@ Run = Callable[..., tuple[int, str]]
 
 
 def add_model(run: Run, folder: Path, mapped_folder: str) -> None:
-    """Write the course and an unquantized model to `folder` and import the model.
+    """Write the course and a GGUF model to `folder` and import the model.
 
     `mapped_folder` is the same folder as the installed program sees it.
     """
@@ -22,7 +22,7 @@ def add_model(run: Run, folder: Path, mapped_folder: str) -> None:
     course.mkdir(parents=True)
     (course / "reefs.txt").write_text(f"Coral reefs\n\n{TEXT}\n", "utf-8")
     (folder / "questions.csv").write_text("question\nWhy do coral reefs bleach?\n", "utf-8")
-    write_scripted_llama(folder / "reciter", TEXT)
+    write_scripted_gguf(folder / "reciter", TEXT)
     status, output = run("tutor", "add-model", f"{mapped_folder}/reciter", "--data", mapped_folder)
     assert status == 0, output
 

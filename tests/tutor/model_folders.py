@@ -87,7 +87,7 @@ def write_scripted_gpt2(folder: Path, text: str, chat_template: str | None = Non
 
 
 def write_scripted_llama(folder: Path, text: str, chat_template: str | None = None) -> Path:
-    """Like `write_scripted_gpt2`, but with an architecture that the CPU engine supports."""
+    """Like `write_scripted_gpt2`, but with the Llama architecture."""
     from transformers import LlamaConfig, LlamaForCausalLM
 
     pieces = _write_tokenizer(folder, text, chat_template)

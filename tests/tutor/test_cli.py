@@ -1,18 +1,12 @@
 """The effects, output and exit status of `lms-desktop tutor`."""
 
 import importlib.util
-import time
 from pathlib import Path
 
 import pytest
 
 from lms_desktop.cli.tutor import main
-from lms_desktop.protocol.tutor import AnswerFinished, QuestionUpdate
-from lms_desktop.tutor.llm import loader, model_store, sample_model
-from lms_desktop.tutor.llm.grounding import GroundingChecker
-from lms_desktop.tutor.llm.model_store import ModelError
-from lms_desktop.tutor.retrieval.encoder import load_encoder
-from tests.tutor.courses import make_question
+from lms_desktop.tutor.llm import model_store
 from tests.tutor.model_folders import write_model
 
 
@@ -85,30 +79,3 @@ def test_unknown_subcommand_lists_valid_ones(tmp_path: Path, capsys: pytest.Capt
         main(["fly"], data=tmp_path)
     assert exit_info.value.code == 2
     assert "add-model" in capsys.readouterr().err
-
-
-@pytest.mark.llm
-def test_sample_model_trains_loads_and_answers(tmp_path: Path) -> None:
-    output: list[str] = []
-    sample_model.make_sample_model(tmp_path / "sample", output.append, seconds=0.5)
-    assert any(line.startswith("Training: 100%") for line in output)
-    assert "recite those pages" in output[-1]
-    info = model_store.add_model(tmp_path / "sample", tmp_path / "tutor")
-    assert info.architecture == "GPT2LMHeadModel"
-    path = model_store.active_model_path(tmp_path / "tutor")
-    assert path is not None
-    generator = loader.load_model(path)
-    grounding = GroundingChecker((), load_encoder(prefer_addon=False), {})
-    generator.submit(make_question("What is a coral?"), grounding, time.monotonic() + 60)
-    updates: list[QuestionUpdate] = []
-    while not generator.is_idle:
-        updates += generator.step()
-    assert isinstance(updates[-1].update, AnswerFinished)
-
-
-def test_sample_model_requires_new_folder_and_addon(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    with pytest.raises(ModelError, match="exists"):
-        sample_model.make_sample_model(tmp_path, print)
-    monkeypatch.setattr(importlib.util, "find_spec", lambda name: None)
-    with pytest.raises(ModelError, match="GPU add-on"):
-        sample_model.make_sample_model(tmp_path / "sample", print)

@@ -3,6 +3,7 @@
 import hashlib
 import queue
 import sqlite3
+import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
@@ -35,7 +36,6 @@ from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalThread
 from tests.tutor import scans
 from tests.tutor.courses import make_question
-from tests.tutor.llm.test_generation import gpt2, hub_tokenizer, seeded_model
 
 REEF = "The reef grows where the water is warm and clear. It bleaches when the water is too warm for long."
 HEAP = "A heap is a tree in which no child is smaller than its parent. Its smallest value stands at the root."
@@ -236,34 +236,31 @@ def test_repeated_solution_request_gets_next_hint(
 
 # --- generation ---
 
-SLOW = (
-    "{% for i in range(20000) %}{% for j in range(1500) %}{% endfor %}{% endfor %}{{ messages[0].content }}"
-)
 SOURCE = QuotedPassage(7, 1, "The smallest value of a heap stands at its root.", 700)
 
 
-@pytest.mark.llm
-def test_slow_prompt_rendering_counts_as_step_time(tmp_path: Path, encoder: Encoder) -> None:
-    seeded_model(gpt2).save_pretrained(tmp_path)
-    hub_tokenizer(SLOW).save_pretrained(tmp_path)
+def test_blocked_generation_loop_counts_as_step_time(tmp_path: Path, encoder: Encoder) -> None:
     reports: list[WorkerReport] = []
-    generation = GenerationThread(tmp_path, reports.append)
+    release = threading.Event()
+
+    def block_on_update(report: WorkerReport) -> None:
+        reports.append(report)
+        if isinstance(report, QuestionUpdate):
+            release.wait()
+
+    (tmp_path / "endpoint.json").write_text('{"address": "http://127.0.0.1:9", "model": "any"}')
+    generation = GenerationThread(tmp_path / "endpoint.json", block_on_update)
     generation.start()
     wait_until(lambda: reports)
     ready = reports.pop()
     assert isinstance(ready, Ready)
     assert ready.engine == "generative"
-    assert generation.step_started_at is None
     generation.submit(make_question("Why?"), GroundingChecker([SOURCE], encoder, {}), time.monotonic() + 60)
-
-    def is_stuck() -> bool:
-        started_at = generation.step_started_at
-        return started_at is not None and time.monotonic() - started_at > 0.2
-
-    wait_until(lambda: is_stuck() and not reports)
-    wait_until(lambda: reports)
-    generation.cancel(bytes(16))
-    wait_until(
-        lambda: isinstance(reports[-1], QuestionUpdate) and isinstance(reports[-1].update, AnswerFailed)
-    )
-    wait_until(lambda: generation.step_started_at is None)
+    try:
+        wait_until(lambda: time.monotonic() - (generation.step_started_at or 0) > 2 * worker.POLL_INTERVAL_S)
+    finally:
+        released_at = time.monotonic()
+        release.set()
+    wait_until(lambda: (generation.step_started_at or 0) > released_at)
+    generation.close()
+    assert not generation.is_alive()

@@ -1,7 +1,7 @@
 """Filters a model's token stream into complete sentences that are checked against the sources."""
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator
 from typing import Final
 
 from lms_desktop.tutor.ingest.chunking import BLOCK_BREAK, Span, split_sentences
@@ -42,9 +42,7 @@ class AnswerFilter:
         is_complete: True once generation should stop.
     """
 
-    def __init__(
-        self, question: str, grounding: GroundingChecker, decode: Callable[[Sequence[int]], str]
-    ) -> None:
+    def __init__(self, question: str, grounding: GroundingChecker) -> None:
         self.sources = grounding.sources
         self.text = ""
         self.unsupported: list[Span] = []
@@ -53,15 +51,14 @@ class AnswerFilter:
         self._passages = " ".join(source.quote for source in self.sources)
         self._grounding = grounding
         self._subscripted_names = set(_SUBSCRIPT.findall(f"{question} {self._passages}"))
-        self._decode = decode
-        self._tokens: list[int] = []
+        self._output = ""
         self._consumed = 0  # characters of decoded output already split into sentences
         self._seen_lines: set[str] = set()
         self._held_back: list[str] = []  # unsupported sentences since the last supported one
 
-    def add_token(self, token: int) -> str:
-        """Add a token and return the newly emitted text, which is usually empty."""
-        self._tokens.append(token)
+    def add_text(self, delta: str) -> str:
+        """Add generated text and return the newly emitted text, which is usually empty."""
+        self._output += delta
         return self._emit(is_final=False)
 
     def flush(self) -> str:
@@ -95,7 +92,7 @@ class AnswerFilter:
 
     def _new_sentences(self, *, is_final: bool) -> Iterator[str]:
         """Yield the sentences completed since the last call, each with its leading whitespace."""
-        text = REASONING_BLOCK.sub("", self._decode(self._tokens)).rstrip()
+        text = REASONING_BLOCK.sub("", self._output).rstrip()
         text = _CITATION.sub(
             lambda match: match[0] if match[1] in self._subscripted_names else match[1] or "", text
         )

@@ -1,23 +1,35 @@
-"""Prompt construction and batched answer generation with a local language model."""
+"""Builds prompts and turns a backend's streams into checked answers."""
 
+import asyncio
 import re
-from collections.abc import Mapping, Sequence
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import aclosing, suppress
+from functools import partial
 from typing import Final
 
-from lms_desktop.errors import translatable
+from lms_desktop.errors import Text, as_text, translatable
 from lms_desktop.protocol.tutor import (
     AnswerFailed,
     AnswerFinished,
     AuthorisedQuestion,
     QuestionUpdate,
+    Ready,
     TextDelta,
     WorkerBusy,
+    WorkerReport,
 )
 from lms_desktop.tutor.llm import scheduler
 from lms_desktop.tutor.llm.answer_filter import CONTEXT_LABEL, QUESTION_LABEL, AnswerFilter
+from lms_desktop.tutor.llm.backend import (
+    Backend,
+    BackendError,
+    EngineStoppedError,
+    Prompt,
+    PromptTooLongError,
+)
 from lms_desktop.tutor.llm.grounding import GroundingChecker
-from lms_desktop.tutor.llm.scheduler import GenerationEnded, NextToken, Scheduler
-from lms_desktop.tutor.llm.tokenizer import ChatTemplateError, Tokenizer
+from lms_desktop.tutor.llm.scheduler import FairQueue, QueueEntry
 from lms_desktop.tutor.retrieval.search import extractive_answer
 
 # --- prompts ---
@@ -27,112 +39,53 @@ SYSTEM_PROMPT: Final = (
     "the language of the question. Say only what the course says below, and say it simply."
 )
 ANSWER_LABEL: Final = "Answer:"
-EMPTY_REASONING: Final = "<think>\n\n</think>\n\n"
-"""Prefilled so that a reasoning model answers immediately."""
 
 STUDENT_WORK_LABEL: Final = "What I have so far:"
 MAX_STUDENT_WORK_CHARS: Final = 1_200  # keep the tail, where the student is stuck and errors appear
 
-MAX_ANSWER_TOKENS: Final = 256
+MAX_PROMPT_CHARS: Final = 8_000  # for servers such as Ollama, which truncate a long prompt silently
 MIN_PASSAGE_CHARS: Final = 80  # a passage truncated below this is dropped
 MAX_HISTORY_CHARS: Final = 400  # per previous question or answer
 
 ChatHistory = Sequence[tuple[str, str]]
 
+_CONTROL_TOKEN: Final = re.compile(
+    r"<[|｜][^\s<>]{1,40}>|<[^\s<>]{1,40}\|>|</?(?:s|think|bos|eos|\w+_of_turn)>|\[/?(?:INST|SYSTEM_PROMPT)\]"
+)
+"""The turn markers of common chat templates. Servers honour them even inside a message."""
 
-class QuestionTooLongError(Exception):
-    """The question alone exceeds the model's context window."""
 
+def candidate_prompts(question: str, history: ChatHistory, passages: Sequence[str]) -> Iterator[Prompt]:
+    """Yield ever shorter prompts, to be tried until one fits the model's context window.
 
-class PromptBuilder:
-    """Builds prompts that fit one model's context window of `context_length` tokens.
+    They lose, in this order: older exchanges, lower-ranked passages, the last exchange, and the end of the
+    top passage. The last prompt has only the question.
 
-    Raises:
-        ChatTemplateError: The model's chat template cannot render even a single user message.
+    Args:
+        question: The student's question.
+        history: Previous (question, answer) pairs, oldest first.
+        passages: Retrieved passages, best first.
     """
-
-    def __init__(self, tokenizer: Tokenizer, context_length: int) -> None:
-        self._tokenizer = tokenizer
-        self.is_chat_model = bool(tokenizer.template)
-        self.answer_tokens = min(MAX_ANSWER_TOKENS, context_length // 4)
-        self._max_prompt_tokens = context_length - self.answer_tokens
-        self._is_reasoning_model = "think>" in tokenizer.template
-        self._has_system_role = self.is_chat_model and self._supports_system_role()
-
-    def build(self, question: str, history: ChatHistory, passages: Sequence[str]) -> list[int]:
-        """Return the token IDs of a prompt, leaving space for `answer_tokens`.
-
-        An oversized prompt is trimmed in this order: older exchanges, lower-ranked passages, the last
-        exchange, and the end of the top passage.
-
-        Args:
-            question: The student's question.
-            history: Previous (question, answer) pairs, oldest first.
-            passages: Retrieved passages, best first.
-
-        Raises:
-            QuestionTooLongError: The question does not fit even without history or passages.
-        """
-        turns = [
-            (
-                self._sanitize(past_question)[:MAX_HISTORY_CHARS],
-                self._sanitize(past_answer)[:MAX_HISTORY_CHARS],
-            )
-            for past_question, past_answer in history
-        ]
-        excerpts = [self._sanitize(passage) for passage in passages]
-        question = self._sanitize(question)
-        while True:
-            tokens = self._encode(question, turns, excerpts)
-            if len(tokens) <= self._max_prompt_tokens:
-                return tokens
-            if len(turns) > 1:
-                del turns[0]
-            elif len(excerpts) > 1:
-                del excerpts[-1]
-            elif turns:
-                del turns[0]
-            elif excerpts:
-                shorter = excerpts[0][: len(excerpts[0]) // 2].rpartition(" ")[0]
-                excerpts = [shorter] if len(shorter) >= MIN_PASSAGE_CHARS else []
-            else:
-                raise QuestionTooLongError(
-                    translatable(
-                        "The question exceeds the model's limit of {limit} tokens.",
-                        limit=self._max_prompt_tokens,
-                    )
-                )
-
-    def _sanitize(self, text: str) -> str:
-        """Collapse whitespace and strip special tokens such as `<|endoftext|>`."""
-        for special_token in self._tokenizer.special_tokens:
-            text = text.replace(special_token, " ")
-        return " ".join(text.split())
-
-    def _encode(self, question: str, history: ChatHistory, passages: Sequence[str]) -> list[int]:
-        if not self.is_chat_model:
-            return self._tokenizer.encode(build_completion_prompt(question, history, passages))
-        messages = build_chat_messages(question, history, passages)
-        if not self._has_system_role:
-            del messages[0]
-            messages[0]["content"] = f"{SYSTEM_PROMPT}\n\n{messages[0]['content']}"
-        return self._tokenizer.encode(self._render_chat(messages), add_special_tokens=False)
-
-    def _render_chat(self, messages: Sequence[Mapping[str, str]]) -> str:
-        """Apply the chat template, closing the reasoning block if the model has one."""
-        text = self._tokenizer.apply_chat_template(messages)
-        if self._is_reasoning_model and not text.rstrip().endswith("</think>"):
-            text = re.sub(r"(?:<think>\s*)?\Z", EMPTY_REASONING, text, count=1)
-        return text
-
-    def _supports_system_role(self) -> bool:
-        """Probe the template, since some drop system messages and others reject them."""
-        user = {"role": "user", "content": QUESTION_LABEL}
-        try:
-            return SYSTEM_PROMPT in self._render_chat([{"role": "system", "content": SYSTEM_PROMPT}, user])
-        except ChatTemplateError:
-            self._render_chat([user])  # raises if the template is unusable
-            return False
+    sanitize = partial(_CONTROL_TOKEN.sub, " ")
+    turns = [
+        (sanitize(asked)[:MAX_HISTORY_CHARS], sanitize(reply)[:MAX_HISTORY_CHARS]) for asked, reply in history
+    ]
+    question, excerpts = sanitize(question), [sanitize(passage) for passage in passages]
+    while True:
+        text = build_completion_prompt(question, turns, excerpts)
+        if len(text) <= MAX_PROMPT_CHARS:
+            yield Prompt(build_chat_messages(question, turns, excerpts), text)
+        if len(turns) > 1:
+            del turns[0]
+        elif len(excerpts) > 1:
+            del excerpts[-1]
+        elif turns:
+            del turns[0]
+        elif excerpts:
+            shorter = excerpts[0][: len(excerpts[0]) // 2].rsplit(" ", 1)[0]
+            excerpts = [shorter] if len(shorter) >= MIN_PASSAGE_CHARS else []
+        else:
+            return
 
 
 def build_chat_messages(question: str, history: ChatHistory, passages: Sequence[str]) -> list[dict[str, str]]:
@@ -165,11 +118,17 @@ def _context_section(passages: Sequence[str]) -> list[str]:
 
 # --- answers ---
 
+STALL_TIMEOUT_S: Final = 300.0
+"""An engine that has had work for this long without producing a token is considered hung."""
+
 _FAILURE_MESSAGES: Final = {
     scheduler.CANCELLED: translatable("The question was cancelled."),
     scheduler.DEADLINE: translatable("The tutor took too long to answer and may be busy. Try again later."),
-    scheduler.OUT_OF_MEMORY: translatable(
-        "The tutor does not have enough memory to answer right now. Try again later."
+    scheduler.INTERRUPTED: translatable(
+        "The language model stopped before it finished the answer. Try again."
+    ),
+    scheduler.TOO_LONG: translatable(
+        "The question is too long for the language model. Try a shorter question."
     ),
 }
 
@@ -189,7 +148,8 @@ def final_updates(request_id: bytes, answer_filter: AnswerFilter, reason: str) -
     Falls back to an extractive answer if no generated sentence passed the filter.
     """
     if reason in _FAILURE_MESSAGES:
-        return [QuestionUpdate(request_id, AnswerFailed(reason, _FAILURE_MESSAGES[reason], True))]
+        failed = AnswerFailed(reason, _FAILURE_MESSAGES[reason], retryable=reason != scheduler.TOO_LONG)
+        return [QuestionUpdate(request_id, failed)]
     emitted = answer_filter.flush() if reason == scheduler.COMPLETE else ""
     finished = AnswerFinished("generative", answer_filter.text, tuple(answer_filter.unsupported))
     if not answer_filter.text:
@@ -201,34 +161,40 @@ def final_updates(request_id: bytes, answer_filter: AnswerFilter, reason: str) -
 
 
 class AnswerGenerator:
-    """Generates answers to concurrent requests with a local model. Not thread-safe.
+    """Answers concurrent requests with one backend. Call its methods on one event loop.
 
-    Only `step` is slow: it runs one forward pass. Every submitted request ends with exactly one of
-    `AnswerFinished`, `AnswerFailed` and `WorkerBusy`.
+    Every request ends with exactly one of `AnswerFinished`, `AnswerFailed` and `WorkerBusy`, unless
+    `check_health` raises. When requests start or stop failing, it reports `Ready` with a note for
+    administrators.
     """
 
-    def __init__(self, name: str, context_length: int, tokenizer: Tokenizer, queue: Scheduler) -> None:
-        self.name = name
-        self._tokenizer = tokenizer
-        self._prompter = PromptBuilder(tokenizer, context_length)
-        self._scheduler = queue
-        self._filters: dict[bytes, AnswerFilter] = {}
-        self._rejections: list[QuestionUpdate] = []
+    def __init__(
+        self,
+        backend: Backend,
+        report: Callable[[WorkerReport], None],
+        clock: Callable[[], float] = time.monotonic,
+    ) -> None:
+        self.backend: Final = backend
+        self._report = report
+        self._clock = clock
+        self._queue = FairQueue(backend.slots, report, clock)
+        self._tasks: dict[bytes, asyncio.Task[str]] = {}
+        self._fault: BaseException | None = None
+        self._problem: Text = ""
+        self._tokens = 0
+        self._busy_s = 0.0  # total time with a running request
+        self._silent_s = 0.0  # the part of it since the backend last responded
+        self._timed_at = clock()
 
     @property
     def load(self) -> tuple[int, int]:
         """The numbers of queued and running requests."""
-        return self._scheduler.queued, self._scheduler.active
+        return self._queue.load
 
     @property
     def tokens_per_second(self) -> int:
-        """The measured decoding throughput, or 0 before the first answer."""
-        return self._scheduler.tokens_per_second
-
-    @property
-    def is_idle(self) -> bool:
-        """Whether `step` has nothing to do."""
-        return self._scheduler.is_idle and not self._rejections
+        """The total throughput across requests, or 0 before the first answer."""
+        return round(self._tokens / self._busy_s) if self._busy_s else 0
 
     def submit(self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float) -> None:
         """Queue a question. A request whose ID is already in progress is ignored.
@@ -236,43 +202,89 @@ class AnswerGenerator:
         Args:
             request: The authorised question.
             grounding: Holds the retrieved passages, best first.
-            deadline: The `time.monotonic` value after which the request fails.
+            deadline: The time on `clock` after which the request fails.
         """
-        if request.id in self._filters:
+        if request.id in self._tasks:
             return
-        try:
-            prompt = self._prompter.build(
-                format_question(request), request.history, [source.quote for source in grounding.sources]
-            )
-        except QuestionTooLongError as error:
-            failed = AnswerFailed(
-                "too_long", translatable("{error} Try a shorter question.", error=error), False
-            )
-            self._rejections.append(QuestionUpdate(request.id, failed))
+        self._count_time()
+        entry = self._queue.add(request.id, request.student)
+        if entry is None:
+            self._report(QuestionUpdate(request.id, WorkerBusy()))
             return
-        answer_filter = AnswerFilter(request.text, grounding, self._tokenizer.decode)
-        self._filters[request.id] = answer_filter
-        self._scheduler.submit(request.id, request.student, prompt, self._prompter.answer_tokens, deadline)
+        passages = [source.quote for source in grounding.sources]
+        prompts = candidate_prompts(format_question(request), request.history, passages)
+        answer_filter = AnswerFilter(request.text, grounding)
+        task = self._tasks[request.id] = asyncio.create_task(
+            self._answer(entry, prompts, answer_filter, deadline)
+        )
+        task.add_done_callback(partial(self._finish, entry, answer_filter))
 
     def cancel(self, request_id: bytes) -> None:
         """Cancel a request, which then ends with `AnswerFailed`. Unknown IDs are ignored."""
-        self._scheduler.cancel(request_id)
+        if request_id in self._tasks:
+            self._tasks[request_id].cancel()
 
-    def step(self) -> list[QuestionUpdate]:
-        """Run one scheduler step and return the resulting updates."""
-        updates, self._rejections = self._rejections, []
-        for event in self._scheduler.step():
-            match event:
-                case NextToken(id=request_id, token=token):
-                    answer_filter = self._filters[request_id]
-                    if emitted := answer_filter.add_token(token):
-                        updates.append(QuestionUpdate(request_id, TextDelta(emitted)))
-                    if answer_filter.is_complete:
-                        self._scheduler.finish(request_id)
-                case GenerationEnded(id=request_id, reason=reason):
-                    updates += final_updates(request_id, self._filters.pop(request_id), reason)
-                case QuestionUpdate(id=request_id, update=update):
-                    updates.append(event)
-                    if isinstance(update, WorkerBusy):
-                        del self._filters[request_id]
-        return updates
+    def check_health(self) -> None:
+        """Raise `EngineStoppedError` if the engine has died or hangs, or any unexpected error of a request.
+
+        Open requests are then left unfinished, so that the node gives them to the next worker.
+        """
+        self._count_time()
+        if self._fault is None and (not self.backend.is_alive or self._silent_s > STALL_TIMEOUT_S):
+            self._fault = EngineStoppedError()
+        if self._fault is not None:
+            raise self._fault
+
+    async def _answer(
+        self, entry: QueueEntry, prompts: Iterator[Prompt], answer_filter: AnswerFilter, deadline: float
+    ) -> str:
+        """Wait for a slot, stream the answer and return why it ended."""
+        try:
+            async with asyncio.timeout(deadline - self._clock()):
+                await entry.admitted.wait()
+                for prompt in prompts:
+                    with suppress(PromptTooLongError):
+                        return await self._stream(entry.id, prompt, answer_filter)
+                return scheduler.TOO_LONG
+        except TimeoutError:
+            return scheduler.DEADLINE
+        except BackendError as error:
+            self._record_response(as_text(error))
+            return scheduler.INTERRUPTED if answer_filter.text else scheduler.LENGTH  # falls back to quotes
+
+    async def _stream(self, request_id: bytes, prompt: Prompt, answer_filter: AnswerFilter) -> str:
+        async with aclosing(self.backend.stream(prompt)) as chunks:
+            async for chunk in chunks:
+                self._record_response("")
+                self._tokens += bool(chunk.text)
+                if emitted := answer_filter.add_text(chunk.text):
+                    self._report(QuestionUpdate(request_id, TextDelta(emitted)))
+                if chunk.is_stop or answer_filter.is_complete:
+                    return scheduler.COMPLETE
+        return scheduler.LENGTH
+
+    def _finish(self, entry: QueueEntry, answer_filter: AnswerFilter, task: "asyncio.Task[str]") -> None:
+        try:
+            reason = scheduler.CANCELLED if task.cancelled() else task.result()
+            updates = final_updates(entry.id, answer_filter, reason)
+        except Exception as error:  # raised again by `check_health`; asyncio would only log it
+            self._fault = error
+        if self._fault is None:
+            self._count_time()
+            del self._tasks[entry.id]
+            self._queue.remove(entry, was_answered=reason in (scheduler.COMPLETE, scheduler.LENGTH))
+            for update in updates:
+                self._report(update)
+
+    def _record_response(self, problem: Text) -> None:
+        self._count_time()
+        self._silent_s = 0.0
+        if problem != self._problem:
+            self._problem = problem
+            self._report(Ready("generative", self.backend.name, problem))
+
+    def _count_time(self) -> None:
+        previous, self._timed_at = self._timed_at, self._clock()
+        if self._queue.load[1]:
+            self._busy_s += self._timed_at - previous
+            self._silent_s += self._timed_at - previous

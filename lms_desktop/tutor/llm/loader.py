@@ -1,56 +1,68 @@
-"""Loads a language model with OpenVINO if it is quantized, and with PyTorch otherwise."""
+"""Chooses and starts the backend for a model: llama.cpp, transformers or a model server."""
 
 import importlib.util
-import json
+import platform
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
+import numpy as np
 import psutil
 
 from lms_desktop.errors import translatable
 from lms_desktop.i18n import N_
-from lms_desktop.tutor.llm import model_store, torch_engine
-from lms_desktop.tutor.llm.generation import AnswerGenerator
+from lms_desktop.tutor.llm import model_store
+from lms_desktop.tutor.llm.backend import MAX_CONTEXT_TOKENS, Backend
 from lms_desktop.tutor.llm.model_store import ModelError
-from lms_desktop.tutor.llm.scheduler import OutOfMemoryError, Scheduler, step_token_budget
-from lms_desktop.tutor.llm.tokenizer import Tokenizer
+from lms_desktop.tutor.llm.transformers_backend import TransformersBackend
 
-MAX_CONTEXT_TOKENS: Final = 2_048  # enough for passages, history and answer; limits the KV cache
 NO_ADDON: Final = N_(
     "the tutor add-on is not installed. Install the lms-desktop-tutor system package, or run this in the "
     'source folder: pip install ".[tutor]"'
 )
 NO_GPU_ADDON: Final = N_('the GPU add-on is not installed. In the source folder, run: pip install ".[gpu]"')
-NOT_QUANTIZED: Final = N_("it was added before the tutor's add-on was installed. Add it again.")
+NO_AVX2: Final = N_(
+    "this computer's CPU does not support AVX2. Run the tutor on a newer computer or use a model server."
+)
 
 
 def has_cpu_engine() -> bool:
-    """Return whether the packages for CPU inference with OpenVINO are installed."""
-    return all(importlib.util.find_spec(name) is not None for name in ("openvino", "tokenizers", "jinja2"))
+    """Return whether llama.cpp is installed."""
+    return importlib.util.find_spec("xllamacpp") is not None
+
+
+def is_cpu_supported() -> bool:
+    """Return whether llama.cpp can run on this CPU. Its x86 builds crash without AVX2."""
+    simd = np.show_config(mode="dicts")["SIMD Extensions"]
+    features = {*simd.get("baseline", ()), *simd.get("found", ())}
+    return platform.machine().lower() not in ("x86_64", "amd64") or bool(features & {"AVX2", "X86_V3"})
 
 
 def has_gpu_engine() -> bool:
-    """Return whether the packages for GPU inference with PyTorch are installed."""
+    """Return whether PyTorch and transformers are installed. They also run on a CPU."""
     return all(importlib.util.find_spec(name) is not None for name in ("torch", "transformers"))
 
 
 def missing_requirement(info: model_store.ModelInfo) -> str:
     """Return an untranslated message saying why this machine cannot run the model, or "" if it can."""
     if info.is_gguf:
-        return NO_ADDON
+        return NO_AVX2 if not is_cpu_supported() else "" if has_cpu_engine() else NO_ADDON
     return "" if has_gpu_engine() else NO_GPU_ADDON
 
 
-def load_model(folder: Path, memory_limit: int = 0) -> AnswerGenerator:
-    """Validate and load a language model.
+def load_model(folder: Path, memory_limit: int = 0) -> Backend:
+    """Validate and load a language model, which can take minutes. The caller must close the result.
 
     Args:
-        folder: The model's directory.
+        folder: The model's directory, or the file that `remote.activate_endpoint` wrote.
         memory_limit: Memory budget in bytes, or 0 to use all available memory.
 
     Raises:
         ModelError: The model is invalid, corrupt or too large, or its add-on is not installed.
     """
+    from lms_desktop.tutor.llm import llama_backend, remote  # a worker without a model needs no HTTP client
+
+    if folder.name == model_store.ENDPOINT_FILE:
+        return remote.RemoteBackend(remote.read_endpoint_config(folder))
     info = model_store.validate_model(folder)
     if missing := missing_requirement(info):
         raise ModelError(
@@ -58,19 +70,12 @@ def load_model(folder: Path, memory_limit: int = 0) -> AnswerGenerator:
         )
     free = psutil.virtual_memory().available
     model_store.check_memory(info, min(memory_limit, free) if memory_limit else free)
+    context_length = min(info.context_length, MAX_CONTEXT_TOKENS)
     try:
-        return _load(folder, info, memory_limit)
-    except (
-        OSError,
-        ValueError,
-        LookupError,
-        ArithmeticError,
-        TypeError,
-        AttributeError,
-        RuntimeError,
-        ImportError,
-        OutOfMemoryError,
-    ) as error:
+        if info.is_gguf:
+            return llama_backend.LlamaBackend(info.name, folder / model_store.GGUF_FILE, context_length)
+        return TransformersBackend(folder, info, context_length)
+    except Exception as error:  # tokenizers raises nothing narrower
         raise ModelError(
             translatable(
                 "Could not load {name}: {error}. Add it again or choose another model.",
@@ -78,23 +83,3 @@ def load_model(folder: Path, memory_limit: int = 0) -> AnswerGenerator:
                 error=error,
             )
         ) from error
-
-
-def _load(folder: Path, info: model_store.ModelInfo, memory_limit: int) -> AnswerGenerator:
-    tokenizer, config = Tokenizer(folder), json.loads((folder / "config.json").read_text("utf-8"))
-    backend = torch_engine
-    context = min(info.context_length, MAX_CONTEXT_TOKENS, config.get("sliding_window") or MAX_CONTEXT_TOKENS)
-    inference_engine, slots = backend.load_engine(folder, info, tokenizer, context, memory_limit)
-    queue = Scheduler(
-        inference_engine, _stop_tokens(folder, config, tokenizer), slots, step_token_budget(info.parameters)
-    )
-    return AnswerGenerator(info.name, context, tokenizer, queue)
-
-
-def _stop_tokens(folder: Path, config: dict[str, Any], tokenizer: Tokenizer) -> frozenset[int]:
-    """Return the end-of-sequence token IDs. Newer models list several in generation_config.json."""
-    path = folder / "generation_config.json"
-    settings = json.loads(path.read_text("utf-8")) if path.exists() else config
-    eos = settings.get("eos_token_id")
-    tokens = eos if isinstance(eos, list) else [eos, tokenizer.eos_token_id]
-    return frozenset(token for token in tokens if token is not None)

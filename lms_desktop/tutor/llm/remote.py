@@ -8,44 +8,59 @@ Answers stream as server-sent events (https://platform.openai.com/docs/api-refer
 through the same grounding check as those of a local model.
 """
 
-import http.client
+import asyncio
 import ipaddress
-import logging
-import queue
+import re
+import shutil
 import socket
-import threading
-import time
-from collections.abc import Iterator
-from contextlib import closing, suppress
-from dataclasses import dataclass, field
-from itertools import accumulate
+from collections.abc import AsyncGenerator
+from contextlib import aclosing
 from pathlib import Path
-from typing import Final
-from urllib.parse import urlsplit
+from typing import Any, Final, TypeVar
 
+import httpx2
 import msgspec
+from msgspec.structs import replace
 
-from lms_desktop.errors import translatable
-from lms_desktop.protocol.tutor import AuthorisedQuestion, QuestionUpdate, TextDelta
+from lms_desktop.errors import as_text, translatable
 from lms_desktop.system import filesystem
-from lms_desktop.tutor.llm.answer_filter import MAX_ANSWER_CHARS, AnswerFilter
-from lms_desktop.tutor.llm.generation import (
+from lms_desktop.tutor.llm.backend import (
     MAX_ANSWER_TOKENS,
-    MAX_HISTORY_CHARS,
-    build_chat_messages,
-    final_updates,
-    format_question,
+    Backend,
+    BackendError,
+    Chunk,
+    Prompt,
+    PromptTooLongError,
 )
-from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.llm.model_store import ENDPOINT_FILE, ModelError, activate_model, models_folder
-from lms_desktop.tutor.llm.scheduler import CANCELLED, COMPLETE, DEADLINE, LENGTH, MAX_QUEUED
 
-MAX_CONTEXT_CHARS: Final = 6_000  # of passages; fits the context window of even a small model
-MAX_LINE_BYTES: Final = 64 << 10
-SOCKET_TIMEOUT_S: Final = 30.0
-POLL_INTERVAL_S: Final = 0.25
+SLOTS: Final = 32
+MAX_RESPONSE_BYTES: Final = 2 << 20
+CONNECT_TIMEOUT_S: Final = 5.0
+READ_TIMEOUT_S: Final = 60.0
+PROBE_TIMEOUT_S: Final = 180.0  # the server may load its model on the first request
+_CONTEXT_ERROR: Final = re.compile(r"context.(size|length|window)|maximum model length", re.IGNORECASE)
+_PROBE: Final = Prompt(
+    [{"role": "system", "content": "Be brief."}, {"role": "user", "content": "Say hello."}], ""
+)
 
-log = logging.getLogger(__name__)
+_T = TypeVar("_T")
+
+
+class RequestRejectedError(BackendError):
+    """The server returned an HTTP error. `detail` is its explanation, which may quote the prompt."""
+
+    def __init__(self, status: int, detail: str) -> None:
+        super().__init__(
+            translatable("The model server did not accept the API key. Set one with --api-key-file.")
+            if status in (401, 403)
+            else translatable(
+                "The model server rejected the request (HTTP {status}). "
+                "Check the model name and the server's log.",
+                status=status,
+            )
+        )
+        self.detail = detail
 
 
 class EndpointConfig(msgspec.Struct, frozen=True):
@@ -55,11 +70,15 @@ class EndpointConfig(msgspec.Struct, frozen=True):
         address: Base URL, without the /v1 suffix.
         model: The name of the model on that server.
         outside: Whether the server may have a public IP address.
+        api_key: Sent as a bearer token, unless it is empty.
+        template_options: Whether the server accepts `chat_template_kwargs`, which turns reasoning off.
     """
 
     address: str
     model: str
     outside: bool = False
+    api_key: str = ""
+    template_options: bool = True
 
 
 class _Delta(msgspec.Struct):
@@ -71,8 +90,9 @@ class _CompletionChoice(msgspec.Struct):
     finish_reason: str | None = None
 
 
-class _Chunk(msgspec.Struct):
+class _Event(msgspec.Struct):
     choices: list[_CompletionChoice] = []
+    error: Any = None
 
 
 class _Model(msgspec.Struct):
@@ -83,208 +103,170 @@ class _ModelList(msgspec.Struct):
     data: list[_Model]
 
 
-def probe_endpoint(address: str, model: str, *, outside: bool) -> EndpointConfig:
-    """Contact a model server and return its configuration.
+class RemoteBackend(Backend):
+    """Generates answers on a model server, which may be silent for `timeout_s` (None: no limit)."""
 
-    Args:
-        address: Base URL, with or without /v1.
-        model: The model to use, or "" for the first one that the server lists.
-        outside: Allow a server with a public IP address.
+    def __init__(self, config: EndpointConfig, timeout_s: float | None = READ_TIMEOUT_S) -> None:
+        self.name, self.slots = config.model, SLOTS
+        self._config = config
+        self._timeout = httpx2.Timeout(timeout_s, connect=CONNECT_TIMEOUT_S)
+        self._tls = httpx2.create_ssl_context()
 
-    Raises:
-        ModelError: The server is unreachable, lists no models, or is public and `outside` is false.
-    """
-    config = EndpointConfig(address.rstrip("/").removesuffix("/v1"), model, outside)
-    try:
-        with closing(_connect(config)) as connection:
-            connection.request("GET", f"{urlsplit(config.address).path}/v1/models")
-            body = connection.getresponse().read(MAX_LINE_BYTES)
-            listed = [] if model else msgspec.json.decode(body, type=_ModelList).data
-    except (OSError, http.client.HTTPException, msgspec.MsgspecError) as error:
-        raise ModelError(
-            translatable(
-                "No model server found at {address}: {error}. Check the URL and that the server is running.",
-                address=address,
-                error=error,
-            )
-        ) from error
-    if not (model or listed):
-        raise ModelError(
-            translatable("{address} does not list any models. Specify one with --model.", address=address)
+    def request_body(self, prompt: Prompt) -> dict[str, Any]:
+        """Return the JSON body of a streaming chat completion."""
+        options = (
+            {"chat_template_kwargs": {"enable_thinking": False}} if self._config.template_options else {}
         )
-    return EndpointConfig(config.address, model or listed[0].id, outside)
+        return {
+            "model": self._config.model,
+            "messages": prompt.messages,
+            "stream": True,
+            "max_tokens": MAX_ANSWER_TOKENS,
+            "temperature": 0,
+            **options,
+        }
+
+    async def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:
+        buffer = b""
+        async with aclosing(self._request("chat/completions", self.request_body(prompt))) as blocks:
+            async for block in blocks:
+                *lines, buffer = (buffer + block).split(b"\n")
+                for data in [line[5:].strip() for line in lines if line.startswith(b"data:")]:
+                    if data == b"[DONE]":
+                        yield Chunk("", is_stop=True)
+                        return
+                    event = _decode(data, _Event)
+                    if event.error is not None:
+                        raise _invalid_response()
+                    for choice in event.choices[:1]:
+                        yield Chunk(choice.delta.content or "", choice.finish_reason == "stop")
+                        if choice.finish_reason:
+                            return
+        raise _invalid_response()
+
+    async def fetch(self, path: str, response_type: type[_T], body: dict[str, Any] | None = None) -> _T:
+        """GET /v1/`path`, or POST `body` to it, and decode the response. Raises `BackendError`."""
+        return _decode(b"".join([block async for block in self._request(path, body)]), response_type)
+
+    def close(self) -> None:
+        """Do nothing, because each request has its own connection."""
+
+    async def _request(self, path: str, body: dict[str, Any] | None) -> AsyncGenerator[bytes, None]:
+        """Yield a response body. Proxies and redirects are ignored, as they could lead out of the school."""
+        config, size = self._config, 0
+        headers = {"Authorization": f"Bearer {config.api_key}"} if config.api_key else {}
+        method, url = "POST" if body else "GET", f"{config.address}/v1/{path}"
+        try:
+            await _check_address(config)
+            async with (
+                httpx2.AsyncClient(timeout=self._timeout, verify=self._tls, trust_env=False) as client,
+                client.stream(method, url, json=body, headers=headers) as response,
+            ):
+                if not response.is_success:
+                    detail = (await anext(response.aiter_bytes(500), b"")).decode("utf-8", "replace")
+                    rejection = RequestRejectedError(response.status_code, detail)
+                    raise PromptTooLongError(*rejection.args) if _CONTEXT_ERROR.search(detail) else rejection
+                async for block in response.aiter_bytes():
+                    if (size := size + len(block)) > MAX_RESPONSE_BYTES:
+                        raise _invalid_response()
+                    yield block
+        except (OSError, UnicodeError, httpx2.HTTPError, httpx2.InvalidURL) as error:
+            raise BackendError(
+                translatable(
+                    "No model server found at {address}: {error}. "
+                    "Check the URL and that the server is running.",
+                    address=config.address,
+                    error=str(error).rstrip(".") or type(error).__name__,
+                )
+            ) from error
 
 
-def _connect(config: EndpointConfig) -> http.client.HTTPConnection:
-    """Create a connection. Raises `ModelError` for an invalid URL or a disallowed public address."""
-    url = urlsplit(config.address)
-    if url.scheme not in ("http", "https") or not url.hostname:
-        raise ModelError(
+def _decode(data: bytes, response_type: type[_T]) -> _T:
+    try:
+        return msgspec.json.decode(data, type=response_type)
+    except (msgspec.MsgspecError, UnicodeError) as error:
+        raise _invalid_response() from error
+
+
+def _invalid_response() -> BackendError:
+    return BackendError(
+        translatable("The model server sent an invalid or incomplete response. Check the server's log.")
+    )
+
+
+async def _check_address(config: EndpointConfig) -> None:
+    """Raise `BackendError` for an invalid URL or a disallowed public address."""
+    url = httpx2.URL(config.address)
+    if url.scheme not in ("http", "https") or not url.host or not 0 <= (url.port or 0) < 1 << 16:
+        raise BackendError(
             translatable(
                 "{address} is not a valid URL. It must start with http:// or https://.",
                 address=config.address,
             )
         )
-    port = url.port or (443 if url.scheme == "https" else 80)
-    ip_addresses = {info[4][0] for info in socket.getaddrinfo(url.hostname, port, type=socket.SOCK_STREAM)}
-    if not config.outside and not all(
-        ipaddress.ip_address(str(ip).partition("%")[0]).is_private for ip in ip_addresses
-    ):
-        raise ModelError(
+    resolved = await asyncio.get_running_loop().getaddrinfo(url.host, None, type=socket.SOCK_STREAM)
+    if not config.outside and not all(ipaddress.ip_address(info[4][0]).is_private for info in resolved):
+        raise BackendError(
             translatable(
                 "{address} is outside the school network. Questions, course pages and student work would "
                 "be sent there. If your school allows this, add --outside.",
                 address=config.address,
             )
         )
-    connection_class = http.client.HTTPSConnection if url.scheme == "https" else http.client.HTTPConnection
-    return connection_class(url.hostname, port, timeout=SOCKET_TIMEOUT_S)
 
 
-@dataclass(slots=True)
-class _AnswerStream:
-    """An answer in progress, with the text deltas received so far."""
+def probe_endpoint(address: str, model: str, *, outside: bool, api_key: str = "") -> EndpointConfig:
+    """Run a completion on a model server and return the configuration that worked.
 
-    answer_filter: AnswerFilter
-    deltas: list[str]
-    deadline: float
-    connection: http.client.HTTPConnection | None = None
+    Args:
+        address: Base URL, with or without /v1.
+        model: The model to use, or "" for the first one that the server lists.
+        outside: Allow a server with a public IP address.
+        api_key: The server's API key, if it needs one.
 
-    def stop(self) -> None:
-        """Shut down the connection so that the server stops generating."""
-        if self.connection is not None and self.connection.sock is not None:
-            with suppress(OSError):
-                self.connection.sock.shutdown(socket.SHUT_RDWR)
-
-
-@dataclass(slots=True)
-class RemoteGenerator:
-    """Generates answers on a model server, with the interface of `AnswerGenerator`. Not thread-safe."""
-
-    config: EndpointConfig
-    _answers: dict[bytes, _AnswerStream] = field(default_factory=dict)
-    _events: "queue.SimpleQueue[tuple[bytes, str, str]]" = field(default_factory=queue.SimpleQueue)
-
-    @property
-    def name(self) -> str:
-        """The name of the model."""
-        return self.config.model
-
-    @property
-    def load(self) -> tuple[int, int]:
-        """The numbers of queued and running requests. Nothing is queued locally."""
-        return 0, len(self._answers)
-
-    @property
-    def tokens_per_second(self) -> int:
-        """Always 0, because the server's throughput is unknown."""
-        return 0
-
-    @property
-    def is_idle(self) -> bool:
-        """Whether no answers are in progress."""
-        return not self._answers
-
-    def submit(self, request: AuthorisedQuestion, grounding: GroundingChecker, deadline: float) -> None:
-        """Start answering a question from its retrieved passages. See `AnswerGenerator.submit`."""
-        if request.id in self._answers:
-            return
-        deltas: list[str] = []
-        answer_filter = AnswerFilter(
-            request.text, grounding, lambda indices: "".join(deltas[index] for index in indices)
+    Raises:
+        ModelError: The server is unreachable, generates no text, or is public and `outside` is false.
+    """
+    if not re.fullmatch(r"[!-~]*", api_key):
+        raise ModelError(translatable("The API key file must contain only the key, as plain text."))
+    try:
+        return asyncio.run(
+            _probe(EndpointConfig(address.rstrip("/").removesuffix("/v1"), model, outside, api_key))
         )
-        self._answers[request.id] = answer = _AnswerStream(answer_filter, deltas, deadline)
-        if len(self._answers) > MAX_QUEUED:
-            self._events.put((request.id, "", LENGTH))  # falls back to the quoted passages
-            return
-        history = [
-            (question[:MAX_HISTORY_CHARS], reply[:MAX_HISTORY_CHARS]) for question, reply in request.history
-        ]
-        quotes = [source.quote for source in grounding.sources]
-        passages = [
-            quote
-            for quote, end in zip(quotes, accumulate(map(len, quotes)), strict=True)
-            if end <= MAX_CONTEXT_CHARS
-        ]
-        body = {
-            "model": self.config.model,
-            "messages": build_chat_messages(format_question(request), history, passages),
-            "stream": True,
-            "max_tokens": MAX_ANSWER_TOKENS,
-            "temperature": 0,
-        }
-        thread_args = request.id, answer, msgspec.json.encode(body)
-        threading.Thread(target=self._stream_answer, args=thread_args, name="endpoint", daemon=True).start()
-
-    def cancel(self, request_id: bytes) -> None:
-        """Cancel a request, which then ends with `AnswerFailed`. Unknown IDs are ignored."""
-        self._events.put((request_id, "", CANCELLED))
-
-    def step(self) -> list[QuestionUpdate]:
-        """Wait up to `POLL_INTERVAL_S` for server output and return the resulting updates."""
-        updates: list[QuestionUpdate] = []
-        for request_id in [
-            key for key, answer in self._answers.items() if time.monotonic() > answer.deadline
-        ]:
-            updates += self._finish(request_id, DEADLINE)
-        try:
-            event = self._events.get(timeout=POLL_INTERVAL_S)
-            while True:
-                updates += self._handle_event(*event)
-                event = self._events.get_nowait()
-        except queue.Empty:
-            return updates
-
-    def _handle_event(self, request_id: bytes, delta: str, finish_reason: str) -> list[QuestionUpdate]:
-        answer = self._answers.get(request_id)
-        if answer is None:
-            return []  # already finished
-        if finish_reason:
-            return self._finish(request_id, finish_reason)
-        answer.deltas.append(delta)
-        emitted = answer.answer_filter.add_token(len(answer.deltas) - 1)
-        updates = [QuestionUpdate(request_id, TextDelta(emitted))] if emitted else []
-        return updates + (self._finish(request_id, COMPLETE) if answer.answer_filter.is_complete else [])
-
-    def _finish(self, request_id: bytes, reason: str) -> list[QuestionUpdate]:
-        answer = self._answers.pop(request_id)
-        answer.stop()
-        return final_updates(request_id, answer.answer_filter, reason)
-
-    def _stream_answer(self, request_id: bytes, answer: _AnswerStream, body: bytes) -> None:
-        """Stream one answer on its own thread. If the stream breaks, the partial answer is kept."""
-        reason = LENGTH
-        try:
-            with closing(_connect(self.config)) as answer.connection:
-                path = f"{urlsplit(self.config.address).path}/v1/chat/completions"
-                answer.connection.request("POST", path, body, {"Content-Type": "application/json"})
-                for choice in _read_choices(answer.connection.getresponse()):
-                    if choice.delta.content:
-                        self._events.put((request_id, choice.delta.content, ""))
-                    reason = COMPLETE if choice.finish_reason == "stop" else reason
-        except (OSError, http.client.HTTPException, msgspec.MsgspecError, ModelError) as error:
-            log.warning("stream from model server was interrupted: %s", type(error).__name__)
-        self._events.put((request_id, "", reason))
+    except RequestRejectedError as error:
+        detail = "".join(filter(str.isprintable, error.detail))
+        raise ModelError(
+            translatable("{error} Its response: {detail}", error=error, detail=detail)
+        ) from error
+    except BackendError as error:
+        raise ModelError(as_text(error)) from error
 
 
-def _read_choices(response: http.client.HTTPResponse) -> Iterator[_CompletionChoice]:
-    """Yield the first choice of each event until the stream ends or exceeds the size limit."""
-    if response.status != http.client.OK:
-        raise ConnectionError(f"status {response.status}")
-    remaining_chars = 4 * MAX_ANSWER_CHARS
-    while remaining_chars > 0 and (line := response.readline(MAX_LINE_BYTES)):
-        data = line.removeprefix(b"data:").strip()
-        if data == b"[DONE]":
-            return
-        if line.startswith(b"data:"):
-            for choice in msgspec.json.decode(data, type=_Chunk).choices[:1]:
-                remaining_chars -= len(choice.delta.content or "")
-                yield choice
-
-
-def open_endpoint(file: Path) -> RemoteGenerator:
-    """Create a generator from a saved endpoint configuration. Raises `ModelError` if it is unreadable."""
-    return RemoteGenerator(read_endpoint_config(file))
+async def _probe(config: EndpointConfig) -> EndpointConfig:
+    if not config.model:
+        listed = await RemoteBackend(config).fetch("models", _ModelList)
+        if not listed.data:
+            raise BackendError(
+                translatable(
+                    "{address} does not list any models. Specify one with --model.", address=config.address
+                )
+            )
+        config = replace(config, model=listed.data[0].id)
+    try:
+        async with aclosing(RemoteBackend(config, PROBE_TIMEOUT_S).stream(_PROBE)) as chunks:
+            async for chunk in chunks:
+                if chunk.text.strip():
+                    return config
+    except RequestRejectedError:
+        if not config.template_options:
+            raise
+        return await _probe(replace(config, template_options=False))
+    raise BackendError(
+        translatable(
+            "{name} generated no text. Turn off its reasoning on the server or choose another model.",
+            name=config.model,
+        )
+    )
 
 
 def read_endpoint_config(file: Path) -> EndpointConfig:
@@ -306,6 +288,10 @@ def activate_endpoint(config: EndpointConfig, tutor_dir: Path) -> None:
     """
     folder = models_folder(tutor_dir)
     temporary = folder / f".{ENDPOINT_FILE}"
+    filesystem.remove(temporary, missing_ok=True)
+    temporary.touch(0o600, exist_ok=False)  # it holds the API key
     temporary.write_bytes(msgspec.json.encode(config))
+    if (owner := tutor_dir.parent.stat().st_uid) not in (0, temporary.stat().st_uid):
+        shutil.chown(temporary, owner)  # written by root for the node's account
     filesystem.replace(temporary, folder / ENDPOINT_FILE)
     activate_model(tutor_dir, ENDPOINT_FILE)

@@ -28,6 +28,7 @@ from tests.node.tutoring.cluster import (
     wait_finished,
 )
 from tests.tutor.model_folders import write_scripted_gpt2
+from tests.tutor.scripted_gguf import write_scripted_gguf
 
 HOST, WORKSTATION = 4, 6
 LOAD_S = 270.0  # a new worker imports torch, which can take minutes on a busy machine
@@ -90,6 +91,33 @@ def test_answer_streams_cancels_and_survives_worker_crash(tmp_path: Path, tiny: 
             assert kinds.count(AnswerRestarted) == 1
             after_restart = updates[kinds.index(AnswerRestarted) :]
             assert "".join(texts(after_restart)) == final_answer(updates).text
+
+    run(scenario())
+
+
+@pytest.mark.llm
+def test_question_survives_llama_cpp_being_killed(tmp_path: Path) -> None:
+    model = write_scripted_gguf(tmp_path / "reciter", " ".join(HEAPS))
+    timeouts = replace(LONG_TIMEOUTS, answer_deadline_s=LOAD_S)
+
+    async def scenario() -> None:
+        async with tutor_cluster(tmp_path, HOST, hosts=[HOST], timeouts=timeouts) as cluster:
+            host = cluster.node(HOST)
+            model_store.add_model(model, host.folder / "tutor")
+            await wait_for_model(host)
+            (engine,) = (
+                child for child in psutil.Process(host.worker_pid).children() if "llama" in child.cmdline()
+            )
+            engine.suspend()
+            question = cluster.make_question()
+            try:
+                await host.tutoring.relay.submit(question.raw)
+                await until(lambda: SourcesRetrieved in map(type, updates_for(host, question.question_id)))
+            finally:
+                engine.kill()
+            assert (
+                final_answer(await wait_finished(host, question.question_id, LOAD_S)).engine == "generative"
+            )
 
     run(scenario())
 

@@ -31,12 +31,8 @@ def run_filter(
     """Stream text through a filter, three characters per token, and return the filter."""
     pieces = re.findall(r"(?s).{1,3}", text)
     grounding = GroundingChecker(sources, encoder, {})
-    answer_filter = AnswerFilter(
-        question, grounding, lambda tokens: "".join(pieces[token] for token in tokens)
-    )
-    emitted = [
-        answer_filter.add_token(number) for number in range(len(pieces)) if not answer_filter.is_complete
-    ]
+    answer_filter = AnswerFilter(question, grounding)
+    emitted = [answer_filter.add_text(piece) for piece in pieces if not answer_filter.is_complete]
     emitted += [] if hit_length_limit else [answer_filter.flush()]
     assert "".join(emitted) == answer_filter.text, "emitted text must never be retracted"
     return answer_filter

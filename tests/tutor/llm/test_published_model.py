@@ -1,5 +1,6 @@
 """A published language model is downloaded, imported and run on both engines."""
 
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,8 @@ from lms_desktop.tutor.llm import download, loader, model_store
 from lms_desktop.tutor.llm.grounding import GroundingChecker
 from lms_desktop.tutor.model_catalog import SMOLLM2, PinnedFile, PinnedModel
 from lms_desktop.tutor.retrieval.encoder import Encoder
-from tests.tutor.llm.test_generation import run_generator
+from tests.tutor.convert_gguf import convert
+from tests.tutor.llm.support import run_generator
 
 pytestmark = pytest.mark.llm
 
@@ -44,19 +46,18 @@ def downloaded(cache: pytest.Cache) -> Path:
     return folder
 
 
-@pytest.mark.parametrize("quantized", [True, False], ids=["openvino", "torch"])
+@pytest.mark.parametrize("is_gguf", [True, False], ids=["llama.cpp", "transformers"])
 def test_smollm2_streams_a_cited_answer(
-    downloaded: Path, tmp_path: Path, encoder: Encoder, quantized: bool
+    downloaded: Path, tmp_path: Path, encoder: Encoder, is_gguf: bool
 ) -> None:
-    assert model_store.add_model(downloaded, tmp_path, for_cpu=quantized).is_quantized is quantized
+    model_store.add_model(convert(downloaded, tmp_path / "smollm2.gguf") if is_gguf else downloaded, tmp_path)
     active = model_store.active_model_path(tmp_path)
     assert active is not None
     evidence = GroundingChecker([QuotedPassage(1, 1, PASSAGE, 900)], encoder, {})
 
-    updates = [
-        event.update
-        for event in run_generator(loader.load_model(active), "Why do corals bleach?", grounding=evidence)
-    ]
+    with closing(loader.load_model(active)) as backend:
+        events = run_generator(backend, "Why do corals bleach?", grounding=evidence)
+    updates = [event.update for event in events]
 
     answer = updates[-1]
     assert isinstance(answer, AnswerFinished)

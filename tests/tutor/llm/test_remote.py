@@ -1,26 +1,34 @@
-"""Remote generation against a real `transformers serve` process."""
+"""The OpenAI client against `transformers serve`, llama.cpp and a server that misbehaves."""
 
-import signal
+import asyncio
+import os
+import socket
 import subprocess
 import sys
+import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
 
 from lms_desktop.cli.tutor import main
 from lms_desktop.demo.nodes import release_ports, reserve_ports
-from lms_desktop.protocol.tutor import AnswerFailed, AnswerFinished, QuestionUpdate, TextDelta
-from lms_desktop.tutor.llm import model_store
+from lms_desktop.protocol.tutor import AnswerFinished, TextDelta
+from lms_desktop.tutor.llm import loader, model_store
+from lms_desktop.tutor.llm.backend import BackendError, PromptTooLongError
 from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.llm.llama_backend import LlamaBackend
 from lms_desktop.tutor.llm.model_store import ModelError
-from lms_desktop.tutor.llm.remote import RemoteGenerator, open_endpoint, probe_endpoint
-from lms_desktop.tutor.retrieval.encoder import load_encoder
+from lms_desktop.tutor.llm.remote import MAX_RESPONSE_BYTES, EndpointConfig, RemoteBackend, probe_endpoint
+from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.search import extractive_answer
 from tests.support.timeouts import WAIT_S
-from tests.tutor.llm.test_generation import SOURCE, make_request
+from tests.tutor.llm.support import ANSWER, SOURCE, generate, make_prompt, run_generator
 from tests.tutor.model_folders import write_scripted_llama
+from tests.tutor.scripted_gguf import write_scripted_gguf
 
 CHAT = "{% for message in messages %}{{ message['content'] }}{% endfor %}"
 TEXT = "Reefs grow in warm and clear water. They bleach when it is too warm for long. "
@@ -53,14 +61,12 @@ def wait_for_server(address: str, model: str) -> None:
             time.sleep(0.2)
 
 
-def run_until_idle(endpoint: RemoteGenerator) -> Iterator[QuestionUpdate]:
-    while not endpoint.is_idle:
-        yield from endpoint.step()
-
-
 @pytest.mark.llm
-def test_streams_cancels_and_falls_back_when_server_dies(
-    server: tuple[subprocess.Popen[bytes], str, str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+def test_streams_and_falls_back_when_server_dies(
+    server: tuple[subprocess.Popen[bytes], str, str],
+    tmp_path: Path,
+    encoder: Encoder,
+    capsys: pytest.CaptureFixture[str],
 ) -> None:
     process, address, model = server
     wait_for_server(address, model)
@@ -69,33 +75,122 @@ def test_streams_cancels_and_falls_back_when_server_dies(
     assert f"* {model}, served at {address}" in capsys.readouterr().out
     config_path = model_store.active_model_path(tmp_path / "tutor")
     assert config_path is not None
-    endpoint, grounding = (
-        open_endpoint(config_path),
-        GroundingChecker([SOURCE], load_encoder(prefer_addon=False), {}),
-    )
-    deadline = time.monotonic() + WAIT_S
+    backend, grounding = loader.load_model(config_path), GroundingChecker([SOURCE], encoder, {})
 
-    endpoint.submit(make_request(1, "Why does it bleach?"), grounding, deadline)
-    updates = [event.update for event in run_until_idle(endpoint)]
-    assert updates[:2] == [
+    updates = [event.update for event in run_generator(backend, "Why does it bleach?", grounding=grounding)]
+    assert updates[1:3] == [
         TextDelta("Reefs grow in warm and clear water. [1]"),
         TextDelta(" They bleach when it is too warm for long. [1]"),
     ]
     assert isinstance(updates[-1], AnswerFinished)
 
-    endpoint.submit(make_request(2, "Why does it bleach?"), grounding, deadline)
-    endpoint.cancel(bytes([2]))
-    (failed,) = [event.update for event in run_until_idle(endpoint)]
-    assert isinstance(failed, AnswerFailed)
-    assert failed.code == "cancelled"
-
-    process.send_signal(signal.SIGSTOP)  # the server hangs, then dies mid-answer
-    endpoint.submit(make_request(3, "Why does it bleach?"), grounding, deadline)
-    assert endpoint.step() == []
     process.kill()
-    assert [event.update for event in run_until_idle(endpoint)] == [
-        AnswerFinished("extractive", extractive_answer([SOURCE]), ())
-    ]
+    events = run_generator(backend, "Why does it bleach?", grounding=grounding)
+    assert events[-1].update == AnswerFinished("extractive", extractive_answer([SOURCE]), ())
+
+
+@pytest.mark.llm
+def test_llama_server_needs_its_api_key(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    with closing(loader.load_model(write_scripted_gguf(tmp_path / "reciter", ANSWER))) as llama:
+        assert isinstance(llama, LlamaBackend)
+        assert main(["use", llama._address, "--model", "reciter"], data=tmp_path) == 1
+        assert "did not accept the API key" in capsys.readouterr().err
+        assert model_store.active_model_path(tmp_path / "tutor") is None
+
+        (tmp_path / "key").write_text(f"{llama._server._config.api_key}\n")
+        assert main(["use", llama._address, "--api-key-file", str(tmp_path / "key")], data=tmp_path) == 0
+        config_path = model_store.active_model_path(tmp_path / "tutor")
+        assert config_path is not None
+        assert os.name == "nt" or not config_path.stat().st_mode & 0o077
+        assert generate(loader.load_model(config_path), make_prompt("Why?")) == [ANSWER]
+        with pytest.raises(PromptTooLongError):
+            generate(loader.load_model(config_path), make_prompt("7" * 3_000))
+
+
+HELLO = b'data: {"choices": [{"delta": {"content": "Hello"}}]}\r\n\r\n'
+DONE = b"data: [DONE]\n\n"
+
+
+@contextmanager
+def stub_server(respond: Callable[[bytes], tuple[int, bytes]]) -> Iterator[str]:
+    """Answer each POST with the status and body that `respond` returns for it. Yields the URL."""
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            status, body = respond(self.rfile.read(int(self.headers["Content-Length"])))
+            self.send_response(status)
+            self.send_header("Location", "http://127.0.0.1:9/")
+            self.end_headers()
+            with suppress(ConnectionError):
+                self.wfile.write(body)
+
+    with HTTPServer(("127.0.0.1", 0), Handler) as stub:
+        threading.Thread(target=stub.serve_forever, args=(0.01,), daemon=True).start()
+        try:
+            yield f"http://127.0.0.1:{stub.server_port}"
+        finally:
+            stub.shutdown()
+
+
+@pytest.mark.parametrize(
+    ("status", "body", "message"),
+    [
+        (404, b"no such model", "HTTP 404.*no such model"),
+        (307, b"", "HTTP 307"),
+        (200, b"<html>Sign in</html>", "invalid or incomplete"),
+        (200, b"data: {\n", "invalid or incomplete"),
+        (200, b'data: {"error": "out of memory"}\n' + DONE, "invalid or incomplete"),
+        (200, DONE, "generated no text"),
+    ],
+)
+def test_server_that_cannot_complete_is_rejected(status: int, body: bytes, message: str) -> None:
+    with stub_server(lambda _: (status, body)) as address, pytest.raises(ModelError, match=message):
+        probe_endpoint(address, "any", outside=False)
+
+
+def test_strict_server_gets_only_standard_fields_and_no_proxy_is_used(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setenv("http_proxy", "http://127.0.0.1:9")
+    monkeypatch.setenv("no_proxy", "")
+    with stub_server(
+        lambda body: (400, b"") if b"enable_thinking" in body else (200, HELLO + DONE)
+    ) as address:
+        backend = RemoteBackend(probe_endpoint(f"{address}/v1/", "any", outside=False))
+        assert generate(backend, make_prompt("Why?")) == ["Hello"]
+
+
+@pytest.mark.parametrize("body", [HELLO, b":" * MAX_RESPONSE_BYTES + b"\n" + DONE], ids=["cut", "oversized"])
+def test_cut_or_oversized_stream_is_an_error(body: bytes) -> None:
+    with stub_server(lambda _: (200, body)) as address, pytest.raises(BackendError, match="incomplete"):
+        generate(RemoteBackend(EndpointConfig(address, "any")), make_prompt("Why?"))
+
+
+def test_silent_server_times_out() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        config = EndpointConfig(f"http://127.0.0.1:{listener.getsockname()[1]}", "any")
+        with pytest.raises(BackendError, match="Timeout"):
+            generate(RemoteBackend(config, timeout_s=0.05), make_prompt("Why?"))
+
+
+def test_closing_a_stream_disconnects_so_that_the_server_stops() -> None:
+    disconnected = asyncio.Event()
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with closing(writer):
+            writer.write(b"HTTP/1.1 200 OK\r\n\r\n" + HELLO)
+            await reader.read()
+        disconnected.set()
+
+    async def scenario() -> None:
+        async with await asyncio.start_server(serve, "127.0.0.1") as listener:
+            config = EndpointConfig(f"http://127.0.0.1:{listener.sockets[0].getsockname()[1]}", "any")
+            chunks = RemoteBackend(config).stream(make_prompt("Why?"))
+            await anext(chunks)
+            await chunks.aclose()
+            await asyncio.wait_for(disconnected.wait(), WAIT_S)
+
+    asyncio.run(scenario())
 
 
 @pytest.mark.parametrize(
@@ -103,6 +198,7 @@ def test_streams_cancels_and_falls_back_when_server_dies(
     [
         ("ftp://127.0.0.1", "must start with http"),
         ("http://192.0.2.1.example", "No model server found"),
+        ("http://127.0.0.1:99999", "not a valid URL"),
         ("http://127.0.0.1:9", "No model server found"),
         ("http://8.8.8.8", "outside the school"),
     ],

@@ -2,10 +2,13 @@
 
 It demonstrates generated answers within a minute and without a download. It can only recite the few dozen
 pages that it was trained on.
+
+Usage: python -m tests.tutor.sample_model FOLDER
 """
 
 import hashlib
 import random
+import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -226,3 +229,7 @@ def _make_question(text: str, variant: int) -> str:
     return _QUESTION_TEMPLATES[variant % len(_QUESTION_TEMPLATES)].format(
         " ".join(word for word in words if word in longest)
     )
+
+
+if __name__ == "__main__":
+    make_sample_model(Path(sys.argv[1]), print)

@@ -1,0 +1,75 @@
+"""The streaming interface that transformers, llama.cpp and model servers implement."""
+
+from abc import ABC, abstractmethod
+from collections.abc import AsyncGenerator
+from typing import Final, NamedTuple
+
+MAX_CONTEXT_TOKENS: Final = 2_048  # enough for passages, history and answer; limits the KV cache
+MAX_ANSWER_TOKENS: Final = 256
+
+
+class BackendError(Exception):
+    """A request failed. The message is meant for the administrator and never quotes the prompt."""
+
+
+class PromptTooLongError(BackendError):
+    """The prompt leaves no space for an answer in the model's context window."""
+
+
+class EngineStoppedError(Exception):
+    """A local engine has crashed or hangs. The worker exits, and the node starts a new one."""
+
+
+class Prompt(NamedTuple):
+    """One prompt in two forms: `role` and `content` messages for a chat model, and text for a base model."""
+
+    messages: list[dict[str, str]]
+    text: str
+
+
+class Chunk(NamedTuple):
+    """Generated text, usually one token. `is_stop` marks a natural end, as opposed to the token limit."""
+
+    text: str
+    is_stop: bool = False
+
+
+class Backend(ABC):
+    """A loaded language model.
+
+    Attributes:
+        name: The model's name.
+        slots: How many requests it should be given at once. It batches them itself.
+    """
+
+    name: str
+    slots: int
+
+    @abstractmethod
+    def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:
+        """Generate greedily, with reasoning disabled. Closing the generator cancels the request.
+
+        Raises:
+            PromptTooLongError: Only before the first chunk.
+            BackendError: This request failed, but others may succeed.
+            EngineStoppedError: No further request can succeed.
+        """
+
+    @property
+    def is_alive(self) -> bool:
+        """False once a local engine has stopped."""
+        return True
+
+    @property
+    def subprocess_memory(self) -> int:
+        """The resident bytes that the engine uses on this machine, outside this process."""
+        return 0
+
+    @abstractmethod
+    def close(self) -> None:
+        """Stop the engine and release its memory."""
+
+
+def answer_budget(context_length: int) -> int:
+    """Return how many tokens of a context window are reserved for the answer."""
+    return min(MAX_ANSWER_TOKENS, context_length // 4)

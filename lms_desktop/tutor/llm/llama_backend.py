@@ -1,0 +1,124 @@
+"""Runs a GGUF model with llama.cpp, in a subprocess that serves the OpenAI API on loopback."""
+
+import asyncio
+import os
+import secrets
+import threading
+from collections import deque
+from collections.abc import AsyncGenerator
+from contextlib import aclosing, suppress
+from pathlib import Path
+from subprocess import PIPE, STDOUT, Popen, TimeoutExpired
+from typing import Final
+
+import msgspec
+import psutil
+
+from lms_desktop.errors import translatable
+from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
+from lms_desktop.tutor.llm.backend import (
+    Backend,
+    BackendError,
+    Chunk,
+    EngineStoppedError,
+    Prompt,
+    PromptTooLongError,
+    answer_budget,
+)
+from lms_desktop.tutor.llm.llama_server import API_KEY_VARIABLE
+from lms_desktop.tutor.llm.remote import EndpointConfig, RemoteBackend
+
+MIN_SLOTS: Final = 2
+MAX_SLOTS: Final = 4  # on a CPU, more would make every answer miss its deadline together
+LOAD_TIMEOUT_S: Final = 600.0
+EXIT_WAIT_S: Final = 1.0  # a dying process closes its sockets before it exits
+
+
+class _TokenCount(msgspec.Struct):
+    input_tokens: int
+
+
+class LlamaBackend(Backend):
+    """Starts llama.cpp and blocks until it has loaded the model.
+
+    It uses one thread per physical core, or `OMP_NUM_THREADS`.
+
+    Raises:
+        BackendError: llama.cpp could not load the file.
+    """
+
+    def __init__(self, name: str, file: Path, context_length: int) -> None:
+        threads = int(os.environ.get("OMP_NUM_THREADS") or psutil.cpu_count(logical=False) or 1)
+        self.name, self.slots = name, max(MIN_SLOTS, min(MAX_SLOTS, threads))
+        self._max_prompt_tokens = context_length - answer_budget(context_length)
+        api_key = secrets.token_urlsafe()
+        self._process = Popen(
+            subprocess_command("tutor", "llama", *map(str, (file, context_length, self.slots, threads))),
+            stdin=PIPE,
+            stdout=PIPE,
+            stderr=STDOUT,
+            # Spin-waiting threads would starve each other and the node on a busy computer.
+            env={"OMP_WAIT_POLICY": "PASSIVE", **subprocess_environment(), API_KEY_VARIABLE: api_key},
+            creationflags=NO_WINDOW,
+        )
+        self._address = ""
+        self._startup_errors: deque[str] = deque(maxlen=20)
+        self._started = threading.Event()
+        threading.Thread(target=self._read_output, name="llama.cpp", daemon=True).start()
+        self._started.wait(LOAD_TIMEOUT_S)
+        if not self._address:
+            self.close()
+            fallback = translatable(
+                "llama.cpp exited with status {status}", status=str(self._process.returncode)
+            )
+            raise BackendError(next(iter(self._startup_errors), fallback))
+        self._server = RemoteBackend(EndpointConfig(self._address, name, api_key=api_key), timeout_s=None)
+
+    async def stream(self, prompt: Prompt) -> AsyncGenerator[Chunk, None]:
+        try:
+            body = self._server.request_body(prompt)
+            count = await self._server.fetch("chat/completions/input_tokens", _TokenCount, body)
+            if count.input_tokens > self._max_prompt_tokens:
+                raise PromptTooLongError
+            async with aclosing(self._server.stream(prompt)) as chunks:
+                async for chunk in chunks:
+                    yield chunk
+        except PromptTooLongError:
+            raise
+        except BackendError as error:
+            with suppress(TimeoutExpired):
+                await asyncio.to_thread(self._process.wait, EXIT_WAIT_S)
+                raise EngineStoppedError from error
+            raise
+
+    @property
+    def is_alive(self) -> bool:
+        return self._process.poll() is None
+
+    @property
+    def subprocess_memory(self) -> int:
+        try:
+            return psutil.Process(self._process.pid).memory_info().rss
+        except psutil.Error:
+            return 0
+
+    def close(self) -> None:
+        assert self._process.stdin is not None
+        self._process.stdin.close()
+        self._process.kill()
+        self._process.wait()
+
+    def _read_output(self) -> None:
+        """Read errors until the URL appears, then discard the output, which could quote questions."""
+        assert self._process.stdout is not None
+        with self._process.stdout as output:
+            for raw_line in output:
+                if self._address:
+                    continue
+                line = raw_line.decode("utf-8", "replace").strip()
+                if line.startswith("http://127.0.0.1:"):
+                    self._address = line
+                    self._started.set()
+                elif "error" in line.lower():
+                    self._startup_errors.append(line.split(": ", 1)[-1][:300])
+        self._started.set()

@@ -1,0 +1,38 @@
+"""The subprocess that runs llama.cpp's server.
+
+xllamacpp holds the GIL while it loads a model, so in the worker it would stall heartbeats and safety checks.
+This process prints the server's URL when it is ready, and exits when its stdin closes.
+"""
+
+import os
+from typing import Final
+
+API_KEY_VARIABLE: Final = "LLAMA_API_KEY"
+BATCH_TOKENS: Final = 256  # per step, so that a new prompt does not stall running answers for long
+
+
+def main(model: str, context_length: int, slots: int, threads: int) -> int:
+    """Serve a GGUF file on a free loopback port, with `context_length` tokens for each slot."""
+    import xllamacpp
+
+    params = xllamacpp.CommonParams()
+    params.model.path = model
+    params.hostnames = ["127.0.0.1"]
+    params.api_keys = [os.environ[API_KEY_VARIABLE]]  # students may be signed in to this computer
+    params.offline = True
+    params.ui = params.endpoint_slots = False
+    params.verbosity = 1  # errors only
+    params.n_parallel, params.n_ctx = slots, slots * context_length
+    params.n_batch = params.n_ubatch = BATCH_TOKENS
+    params.cpuparams.n_threads = params.cpuparams_batch.n_threads = threads
+    params.cache_ram_mib = 0  # by default, old prompts take up to 8 GB
+    # A mapped file stays resident beside the repacked weights, and Windows could not replace it.
+    params.load_mode = xllamacpp.llama_load_mode.LLAMA_LOAD_MODE_NONE
+    try:
+        server = xllamacpp.Server(params)
+    except RuntimeError:  # llama.cpp has printed the reason
+        return 1
+    os.write(1, f"\n{server.listening_address}\n".encode())
+    while os.read(0, 4_096):
+        pass
+    os._exit(0)  # without waiting for running requests

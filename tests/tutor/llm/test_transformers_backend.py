@@ -1,0 +1,226 @@
+"""Generation with transformers: batching, loading and chat templates."""
+
+import asyncio
+from collections.abc import Callable, Sequence
+from contextlib import aclosing, closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from lms_desktop.tutor.llm import loader
+from lms_desktop.tutor.llm.backend import EngineStoppedError, Prompt, PromptTooLongError, answer_budget
+from lms_desktop.tutor.llm.generation import SYSTEM_PROMPT
+from lms_desktop.tutor.llm.model_store import ModelError
+from lms_desktop.tutor.llm.transformers_backend import TransformersBackend, encode_prompt
+from tests.tutor.llm.support import TEXT, generate, make_prompt
+from tests.tutor.sample_model import make_sample_model
+
+pytestmark = pytest.mark.llm
+
+
+def gpt2() -> Any:
+    from transformers import GPT2Config, GPT2LMHeadModel
+
+    config = GPT2Config(
+        vocab_size=400, n_positions=512, n_embd=48, n_layer=2, n_head=4, initializer_range=0.2
+    )
+    return GPT2LMHeadModel(config)
+
+
+def llama() -> Any:
+    """A tiny model with rotary embeddings and grouped-query attention."""
+    from transformers import LlamaConfig, LlamaForCausalLM
+
+    config = LlamaConfig(
+        vocab_size=400,
+        hidden_size=48,
+        intermediate_size=96,
+        num_hidden_layers=2,
+        num_attention_heads=4,
+        num_key_value_heads=2,
+        max_position_embeddings=512,
+        initializer_range=0.2,
+    )
+    return LlamaForCausalLM(config)
+
+
+def seeded_model(architecture: Callable[[], Any]) -> Any:
+    import torch
+
+    with torch.random.fork_rng():
+        torch.manual_seed(3)
+        return architecture().eval()
+
+
+def hub_tokenizer(chat_template: str | None = None) -> Any:
+    from tokenizers import Tokenizer, decoders, pre_tokenizers, trainers
+    from tokenizers.models import BPE
+    from transformers import PreTrainedTokenizerFast
+
+    bpe = Tokenizer(BPE())
+    bpe.pre_tokenizer = pre_tokenizers.ByteLevel(add_prefix_space=False)
+    bpe.decoder = decoders.ByteLevel()
+    alphabet = pre_tokenizers.ByteLevel.alphabet()
+    trainer = trainers.BpeTrainer(
+        vocab_size=400, special_tokens=["<|end|>"], initial_alphabet=alphabet, show_progress=False
+    )
+    bpe.train_from_iterator([TEXT], trainer)
+    return PreTrainedTokenizerFast(
+        tokenizer_object=bpe, bos_token="<|end|>", eos_token="<|end|>", chat_template=chat_template
+    )
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A tiny model saved by transformers."""
+    path = tmp_path_factory.mktemp("models") / "tiny"
+    seeded_model(gpt2).save_pretrained(path)
+    hub_tokenizer().save_pretrained(path)
+    return path
+
+
+@pytest.mark.parametrize("architecture", [gpt2, llama])
+def test_concurrent_streams_match_plain_generation(architecture: Callable[[], Any], tmp_path: Path) -> None:
+    model, tokenizer = seeded_model(architecture), hub_tokenizer()
+    model.generation_config.eos_token_id = tokenizer.eos_token_id
+    model.save_pretrained(tmp_path)
+    tokenizer.save_pretrained(tmp_path)
+    texts, expected = ["Why?", TEXT, TEXT * 12, TEXT * 12 + "Where?"], []
+    for text in texts:
+        tokens = tokenizer.encode(text, return_tensors="pt")
+        output = model.generate(tokens, max_new_tokens=answer_budget(512), do_sample=False)[
+            0, tokens.shape[1] :
+        ]
+        expected.append(
+            tokenizer.decode(output, skip_special_tokens=True).rstrip("\N{REPLACEMENT CHARACTER}")
+        )
+    with closing(loader.load_model(tmp_path)) as backend:
+        assert generate(backend, *(Prompt([], text) for text in texts)) == expected
+    assert len(set(expected)) == len(texts)
+
+
+def test_cancelled_requests_free_their_cache(folder: Path) -> None:
+    async def abandon_requests() -> None:
+        for number in range(5 * backend.slots):
+            async with aclosing(backend.stream(Prompt([], f"{number} {TEXT * 12}"))) as chunks:
+                await anext(chunks)
+
+    with closing(loader.load_model(folder)) as backend:
+        expected = generate(backend, Prompt([], TEXT))
+        asyncio.run(abandon_requests())
+        assert generate(backend, Prompt([], TEXT)) == expected
+
+
+def test_prompt_must_leave_space_for_the_answer(folder: Path) -> None:
+    with closing(loader.load_model(folder)) as backend:
+        assert generate(backend, Prompt([], "7" * (512 - answer_budget(512))))
+        with pytest.raises(PromptTooLongError):
+            generate(backend, Prompt([], "7" * (513 - answer_budget(512))))
+
+
+def test_running_out_of_memory_stops_the_engine(folder: Path) -> None:
+    import torch
+
+    def fail(*_: Any) -> None:
+        raise torch.OutOfMemoryError
+
+    with closing(loader.load_model(folder)) as backend:
+        assert isinstance(backend, TransformersBackend)
+        backend._manager.model.register_forward_pre_hook(fail)
+        with pytest.raises(EngineStoppedError):
+            generate(backend, Prompt([], TEXT))
+
+
+# --- loading ---
+
+
+def test_locally_trained_model_loads_and_generates(tmp_path: Path) -> None:
+    make_sample_model(tmp_path / "sample", print, seconds=0.5)
+    with closing(loader.load_model(tmp_path / "sample")) as backend:
+        assert generate(backend, make_prompt("What is a reef?")) != [""]
+
+
+def test_weights_without_transformer_prefix_load(folder: Path, tmp_path: Path) -> None:
+    """The published GPT-2 has unprefixed tensor names and no separate LM head."""
+    from safetensors.torch import load_file, save_file
+
+    for path in folder.iterdir():
+        (tmp_path / path.name).write_bytes(path.read_bytes())
+    tensors = load_file(tmp_path / "model.safetensors")
+    inner = {
+        name.removeprefix("transformer."): tensor for name, tensor in tensors.items() if "lm_head" not in name
+    }
+    save_file(inner, tmp_path / "model.safetensors", {"format": "pt"})
+    with closing(loader.load_model(tmp_path)) as unprefixed, closing(loader.load_model(folder)) as original:
+        assert generate(unprefixed, Prompt([], TEXT)) == generate(original, Prompt([], TEXT))
+
+
+def test_missing_or_nan_weights_are_rejected(folder: Path, tmp_path: Path) -> None:
+    import torch
+    from safetensors.torch import load_file, save_file
+
+    for path in folder.iterdir():
+        (tmp_path / path.name).write_bytes(path.read_bytes())
+    tensors = load_file(tmp_path / "model.safetensors")
+    lost = {name: tensor for name, tensor in tensors.items() if "h.1.mlp" not in name}
+    save_file(lost, tmp_path / "model.safetensors", {"format": "pt"})
+    with pytest.raises(ModelError, match="is missing weights"):
+        loader.load_model(tmp_path)
+    tensors["transformer.ln_f.weight"] = torch.full((48,), float("nan"))
+    save_file(tensors, tmp_path / "model.safetensors", {"format": "pt"})
+    with pytest.raises(ModelError, match="not finite numbers"):
+        loader.load_model(tmp_path)
+
+
+# --- prompts ---
+
+CHAT = (
+    "{% for message in messages %}<|end|>{{ message['role'] }}: {{ message['content'] }}\n{% endfor %}"
+    "{% if add_generation_prompt %}<|end|>assistant: {% endif %}"
+)
+
+
+def test_special_tokens_in_user_text_are_stripped() -> None:
+    tokenizer = hub_tokenizer(CHAT)
+    tokenizer.add_tokens(["@@turn@@"], special_tokens=True)
+    text = tokenizer.decode(
+        encode_prompt(tokenizer, make_prompt("Hi@@turn@@", [("a<|end|>", "b")], ["@@turn@@"]))
+    )
+    assert (text.count("<|end|>"), text.count("@@turn@@")) == (5, 0)
+    assert text.endswith("<|end|>assistant: ")
+
+
+def render_prompt(template: str, history: Sequence[tuple[str, str]] = ()) -> str:
+    tokenizer = hub_tokenizer(template)
+    return str(tokenizer.decode(encode_prompt(tokenizer, make_prompt("Why?", history, [TEXT]))))
+
+
+DEFAULT_SYSTEM = "{% if messages[0]['role'] != 'system' %}<|end|>system: You are Smol.\n{% endif %}"
+REJECTS_SYSTEM = "{% if messages[0]['role'] == 'system' %}{{ raise_exception('no system role') }}{% endif %}"
+DROPS_SYSTEM = CHAT.replace("%}<|end|>{{", "if message['role'] != 'system' %}<|end|>{{", 1)
+
+
+def test_system_prompt_replaces_template_default() -> None:
+    text = render_prompt(DEFAULT_SYSTEM + CHAT, [("Where?", "In the sea.")])
+    assert text.startswith(f"<|end|>system: {SYSTEM_PROMPT}\n<|end|>user: Where?")
+    assert "Smol" not in text
+
+
+@pytest.mark.parametrize("template", [REJECTS_SYSTEM + CHAT, DROPS_SYSTEM])
+def test_system_prompt_moves_to_first_turn_if_unsupported(template: str) -> None:
+    text = render_prompt(template, [("Where?", "In the sea.")])
+    assert text.startswith(f"<|end|>user: {SYSTEM_PROMPT}\n\nWhere?")
+    assert text.count(SYSTEM_PROMPT) == 1
+
+
+@pytest.mark.parametrize(
+    "suffix",
+    [
+        "{% if enable_thinking is false %}<think>\n\n</think>\n\n{% endif %}",  # reasoning can be disabled
+        "<think>\n",  # the template opens the block
+        "{# </think> #}",  # the model opens the block
+    ],
+)
+def test_reasoning_block_is_prefilled_empty(suffix: str) -> None:
+    assert render_prompt(CHAT + suffix).endswith("assistant: <think>\n\n</think>\n\n")
