@@ -117,6 +117,10 @@ def _dispatch_internal(arguments: list[str]) -> int | None:
             from lms_desktop.documents import pdf_converter
 
             return pdf_converter.main()
+        case ["convert"]:
+            from lms_desktop.documents.office import converter
+
+            return converter.main()
         case ["openfile", *rest]:
             from lms_desktop.documents.preview import server
 

@@ -7,7 +7,7 @@ and under 60% for handwriting or upside-down text, so lines below `MIN_CONFIDENC
 import os
 from typing import Final
 
-from PIL import Image, ImageOps, ImageStat
+from PIL import Image, ImageChops, ImageOps, ImageStat
 
 from lms_desktop.resources import resource
 
@@ -33,11 +33,9 @@ class Tesseract:
 
     def read(self, page: Image.Image) -> str | None:
         """Return the page's text with line breaks, or None if most of it is illegible."""
-        page = page.convert("L")
+        page = _dark_on_light(page)
         scale = min(MAX_UPSCALE, (MAX_OCR_PIXELS / (page.width * page.height)) ** 0.5)
         page = page.resize((round(page.width * scale), round(page.height * scale)), Image.Resampling.BICUBIC)
-        if ImageStat.Stat(page).median[0] < DARK_THRESHOLD:
-            page = ImageOps.invert(page)
         for _ in range(2):
             text = self._read(page.rotate(180) if self._upside_down else page)
             if text is not None:
@@ -61,3 +59,14 @@ class Tesseract:
             if not iterator.Next(self._line):
                 break
         return "\n".join(lines).strip() if accepted_chars >= rejected_chars else None
+
+
+def _dark_on_light(page: Image.Image) -> Image.Image:
+    """Return a greyscale image, inverted if what lies inside its white margins has a dark background."""
+    grey = page.convert("L")
+    content = ImageOps.invert(grey).getbbox()
+    if ImageStat.Stat(grey.crop(content)).median[0] >= DARK_THRESHOLD:
+        return grey
+    # Red and blue text has hardly more luminance than a dark background, so use the brightest channel.
+    red, green, blue = page.crop(content).convert("RGB").split()
+    return ImageOps.autocontrast(ImageOps.invert(ImageChops.lighter(ImageChops.lighter(red, green), blue)))

@@ -1,4 +1,4 @@
-"""Subprocess that extracts text from an untrusted PDF, image or text file (`lms-desktop tutor extract`).
+"""Subprocess that extracts layout text from an untrusted document or image (`lms-desktop tutor extract`).
 
 It reads one line of JSON from stdin:
 
@@ -10,15 +10,15 @@ and streams JSON lines to stdout:
     {"page", "text", "scanned"}   for each readable page
     {"problem"}                   instead of the above, if the file cannot be opened
 
-The problem is one of missing, empty, no_text, truncated, encrypted, damaged and no_pages. "scanned" means
-that the page needs OCR or, from Tesseract, that it is illegible. Text files are split into pages of 200,000
-characters. Output written before a crash remains valid. The process exits when its stdin is closed.
+The problem is one of missing, empty, no_text, truncated, encrypted, damaged, memory and no_pages. "scanned"
+means that the page needs OCR or, from Tesseract, that it is illegible. Text files are split into pages of
+200,000 characters. Output written before a crash remains valid. The process exits when stdin is closed.
 """
 
 import json
 import logging
+import os
 import sys
-from codecs import getincrementaldecoder
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -26,6 +26,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import psutil
 
+from lms_desktop.documents.text.layout import TEXT_ATTACHMENT
+from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.system.subprocesses import exit_with_parent
 
 if TYPE_CHECKING:
@@ -43,6 +45,8 @@ _MAX_TEXT_BYTES: Final = 20_000_000
 _MAX_STREAM_BYTES: Final = 16_000_000  # pypdf: decompressed size, 1,000 times that of a typical page
 _MAX_FORM_XOBJECTS: Final = 1_000  # pypdf: per page
 _MAX_SCANNED_PAGE_CHARS: Final = 40  # allows for a page number or a scanner's watermark
+_MIN_PICTURE_AREA: Final = 0.15  # of the page; smaller pictures beside text are not recognised
+_MAX_CHARS_OVER_PICTURE: Final = 200  # more means a background, or a scan that has a text layer
 
 PageReader = Callable[[int], tuple[str, bool]]
 """Maps a 1-based page number to its text and whether the page is scanned."""
@@ -56,6 +60,7 @@ class _UnreadableFileError(Exception):
 def main(_arguments: Sequence[str] = ()) -> int:
     """Read a request from stdin and write the file's text to stdout as JSON lines."""
     logging.disable(logging.CRITICAL)
+    os.environ["OPENBLAS_NUM_THREADS"] = "1"  # openpyxl imports numpy, whose threads use up the address space
     request = json.loads(sys.stdin.buffer.readline())
     if request["engine"] == "tesseract":  # the parent enforces a per-page timeout
         _set_resource_limits(None)
@@ -75,9 +80,7 @@ def _extract(path: Path, engine: str, skip: frozenset[int]) -> Iterator[dict[str
     is_pdf = _is_pdf(path)
     is_truncated = is_pdf and _is_truncated(path)
     try:
-        count, read_page = (
-            _ENGINES[engine](path) if is_pdf or engine == "tesseract" else _open_image_or_text(path)
-        )
+        count, read_page = _ENGINES[engine](path) if is_pdf or engine == "tesseract" else _open_other(path)
     except _UnreadableFileError:
         raise
     except Exception as error:  # a malicious file can make a parser raise anything
@@ -102,29 +105,46 @@ def _is_pdf(path: Path) -> bool:
         raise _UnreadableFileError("missing") from error
     if not head:
         raise _UnreadableFileError("empty")
-    return b"%PDF-" in head
+    return b"%PDF-" in head and not head.startswith(b"PK")
 
 
-def _open_image_or_text(path: Path) -> tuple[int, PageReader]:
+def _open_other(path: Path) -> tuple[int, PageReader]:
     from PIL import UnidentifiedImageError
 
     with suppress(UnidentifiedImageError):
         return _open_image_renderer(path)[0], lambda number: ("", True)
-    text = _read_text_file(path)
-    pages = [text[start : start + MAX_PAGE_CHARS] for start in range(0, len(text), MAX_PAGE_CHARS)]
+    if file_type(path.name) is FileType.IMAGE:
+        raise _UnreadableFileError("damaged")
+    sections = _read_office_file(path) if file_type(path.name) is FileType.OFFICE else [_read_text_file(path)]
+    pages = [
+        text[start : start + MAX_PAGE_CHARS]
+        for text in sections
+        for start in range(0, len(text) or 1, MAX_PAGE_CHARS)
+    ]
     return len(pages), lambda number: (pages[number - 1], False)
 
 
-def _read_text_file(path: Path) -> str:
-    """Decode up to `_MAX_TEXT_BYTES` as UTF-8, falling back to Windows-1252."""
-    with path.open("rb") as file:
-        raw = file.read(_MAX_TEXT_BYTES)
-    if b"\0" in raw:
-        raise _UnreadableFileError("no_text")
+def _read_office_file(path: Path) -> list[str]:
+    """Read a document that has no stored preview. Only slides get their true page numbers."""
+    from lms_desktop.documents.office.conversion import OfficeError
+    from lms_desktop.documents.office.package import OfficePackage
+    from lms_desktop.documents.office.reader import read_sections
+
     try:
-        return getincrementaldecoder("utf-8-sig")().decode(raw)
-    except UnicodeDecodeError:
-        return raw.decode("cp1252", errors="replace")
+        return read_sections(OfficePackage(path.read_bytes()))
+    except OfficeError as error:
+        raise _UnreadableFileError("encrypted" if str(error) == "password" else "memory") from error
+
+
+def _read_text_file(path: Path) -> str:
+    from lms_desktop.documents.text.encoding import decode_text
+    from lms_desktop.documents.text.markup import read_text_document
+
+    with path.open("rb") as file:
+        text = decode_text(file.read(_MAX_TEXT_BYTES) + file.readline(MAX_PAGE_CHARS))
+    if text is None:
+        raise _UnreadableFileError("no_text")
+    return read_text_document(path.name, text)
 
 
 def _is_truncated(path: Path) -> bool:
@@ -138,29 +158,55 @@ def _open_with_pdfium(path: Path) -> tuple[int, PageReader]:
     import pypdfium2
     from pypdfium2 import raw
 
+    from lms_desktop.documents.text.pdf import read_page_text
+
     try:
         document = pypdfium2.PdfDocument(path)
     except pypdfium2.PdfiumError as error:
         if error.err_code == raw.FPDF_ERR_PASSWORD:
             raise _UnreadableFileError("encrypted") from error
         raise
+    embedded = _embedded_text(document)
 
     def read_page(number: int) -> tuple[str, bool]:
         page = document[number - 1]
         try:
             text_page = page.get_textpage()
             try:
-                text: str = text_page.get_text_range()
+                text = embedded[number - 1] if embedded else read_page_text(text_page)
+                if (
+                    not embedded and len(text.strip()) < _MAX_SCANNED_PAGE_CHARS
+                ):  # it may be drawn as outlines
+                    return text, any(part.type != raw.FPDF_PAGEOBJ_TEXT for part in page.get_objects())
+                return text, _has_large_pictures(page, text_page)
             finally:
                 text_page.close()
-            is_scanned = len(text.strip()) < _MAX_SCANNED_PAGE_CHARS and any(
-                part.type != raw.FPDF_PAGEOBJ_TEXT for part in page.get_objects()
-            )
         finally:
             page.close()
-        return text.replace("\ufffe", "-\n"), is_scanned  # PDFium's marker for an end-of-line hyphen
 
     return len(document), read_page
+
+
+def _embedded_text(document: Any) -> list[str]:
+    """Return the text of each page if the PDF is the preview of an office document."""
+    for attachment in map(document.get_attachment, range(document.count_attachments())):
+        if attachment.get_name() == TEXT_ATTACHMENT:
+            pages = [str(page) for page in json.loads(bytes(attachment.get_data()))]
+            return pages if len(pages) == len(document) else []
+    return []
+
+
+def _has_large_pictures(page: Any, text_page: Any) -> bool:
+    from pypdfium2 import raw
+
+    area = 0.0
+    for picture in page.get_objects([raw.FPDF_PAGEOBJ_IMAGE]):
+        bounds, form = picture.get_bounds(), picture.container
+        while form is not None:
+            bounds, form = form.get_matrix().on_rect(*bounds), form.container
+        if len(text_page.get_text_bounded(*bounds)) <= _MAX_CHARS_OVER_PICTURE:
+            area += (bounds[2] - bounds[0]) * (bounds[3] - bounds[1])
+    return bool(area >= _MIN_PICTURE_AREA * page.get_width() * page.get_height())
 
 
 def _open_with_pypdf(path: Path) -> tuple[int, PageReader]:
@@ -194,6 +240,7 @@ def _open_with_tesseract(path: Path) -> tuple[int, PageReader]:
 
 def _open_pdf_renderer(path: Path) -> tuple[int, PageRenderer]:
     import pypdfium2
+    from pypdfium2 import raw
 
     from lms_desktop.documents.ocr import MAX_OCR_PIXELS
 
@@ -202,9 +249,11 @@ def _open_pdf_renderer(path: Path) -> tuple[int, PageRenderer]:
     def render(number: int) -> "Image.Image":
         page = document[number - 1]
         try:
+            for text in page.get_objects([raw.FPDF_PAGEOBJ_TEXT]):  # it has been read already
+                raw.FPDFTextObj_SetTextRenderMode(text, raw.FPDF_TEXTRENDERMODE_INVISIBLE)
             width, height = page.get_size()
             scale = (MAX_OCR_PIXELS / (width * height)) ** 0.5
-            image: Image.Image = page.render(scale=scale, grayscale=True).to_pil()
+            image: Image.Image = page.render(scale=scale).to_pil()
         finally:
             page.close()
         return image

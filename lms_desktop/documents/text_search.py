@@ -6,6 +6,7 @@ import unicodedata
 from collections.abc import Iterator
 
 MIN_PARTIAL_MATCH_CHARS = 24
+_QUOTE_MARKUP = "\\`|*_^()$•◦▪‣⁃●○■□➢✓"  # added or replaced when a quote is formatted as Markdown
 
 
 def locate_quote(text: str, quote: str) -> tuple[int, int] | None:
@@ -14,8 +15,8 @@ def locate_quote(text: str, quote: str) -> tuple[int, int] | None:
     Without a full match, returns the quote's longest matching prefix or suffix, provided that it has at least
     `MIN_PARTIAL_MATCH_CHARS` characters.
     """
-    haystack, offsets = _normalize(text)
-    needle, _ = _normalize(quote)
+    haystack, offsets = _normalize(text, ignored=_QUOTE_MARKUP)
+    needle, _ = _normalize(quote, ignored=_QUOTE_MARKUP)
     if not needle:
         return None
     for length in range(len(needle), min(MIN_PARTIAL_MATCH_CHARS, len(needle)) - 1, -1):
@@ -41,7 +42,7 @@ def utf16_offset(text: str, offset: int) -> int:
     return len(text[:offset].encode("utf-16-le")) // 2
 
 
-def _normalize(text: str, space: str = "") -> tuple[str, list[int]]:
+def _normalize(text: str, space: str = "", ignored: str = "") -> tuple[str, list[int]]:
     """Return normalised text and each character's original offset. Runs of whitespace become `space`."""
     chars: list[str] = []
     offsets: list[int] = []
@@ -49,7 +50,7 @@ def _normalize(text: str, space: str = "") -> tuple[str, list[int]]:
         for part in unicodedata.normalize("NFKC", char).casefold():
             if part.isspace():
                 part = space if chars and chars[-1] != space else ""
-            elif unicodedata.category(part) in ("Pd", "Cc", "Cf", "Cn", "Co"):
+            elif part in ignored or unicodedata.category(part) in ("Pd", "Cc", "Cf", "Cn", "Co"):
                 part = ""
             if part:
                 chars.append(part)

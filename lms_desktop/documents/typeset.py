@@ -11,7 +11,7 @@ import unicodedata
 from functools import cache
 from pathlib import Path
 
-from PySide6.QtCore import QMarginsF, QPointF, QRectF, Qt
+from PySide6.QtCore import QIODevice, QMarginsF, QPointF, QRectF, Qt
 from PySide6.QtGui import (
     QFont,
     QFontDatabase,
@@ -56,9 +56,9 @@ def init_headless_qt() -> QGuiApplication:
     return app
 
 
-def create_pdf_writer(path: Path, title: str) -> QPdfWriter:
-    """Return a paint device that writes A4 portrait pages to `path`."""
-    writer = QPdfWriter(str(path))
+def create_pdf_writer(output: Path | QIODevice, title: str) -> QPdfWriter:
+    """Return a paint device that writes A4 portrait pages to `output`."""
+    writer = QPdfWriter(str(output)) if isinstance(output, Path) else QPdfWriter(output)
     writer.setResolution(DPI)
     writer.setPageLayout(
         QPageLayout(
@@ -173,8 +173,11 @@ class Typesetter:
         self._painter.setPen(Qt.GlobalColor.black)
 
     def _break_page_if_full(self) -> None:
-        if self._y + self._line_height <= self._area.bottom():
-            return
+        if self._y + self._line_height > self._area.bottom():
+            self.new_page()
+
+    def new_page(self) -> None:
+        """Start a new page. Raises `TooManyPagesError` at the page limit."""
         if self.pages == MAX_PAGES:
             raise TooManyPagesError
         self._writer.newPage()

@@ -27,7 +27,7 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.alarms import PEER_COMPARISON_ALARMS, Alarm
 from lms_desktop.protocol.peers import MAX_LABEL_LENGTH, OrphanPage, PeerObservation, RejectedConnection
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, MAX_WAIT_MS, CommandRequest, Reply, Request
-from lms_desktop.protocol.tutor import AnswerUpdate, MessageText, QuestionId
+from lms_desktop.protocol.tutor import AnswerUpdate, DocumentStatuses, MessageText, QuestionId
 from lms_desktop.trust.genesis import FirstMachine
 from lms_desktop.trust.signed import SignedRequest
 from lms_desktop.trust.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, WireError, decode, encode
@@ -659,6 +659,12 @@ class TutorState(Extensible):
 
 class GetTutorState(Request[TutorState]):
     """Get the status of the tutor for a course (0 for none), starting the light tutor if needed."""
+
+    course: int
+
+
+class GetIndexStatus(Request[DocumentStatuses]):
+    """Get the index status of a course's documents without starting a tutor. Unlisted ones are pending."""
 
     course: int
 

@@ -14,7 +14,7 @@ from msgspec import Meta
 from lms_desktop.protocol import consensus
 from lms_desktop.protocol.consensus import Entry, Incarnation, Timestamp
 from lms_desktop.protocol.rpc import MAX_WAIT_MS, CommandRequest, Request
-from lms_desktop.protocol.tutor import AnswerUpdate, MessageText, QuestionId, WorkerState
+from lms_desktop.protocol.tutor import AnswerUpdate, DocumentStatuses, MessageText, QuestionId, WorkerState
 from lms_desktop.trust.envelope import (
     MAX_ATTESTATION_BYTES,
     MAX_ATTESTATIONS,
@@ -531,6 +531,12 @@ class RelaySafetyCheck(Request[bool]):
 
 class GetWorkerState(Request[WorkerState]):
     """Get the tutor worker's status for one course, or for all if `course` is 0."""
+
+    course: Count
+
+
+class GetDocumentStatuses(Request[DocumentStatuses]):
+    """Get the index status of a course's documents on this machine."""
 
     course: Count
 

@@ -40,20 +40,6 @@ History = Annotated[tuple[tuple[str, str], ...], Meta(max_length=MAX_HISTORY_TUR
 QuotedSources = Annotated[tuple[QuotedPassage, ...], Meta(max_length=64)]
 
 
-# Not `mimetypes`: its table differs between Python versions, and it parses file names as URLs.
-_INDEXABLE_SUFFIXES: Final = (
-    *(".pdf", ".txt", ".text", ".md", ".markdown", ".rst", ".tex", ".csv", ".tsv", ".srt", ".vtt"),
-    *(".html", ".htm", ".xml", ".css", ".js", ".py", ".java", ".c", ".h", ".cpp", ".cs", ".pl", ".bat"),
-    *(".png", ".jpg", ".jpeg", ".jpe", ".gif", ".bmp", ".tif", ".tiff", ".webp", ".avif", ".heic", ".heif"),
-    *(".ico", ".pnm", ".pbm", ".pgm", ".ppm"),
-)
-
-
-def is_indexable(file_name: str) -> bool:
-    """Return whether the tutor can extract text from this type of file: PDF, text or image."""
-    return file_name.lower().endswith(_INDEXABLE_SUFFIXES)
-
-
 class WorkerConfig(Record):
     """The start-up parameters that a worker reads from stdin.
 
@@ -84,22 +70,28 @@ class DocumentFile(Record):
 
     Attributes:
         number: Its zero-based position among the document's files.
-        path: Its local path, or "" if it has not been downloaded.
+        path: The local path of the file or its PDF preview, or "" if it has not been downloaded. The
+            extension selects the parser.
     """
 
     number: int
     path: str
     sha256: Hash
+    name: str = ""
 
 
 class Document(Record):
-    """A published material or assignment with its indexable files. `document` is its record ID."""
+    """A published material or assignment with its indexable files. `document` is its record ID.
+
+    `skipped` names the attachments of other types.
+    """
 
     document: int
     kind: str
     title: str
     text: str
     files: Annotated[tuple[DocumentFile, ...], Meta(max_length=MAX_FILES)] = ()
+    skipped: Annotated[tuple[str, ...], Meta(max_length=MAX_FILES)] = ()
 
 
 class IndexCourse(TutorMessage):
@@ -210,6 +202,8 @@ class IndexProgress(TutorMessage):
         state: "building" or "ready".
         done: The number of documents indexed, out of `total`.
         notes: (document, warning) pairs, for example about a damaged file.
+        pending: The documents that are still being indexed.
+        unread: The documents that have files, none of which yielded any text.
     """
 
     course: int
@@ -218,6 +212,28 @@ class IndexProgress(TutorMessage):
     done: int
     total: int
     notes: Annotated[tuple[tuple[int, Text], ...], Meta(max_length=MAX_ARRAY_ITEMS)]
+    pending: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)] = ()
+    unread: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)] = ()
+
+
+class IndexState(StrEnum):
+    """How much of a document the tutor can quote."""
+
+    PENDING = "pending"
+    INDEXED = "indexed"
+    PARTIAL = "partial"
+    SKIPPED = "skipped"
+
+
+class DocumentStatus(Record):
+    """The index state of a material or assignment. `note` explains what was not read."""
+
+    document: int
+    state: IndexState
+    note: Text
+
+
+DocumentStatuses = Annotated[tuple[DocumentStatus, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
 
 
 class WorkerState(Record):

@@ -21,23 +21,51 @@ from lms_desktop.school.rules import (
     rule,
 )
 from lms_desktop.school.schema import FORBIDDEN_CHARACTERS, Command, Database, Erasable, Number, Text, Title
-from lms_desktop.trust.receipts import MAX_FILES, FileEntries
-from lms_desktop.trust.wire import Hash, Record
+from lms_desktop.trust.receipts import MAX_FILES, FileEntries, FileEntry
+from lms_desktop.trust.wire import Count, Hash, Record
+
+MAX_PREVIEWS = 200
+
+
+class Preview(Record):
+    """The PDF preview of the office document at index ``file`` of a `FileSet`."""
+
+    file: Count
+    size: Count
+    sha256: Hash
 
 
 class FileSet(Record):
-    """Unencrypted files, concatenated in the blob with this ``manifest`` hash."""
+    """Unencrypted files and then their previews, concatenated in the blob with this ``manifest`` hash."""
 
     manifest: Hash
     files: FileEntries
     empty_folders: Annotated[
         tuple[Annotated[str, Meta(max_length=250)], ...], Meta(max_length=MAX_FILES)
     ] = ()
+    previews: Annotated[tuple[Preview, ...], Meta(max_length=MAX_PREVIEWS)] = ()
+
+    @property
+    def files_size(self) -> int:
+        """The total size of the files in bytes."""
+        return sum(file.size for file in self.files)
 
     @property
     def size(self) -> int:
-        """The total size in bytes."""
-        return sum(file.size for file in self.files)
+        """The size of the blob in bytes."""
+        return self.files_size + sum(preview.size for preview in self.previews)
+
+    def locate_previews(self) -> dict[FileEntry, tuple[FileEntry, int]]:
+        """Map each file that has a preview to that preview and its offset in the blob."""
+        located, offset = {}, self.files_size
+        for preview in self.previews:
+            if preview.file < len(self.files):
+                located[self.files[preview.file]] = (
+                    FileEntry("preview.pdf", preview.size, preview.sha256),
+                    offset,
+                )
+            offset += preview.size
+        return located
 
 
 Link = Annotated[

@@ -40,6 +40,8 @@ def run_limited(
 ) -> bytes:
     """Run an `lms-desktop` subcommand with `request` as stdin, blocking until it exits.
 
+    The limits and cancellation also apply to each process that it starts.
+
     Returns:
         Its stdout, which is incomplete if it crashed.
 
@@ -57,14 +59,29 @@ def run_limited(
             with suppress(subprocess.TimeoutExpired):
                 return process.communicate(timeout=limits.poll_s)[0]
             error: type[Exception] | None = None
-            if stop is not None and stop.is_set():
+            is_cancelled = stop is not None and stop.is_set()
+            descendants = _descendants(process.pid)
+            if is_cancelled:
                 error = ProcessCancelledError
-            elif time.monotonic() > deadline or _exceeds_limits(process.pid, limits, cpu_start):
+            elif time.monotonic() > deadline or any(
+                _exceeds_limits(pid, limits, cpu_start)
+                for pid in (process.pid, *(child.pid for child in descendants))
+            ):
                 error = ResourceLimitError
             if error is not None:
                 process.kill()
+                for child in descendants:
+                    with suppress(psutil.Error):
+                        child.kill()
                 process.communicate()
                 raise error
+
+
+def _descendants(pid: int) -> list[psutil.Process]:
+    try:
+        return psutil.Process(pid).children(recursive=True)
+    except psutil.Error:
+        return []
 
 
 def _write(pipe: IO[bytes], request: bytes) -> None:

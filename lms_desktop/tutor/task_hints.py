@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from lms_desktop.protocol.tutor import AuthorisedQuestion, RelevanceReason
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.tutor.ingest.assignment_tasks import Task, find_referenced_task
-from lms_desktop.tutor.ingest.chunking import normalize_whitespace
+from lms_desktop.tutor.ingest.quoting import excerpt, to_markdown
 from lms_desktop.tutor.relevance.classifier import Classification
 from lms_desktop.tutor.retrieval.encoder import Encoder, FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
@@ -170,12 +170,15 @@ class TaskHelp:
 
 def quote_task(task: Task) -> QuotedPassage:
     """Return a task's text as a source, truncated to the maximum quote length."""
-    return QuotedPassage(task.document, task.page, truncate_quote(task.text), 1000, task.file)
+    layout = excerpt(task.layout or task.text, task.text, 0, len(truncate_quote(task.text)))
+    return QuotedPassage(task.document, task.page, to_markdown(layout), 1000, task.file)
 
 
 def _quote_from(hit: Hit, start: int) -> QuotedPassage:
     """Quote as many whole sentences as fit, starting at offset `start`."""
     passage = hit.passage
     ends = [end for _, end in passage.sentences if start < end <= start + MAX_QUOTE_CHARS]
-    quote = truncate_quote(normalize_whitespace(passage.text[start : max(ends, default=None)]))
+    quote = passage.markdown(
+        start, start + len(truncate_quote(passage.text[start : max(ends, default=None)]))
+    )
     return QuotedPassage(passage.document, passage.page, quote, round(hit.score * 1000), passage.file)

@@ -11,6 +11,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
+from lms_desktop.formats.file_types import is_indexable
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.protocol.trials import VERDICT_LABELS, TrialQuestion
 from lms_desktop.protocol.tutor import (
@@ -27,7 +28,6 @@ from lms_desktop.protocol.tutor import (
     SourcesRetrieved,
     WorkerBusy,
     WorkerReport,
-    is_indexable,
 )
 from lms_desktop.safety.phrases import contains_risk_phrase
 from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, AnswerStatus, QuotedPassage
@@ -168,7 +168,7 @@ def _make_documents(folder: Path, files: Iterable[Path]) -> tuple[Document, ...]
         with path.open("rb") as file:
             sha256 = hashlib.file_digest(file, "sha256").digest()
         if path.parent == folder and path.stem.casefold() == "assignment":
-            assignment_files.append(DocumentFile(len(assignment_files), str(path), sha256))
+            assignment_files.append(DocumentFile(len(assignment_files), str(path), sha256, path.name))
         else:
             number = _ASSIGNMENT_ID + 1 + len(materials)
             attachment = DocumentFile(0, str(path), sha256)

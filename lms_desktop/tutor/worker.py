@@ -313,9 +313,11 @@ class IndexerThread(threading.Thread):
                 if index is not None:  # a reset may have failed, so reopen it on the next attempt
                     index.close()
                     index = None
-                total = len(self._contents[course].documents)
+                pending = tuple(document.document for document in self._contents[course].documents)
                 self._report_progress(
-                    self._contents[course], "building", BuildProgress(0, total, ((0, as_text(error)),))
+                    self._contents[course],
+                    "building",
+                    BuildProgress(0, len(pending), ((0, as_text(error)),), pending),
                 )
                 self._closing.wait(RETRY_DELAY_S)
         if index is not None:
@@ -392,7 +394,7 @@ class IndexerThread(threading.Thread):
         return True
 
     def _report_progress(self, contents: IndexCourse, state: str, progress: BuildProgress) -> None:
-        self._report(IndexProgress(contents.course, contents.revision, state, *progress[:3]))
+        self._report(IndexProgress(contents.course, contents.revision, state, *progress[:5]))
 
     def _publish_snapshot(
         self,

@@ -28,6 +28,7 @@ from lms_desktop.tutor.ingest.chunking import normalize_whitespace
 from tests.e2e.lab import Classroom, classroom_template, copy_classroom, eventually
 from tests.e2e.scenario.tutor_steps import worker_pid
 from tests.support.templates import Templates
+from tests.tutor.quotes import is_verbatim
 
 pytestmark = pytest.mark.slow
 
@@ -108,7 +109,7 @@ def test_local_tutor_quotes_materials_verbatim_without_gpu_host(classroom: Class
             assert source.title == "Counting the Cost"
             _name, data = await sources.open_document(student, source=source)
             page = await asyncio.to_thread(_page, data, source)
-            assert source.quote in page
+            assert is_verbatim(source.quote, page)
         declined = await await_answer(
             ask(classroom, conversation=name, text="Which film should we watch tonight?")
         )
@@ -187,7 +188,9 @@ def test_gpu_host_serves_until_it_fails_or_is_untagged(
 
 
 async def _exchange_count(classroom: Classroom) -> int:
-    return len(await classroom.students[0].query(ExchangeRow, "list_course_exchanges", classroom.course, 0, 0))
+    return len(
+        await classroom.students[0].query(ExchangeRow, "list_course_exchanges", classroom.course, 0, 0)
+    )
 
 
 def test_tutor_answers_without_quorum_and_queues_the_exchange(classroom: Classroom) -> None:

@@ -10,11 +10,14 @@ from PySide6.QtGui import QDesktopServices, QDropEvent
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.courses import drafts, sources
 from lms_desktop.client.courses import materials as api
+from lms_desktop.client.questions import tutor
 from lms_desktop.school.courses import Course
 from lms_desktop.school.materials import Material
 from lms_desktop.views.courses.materials import _ITEM_MIME_TYPE
 from lms_desktop.views.screen.page import Route
+from tests.documents import office_files
 from tests.views.actor import Actor
 
 
@@ -150,3 +153,53 @@ def test_materials_and_sections_are_reordered_by_mouse_and_keyboard(omar: Actor)
     omar.settle()
     assert outline_titles(omar) == "WEEK 2 a c WEEK 1 b"
     assert omar.window.focusWidget().objectName() == name
+
+
+def test_slides_are_previewed_indexed_and_cited(omar: Actor, tmp_path: Path) -> None:
+    contents = {"stacks.pptx": office_files.pptx(), "locked.docx": office_files.ENCRYPTED, "cat.bin": b"\1"}
+    for name, data in contents.items():
+        (tmp_path / name).write_bytes(data)
+    session, course = omar.window.session, omar.page.materials.course
+    drop(omar.page, mime_data_for(*(tmp_path / name for name in contents)), QPointF(5, 5))
+    dialog = omar.dialog("material_dialog")
+    omar.wait_until(lambda: "stacks.pptx: Contains speaker notes, hidden slides" in omar.visible_text(dialog))
+    assert "locked.docx: The file is password-protected" in omar.visible_text(dialog)
+    omar.press(dialog.submit_button.objectName())
+    omar.wait_until(lambda: len(omar.page.materials._outline) == 3)
+    ids = {item.content.title: item.material for item in omar.page.materials._outline}
+
+    def status(title: str) -> str:
+        return omar.find(f"course.index_state.{ids[title]}").text()
+
+    assert status("stacks") == "Tutor: waiting"
+    omar.run(tutor.get_tutor_state(session, course=course))  # starts the worker now
+    expected = ["Tutor: indexed", "Tutor: not indexed", "Tutor: not indexed"]
+    omar.wait_until(lambda: [status(title) for title in ("stacks", "locked", "cat")] == expected)
+    assert "password-protected" in omar.find(f"course.index_note.{ids['locked']}").text()
+    assert "file type" in omar.find(f"course.index_note.{ids['cat']}").text()
+
+    documents = {row.document: row for row in omar.run(sources.list_documents(session, course=course))}
+    source = sources.build_source(documents, ids["stacks"], 3, office_files.STACK)
+    assert source.location == "stacks, slide 3"
+    assert omar.run(sources.open_document(session, source=source))[1].startswith(b"%PDF-")
+    omar.window.shell.navigate(Route("material", ids["stacks"], "stacks", course))
+    omar.wait_until(lambda: omar.page.reader.pages == 3)
+    assert omar.run(omar.page.file.data()) == contents["stacks.pptx"]
+
+
+def test_preview_survives_drafting_and_copying(omar: Actor, tmp_path: Path) -> None:
+    (tmp_path / "bytes.docx").write_bytes(office_files.docx())
+    session, course = omar.window.session, omar.page.materials.course
+
+    async def scenario() -> None:
+        files = await drafts.validate_files([tmp_path / "bytes.docx"])
+        await drafts.save_draft(session, course=course, content=Material("Bytes"), files=files)
+        (draft,) = await drafts.list_drafts(session, course=course)
+        await drafts.copy_as_draft(session, course=course, content=draft.content, source=draft)
+        _original, copy = await drafts.list_drafts(session, course=course)
+        sent = await drafts.publish(session, course=course, content=copy.content, draft=copy)
+        stored = await courses_api.open_material(session, material=sent.record_id)
+        assert await stored.read(stored.files[0]) == office_files.docx()
+        assert (await stored.read_preview(stored.files[0])).startswith(b"%PDF-")
+
+    omar.run(scenario())

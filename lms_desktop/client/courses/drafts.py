@@ -13,6 +13,7 @@ from typing import Any, Generic, TypeVar
 
 from msgspec.structs import replace
 
+from lms_desktop.client.courses.previews import make_previews
 from lms_desktop.client.courses.versions import list_revisions
 from lms_desktop.client.encryption import encrypt_item
 from lms_desktop.client.errors import (
@@ -41,7 +42,7 @@ from lms_desktop.school.drafts import (
 )
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
 from lms_desktop.school.machines import MachineRow
-from lms_desktop.school.materials import FileSet, Material, MaterialPublish
+from lms_desktop.school.materials import FileSet, Material, MaterialPublish, Preview
 from lms_desktop.school.schema import encode_compact
 from lms_desktop.trust.item_encryption import ENCRYPTED_CHUNK_BYTES, generate_item_key, wrap_item_key
 from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES
@@ -118,19 +119,22 @@ async def validate_files(paths: Sequence[Path]) -> list[CheckedFile]:
 async def upload_unencrypted(
     session: Session, files: Sequence[CheckedFile], on_progress: Progress | None = None
 ) -> FileSet:
-    """Store files on the local node as one plaintext blob.
+    """Store files and their previews on the local node as one plaintext blob.
 
     Raises:
         InvalidFileError, InvalidInputError: A file cannot be read, or the size limit is exceeded.
     """
     check_size(_total_size(files), limits.MAX_UPLOAD_BYTES)
-    manifest = await upload_files(session.link, files, on_progress=on_progress)
-    return _build_file_set(manifest, files)
+    previews, trailer = await make_previews(files, on_progress)
+    manifest = await upload_files(session.link, files, on_progress=on_progress, trailer=trailer)
+    return _build_file_set(manifest, files, previews)
 
 
-def _build_file_set(manifest: bytes, entries: Sequence[CheckedFile]) -> FileSet:
+def _build_file_set(
+    manifest: bytes, entries: Sequence[CheckedFile], previews: tuple[Preview, ...]
+) -> FileSet:
     files = tuple(entry.file for entry in entries if not entry.is_folder)
-    return FileSet(manifest, files, tuple(entry.file.name for entry in entries if entry.is_folder))
+    return FileSet(manifest, files, tuple(entry.file.name for entry in entries if entry.is_folder), previews)
 
 
 async def publish(
@@ -192,12 +196,13 @@ async def save_draft(
     blob = draft.files if draft is not None and _has_files(content) else None
     if files:
         check_size(_total_size(files), limits.MAX_UPLOAD_BYTES)
+        previews, trailer = await make_previews(files, on_progress)
         manifest = await upload_files(
-            session.link, files, key=payload.file_key(course), on_progress=on_progress
+            session.link, files, key=payload.file_key(course), on_progress=on_progress, trailer=trailer
         )
-        plaintext_manifest = await asyncio.to_thread(plaintext_manifest_hash, files)
-        content = _with_files(content, _build_file_set(plaintext_manifest, files))
-        blob = EncryptedBlob(manifest, _total_size(files))
+        plaintext_manifest = await asyncio.to_thread(plaintext_manifest_hash, files, trailer)
+        content = _with_files(content, _build_file_set(plaintext_manifest, files, previews))
+        blob = EncryptedBlob(manifest, _total_size(files) + len(trailer))
     return await _send_draft(
         session, course, content, (payload, blob), publish_at, None if draft is None else draft.number
     )

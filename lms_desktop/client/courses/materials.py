@@ -121,12 +121,14 @@ async def publish(
         command_ids.append(command_id)
         return MaterialPublish(course, content)
 
-    def report_progress(offset: int, uploaded: int, _size: int) -> None:
+    def report_progress(offset: int, size: int, uploaded: int, _blob_size: int) -> None:
         if on_progress is not None:
-            on_progress(offset + uploaded, total)
+            on_progress(offset + min(uploaded, size), total)
 
     for material in materials:
-        files = await upload_unencrypted(session, material.files, partial(report_progress, done))
+        files = await upload_unencrypted(
+            session, material.files, partial(report_progress, done, material.size)
+        )
         done += material.size
         label = _("Material “{title}”").format(title=material.title)
         writes.append(

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from lms_desktop.client.courses.course import get_assignment, open_assignment, open_material
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.client.session import Session
+from lms_desktop.formats.file_types import file_extension, is_paginated
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.discussions import Citation
@@ -14,7 +15,7 @@ from lms_desktop.school.tutor import DocumentKind, DocumentRow
 
 @dataclass(frozen=True, slots=True)
 class Source:
-    """A verbatim passage from one page of a course document.
+    """A passage from one page of a course document, formatted as Markdown.
 
     Attributes:
         document: Id of the material or assignment.
@@ -22,7 +23,8 @@ class Source:
         score: Relevance in thousandths, or None if it was not scored.
         title: Empty if the document is no longer published or is not on this machine.
         file: Index into the document's attachments.
-        name: The attachment's file name. Empty if the only attachment is a PDF.
+        name: The attachment's file name. Empty if the only attachment has pages.
+        is_slide: The attachment is a presentation.
     """
 
     document: int
@@ -33,6 +35,7 @@ class Source:
     title: str = ""
     file: int = 0
     name: str = ""
+    is_slide: bool = False
 
     @property
     def location(self) -> str:
@@ -40,8 +43,10 @@ class Source:
         title = self.title or _("a document that is no longer in the course")
         if self.name:
             title = f"{title}, {self.name}"
-        if self.name and not is_pdf(self.name):
+        if self.name and not is_paginated(self.name):
             return title
+        if self.is_slide:
+            return _("{title}, slide {page}").format(title=title, page=self.page)
         return _("{title}, page {page}").format(title=title, page=self.page) if self.page else title
 
 
@@ -51,7 +56,7 @@ async def list_documents(session: Session, *, course: int) -> list[DocumentRow]:
 
 
 async def open_document(session: Session, *, source: Source) -> tuple[str, bytes]:
-    """Return the name and contents of the file that contains a passage.
+    """Return the name and contents of the file that contains a passage, or its stored PDF preview.
 
     For an assignment's own title and instructions, the name is empty.
 
@@ -72,7 +77,7 @@ async def open_document(session: Session, *, source: Source) -> tuple[str, bytes
             hint=_("Check the current attachments instead."),
         )
     file = files.files[source.file]
-    return file.name, await files.read(file)
+    return file.name, await files.read_preview(file) or await files.read(file)
 
 
 def build_source(
@@ -88,13 +93,10 @@ def build_source(
     if row is None:
         return Source(document, page, quote, score, file=file)
     files = row.files.files if page and row.files else ()
-    name = files[file].name if file < len(files) and (len(files) > 1 or not is_pdf(files[file].name)) else ""
-    return Source(document, page, quote, score, row.kind, row.title, file, name)
-
-
-def is_pdf(name: str) -> bool:
-    """Return whether a file name has a .pdf extension, ignoring case."""
-    return name.lower().endswith(".pdf")
+    name = files[file].name if file < len(files) else ""
+    is_slide = file_extension(name) in ("pptx", "odp")
+    name = "" if len(files) == 1 and is_paginated(name) else name
+    return Source(document, page, quote, score, row.kind, row.title, file, name, is_slide)
 
 
 def to_citation(source: Source) -> Citation:

@@ -6,7 +6,7 @@ Files uploaded together are concatenated into one blob, so many small files cost
 import asyncio
 import hashlib
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from itertools import accumulate, chain
 from typing import Protocol
 
@@ -48,7 +48,7 @@ class UploadSource:
         Raises `InvalidFileError` if a file is unreadable or has changed.
         """
         buffer, done, index = bytearray(), 0, 0
-        contents = chain.from_iterable(_read(entry) for entry in self._files if not entry.is_folder)
+        contents = chain.from_iterable(read_checked(entry) for entry in self._files if not entry.is_folder)
         for block in chain(contents, [self._trailer]):
             buffer += block
             while len(buffer) >= PLAIN_CHUNK_BYTES:
@@ -64,7 +64,7 @@ class UploadSource:
         return plaintext if self._key is None else self._key.encrypt_chunk(index, plaintext, last=last)
 
 
-def _read(checked: CheckedFile) -> Iterator[bytes]:
+def read_checked(checked: CheckedFile) -> Iterator[bytes]:
     """Yield a file's contents, verifying its recorded size and hash."""
     digest, remaining = hashlib.sha256(), checked.file.size
     try:
@@ -113,9 +113,9 @@ async def upload_files(
     return manifest_hash(manifest)
 
 
-def plaintext_manifest_hash(files: Sequence[CheckedFile]) -> bytes:
+def plaintext_manifest_hash(files: Sequence[CheckedFile], trailer: bytes = b"") -> bytes:
     """Compute the manifest hash that the files would have if uploaded unencrypted. Blocking."""
-    source = UploadSource(files, None)
+    source = UploadSource(files, None, trailer)
     hashes = tuple(chunk_hash(data) for _done, data in source.chunks())
     return manifest_hash(Manifest(source.size, source.chunk_size, hashes).encode())
 
@@ -233,10 +233,13 @@ class StoredFiles:
         key: FileKey | None,
         files: Sequence[FileEntry],
         empty_folders: Sequence[str] = (),
+        previews: Mapping[FileEntry, tuple[FileEntry, int]] | None = None,
     ) -> None:
         self.files = tuple(files)
         self.empty_folders = tuple(empty_folders)
         self._offsets = dict(zip(files, accumulate((file.size for file in files), initial=0), strict=False))
+        self._previews = previews or {}
+        self._offsets.update(self._previews.values())
         self._link = link
         self._manifest = manifest
         self._key = key
@@ -246,6 +249,10 @@ class StoredFiles:
     async def read(self, file: FileEntry) -> bytes:
         """Return the verified contents of a file."""
         return b"".join([block async for block in self.stream(file)])
+
+    async def read_preview(self, file: FileEntry) -> bytes | None:
+        """Return the PDF that was made of an office document at upload, if there is one."""
+        return await self.read(self._previews[file][0]) if file in self._previews else None
 
     async def stream(self, file: FileEntry) -> AsyncIterator[bytes]:
         """Yield the contents of a file in blocks. Its hash is verified only after the last block."""

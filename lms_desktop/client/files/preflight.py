@@ -21,6 +21,8 @@ from lms_desktop.client.files.file_names import fold_name, portable_paths, summa
 from lms_desktop.client.files.folder_scan import ExclusionPolicy, scan
 from lms_desktop.client.files.generated_files import GeneratedKind
 from lms_desktop.client.files.integrity import content_problem, name_problem
+from lms_desktop.documents.office.conversion import inspect_document
+from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.i18n import N_, _, format_decimal, format_integer
 from lms_desktop.school import limits
 from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitError, ResourceLimits
@@ -52,6 +54,17 @@ READ_ERROR_MESSAGES = {
     ),
 }
 
+_HIDDEN_CONTENT = {
+    "notes": N_("speaker notes"),
+    "slides": N_("hidden slides"),
+    "text": N_("hidden text"),
+    "cells": N_("hidden cells"),
+    "comments": N_("comments"),
+}
+_DOCUMENT_WARNINGS = {
+    "password": N_("The file is password-protected, so it has no preview and the tutor cannot read it."),
+    "damaged": N_("The file is damaged, so it has no preview and the tutor cannot read it."),
+}
 _MESSAGES = {
     **READ_ERROR_MESSAGES,
     "empty": (N_("The file is empty."), N_("Save your work again, then choose that file.")),
@@ -161,13 +174,48 @@ async def inspect_all(paths: Sequence[Path]) -> list[CheckedFile | InvalidFileEr
     Raises:
         InvalidInputError: There are no files, or too many.
     """
-    return await asyncio.to_thread(_inspect_all, paths)
+    results = await asyncio.to_thread(_inspect_all, paths)
+    return [
+        await _with_document_warning(entry) if isinstance(entry, CheckedFile) else entry for entry in results
+    ]
+
+
+async def _with_document_warning(entry: CheckedFile) -> CheckedFile:
+    """Warn staff if a document has hidden content or cannot be opened."""
+    name = entry.file.name
+    if (
+        entry.warning
+        or entry.is_folder
+        or file_type(name) not in (FileType.OFFICE, FileType.HTML, FileType.NOTEBOOK, FileType.MARKDOWN)
+    ):
+        return entry
+    try:
+        result = await asyncio.to_thread(lambda: inspect_document(name, entry.path.read_bytes()))
+    except OSError:
+        return entry  # the upload will report the error
+    if result.problem in _DOCUMENT_WARNINGS:
+        return replace(entry, warning=_(_DOCUMENT_WARNINGS[result.problem]))
+    kinds = ", ".join(_(text) for kind, text in _HIDDEN_CONTENT.items() if kind in result.hidden)
+    warning = _(
+        "Contains {kinds}. The preview and the tutor leave this out, but students who save the file "
+        "can read it."
+    )
+    return replace(entry, warning=warning.format(kinds=kinds)) if kinds else entry
+
+
+def describe_warnings(files: Sequence[CheckedFile]) -> str:
+    """Return one line for each distinct warning, with the names of the files that it applies to."""
+    names: dict[str, list[str]] = {}
+    for entry in files:
+        names.setdefault(entry.warning, []).append(entry.file.name)
+    return "\n".join(f"{summarize_names(group)}: {warning}" for warning, group in names.items() if warning)
 
 
 async def recheck(entries: Sequence[CheckedFile]) -> tuple[CheckedFile, ...]:
     """Refresh a result of `inspect_all`. Raises InvalidFileError if a file is no longer usable."""
     files = [entry for entry in entries if not entry.is_folder]
-    current = map(raise_if_invalid, await asyncio.to_thread(inspect_candidates, (), existing=files))
+    results = await asyncio.to_thread(inspect_candidates, (), existing=files)
+    current = [await _with_document_warning(raise_if_invalid(entry)) for entry in results]
     return (
         *(
             replace(new, file=replace(new.file, executable=old.file.executable))

@@ -26,10 +26,11 @@ from lms_desktop.client.questions.exchanges import (
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.protocol import tutor as tutor_protocol
-from lms_desktop.protocol.local import AskTutor, CancelQuestion, GetTutorState, ReadAnswer
+from lms_desktop.protocol.local import AskTutor, CancelQuestion, GetIndexStatus, GetTutorState, ReadAnswer
 from lms_desktop.protocol.local import TutorState as TutorState
 from lms_desktop.protocol.rpc import MAX_WAIT_MS
 from lms_desktop.protocol.tutor import AnswerRestarted as AnswerRestarted
+from lms_desktop.protocol.tutor import DocumentStatus
 from lms_desktop.protocol.tutor import QuestionQueued as QuestionQueued
 from lms_desktop.protocol.tutor import TextDelta as TextDelta
 from lms_desktop.protocol.tutor import WorkerBusy as WorkerBusy
@@ -430,6 +431,11 @@ async def get_tutor_state(session: Session, *, course: int) -> TutorState:
         NodeRequestError: The node rejected the request.
     """
     return await session.link.call(GetTutorState(course))
+
+
+async def get_index_status(session: Session, *, course: int) -> tuple[DocumentStatus, ...]:
+    """Return what the tutor has read of each of a course's documents. Unlisted ones are pending."""
+    return await session.link.call(GetIndexStatus(course))
 
 
 def ask(

@@ -1,7 +1,8 @@
 """The app's handle to a file that is open in a preview subprocess. The app never parses files itself.
 
 The requests are defined in `messages` and served by `server`. File data stays in memory, because submissions
-are encrypted at rest and must not be written to disk as plaintext.
+are encrypted at rest and must not be written to disk as plaintext. The exception is the temporary file
+that LibreOffice needs to convert an OpenDocument file.
 """
 
 from __future__ import annotations
@@ -16,9 +17,15 @@ from typing import Any
 
 import msgspec
 
+from lms_desktop.documents.office.conversion import convert_document, needs_conversion
 from lms_desktop.documents.preview.content import ArchiveListing, PlainText
 from lms_desktop.documents.preview.messages import OpenRequest, OpenResult, PreviewRequest, TextRequest
-from lms_desktop.system.limited_process import LimitedProcess, ResourceLimitError, ResourceLimits
+from lms_desktop.system.limited_process import (
+    LimitedProcess,
+    ProcessCancelledError,
+    ResourceLimitError,
+    ResourceLimits,
+)
 
 PREVIEW_LIMITS = ResourceLimits(seconds=20.0, memory=1_500_000_000)  # per request
 
@@ -35,6 +42,7 @@ class PreviewDocument:
         self._data: bytes | None = data
         self._rotations: Counter[int] = Counter()
         self._lock = threading.Lock()
+        self._closed = threading.Event()
         self._process: LimitedProcess | None = None
 
     def rotate(self, pages: Iterable[int]) -> None:
@@ -59,12 +67,21 @@ class PreviewDocument:
 
     def close(self) -> None:
         """Release the file's data and stop the subprocess. Pending requests fail."""
+        self._closed.set()
         self._data = None
         if self._process is not None:
             self._process.close()
 
     def _open(self) -> OpenResult:
-        if self._data is None:
+        if (data := self._data) is not None and needs_conversion(self.name, data):
+            try:
+                converted = convert_document(self.name, data, self._closed, prefer_in_memory=True)
+            except ProcessCancelledError as error:
+                raise ResourceLimitError from error
+            if converted.problem:
+                return OpenResult(problem=converted.problem)
+            self._data = converted.pdf
+        if self._data is None or self._closed.is_set():
             raise ResourceLimitError
         if self._process is None:
             self._process = _acquire_process()
@@ -104,9 +121,11 @@ async def open_file(data: bytes, name: str = "") -> tuple[PreviewDocument, OpenR
         raise
 
 
-async def read_file_text(data: bytes, max_chars: int) -> str:
-    """Return up to `max_chars` of the text in a PDF, image or text file, or "" if it cannot be read."""
-    document, result = await open_file(data, "" if data.startswith(b"%PDF") else "document.txt")
+async def read_file_text(data: bytes, max_chars: int, name: str = "") -> str:
+    """Return up to `max_chars` of the text in a document or image, or "" if it cannot be read."""
+    if not needs_conversion(name, data):
+        name = "" if data.startswith(b"%PDF") else "document.txt"
+    document, result = await open_file(data, name)
     try:
         if isinstance(result.content, PlainText):
             return result.content.text[:max_chars]

@@ -36,6 +36,7 @@ from lms_desktop.documents.preview.pdf_annotations import (
     sorted_notes,
 )
 from lms_desktop.documents.preview.pdf_text_layer import TextLayer
+from lms_desktop.documents.text.layout import TEXT_ATTACHMENT
 from lms_desktop.documents.text_search import find_occurrences, locate_quote
 
 A4 = 595.0, 842.0  # fallback size for the error message of an unreadable page
@@ -81,8 +82,9 @@ class PdfHandler:
             self._sizes,
             self._document.get_formtype() == raw.FORMTYPE_XFA_FULL,
             [
-                self._document.get_attachment(number).get_name()
+                name
                 for number in range(min(count, MAX_ATTACHMENTS))
+                if (name := self._document.get_attachment(number).get_name()) != TEXT_ATTACHMENT
             ],
             "" if self._sizes else "damaged",
         )

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from lms_desktop.errors import Text, join_texts
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.tutoring.library import CourseLibrary, CourseSnapshot
-from lms_desktop.protocol.tutor import IndexProgress, WorkerCommand
+from lms_desktop.protocol.tutor import DocumentStatus, IndexProgress, IndexState, WorkerCommand
 
 DEBOUNCE_S = 2.0
 WORKER_START_DELAY_S = 60.0
@@ -51,6 +51,25 @@ class IndexSync:
             join_texts(f"{titles[document]}:", note) if document in titles else note
             for document, note in indexed.notes
         ]
+
+    def statuses(self, course: int) -> tuple[DocumentStatus, ...]:
+        """Return the status of each document whose current revision this or an earlier worker has seen."""
+        known = self._reported(course) if course in self._indexed else self._library.saved_statuses(course)
+        return tuple(known[key] for key in self._library.fingerprints(course) if key in known)
+
+    def _reported(self, course: int) -> dict[str, DocumentStatus]:
+        """Return the current worker's statuses by document fingerprint."""
+        report = self._indexed[course]
+        notes = dict(report.notes)
+        states = {
+            **dict.fromkeys(notes, IndexState.PARTIAL),
+            **dict.fromkeys(report.unread, IndexState.SKIPPED),
+            **dict.fromkeys(report.pending, IndexState.PENDING),
+        }
+        return {
+            key: DocumentStatus(document, states.get(document, IndexState.INDEXED), notes.get(document, ""))
+            for key, document in self._sent[course].fingerprints.items()
+        }
 
     @property
     def is_indexing(self) -> bool:
@@ -128,8 +147,8 @@ class IndexSync:
             await self._send_course(course)
         for course in list(self._unsaved):
             self._unsaved.discard(course)
-            if course in self._sent:
-                await self._library.mark_indexed(course, self._sent[course])
+            if course in self._indexed and not self._sent[course].has_missing_files:
+                await self._library.mark_indexed(course, self._reported(course))
         if not self.is_indexing and not self._due():
             await asyncio.to_thread(self._library.delete_assembled_files)
 

@@ -1,13 +1,12 @@
 """Prepares course documents for the worker to index: text from the ledger, files from blobs.
 
 A file is assembled under `files/` only if its extracted text is not cached in `text/`, and is deleted once
-the course is indexed. `indexed.json` stores a fingerprint of each indexed course, so that no worker is
-started when nothing has changed.
+the course is indexed. `indexed.json` stores each indexed document's fingerprint and status, so that no
+worker is started when nothing has changed.
 """
 
 import asyncio
 import hashlib
-import json
 import logging
 import shutil
 import sqlite3
@@ -15,11 +14,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+import msgspec
+
+from lms_desktop.formats.file_types import file_extension, is_indexable
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.machine.data_dir import write_atomically
-from lms_desktop.protocol.tutor import MAX_FRAME_BYTES, Document, DocumentFile, IndexCourse, is_indexable
+from lms_desktop.protocol.tutor import MAX_FRAME_BYTES, Document, DocumentFile, DocumentStatus, IndexCourse
 from lms_desktop.school.tutor import DocumentRow, list_course_documents
 from lms_desktop.system.filesystem import read, remove, remove_folder, replace
+from lms_desktop.trust.receipts import FileEntry
 from lms_desktop.trust.wire import encode
 
 FILE = "indexed.json"
@@ -34,7 +37,7 @@ class CourseSnapshot:
     """A course's documents as `IndexCourse` messages, with the revision still unset."""
 
     messages: tuple[IndexCourse, ...]
-    fingerprint: str
+    fingerprints: dict[str, int]
     has_missing_files: bool
 
 
@@ -49,36 +52,40 @@ class CourseLibrary:
         self._texts = folder / "text"
         remove_folder(self._files, ignore_errors=True)
         self._files.mkdir(parents=True, exist_ok=True)
-        self._indexed = _load_fingerprints(folder / FILE)
+        self._indexed = _load_statuses(folder / FILE)
 
     def courses(self) -> list[int]:
         """Return the courses that are not archived, in creation order."""
         rows = self._db.execute("SELECT course FROM school_courses WHERE NOT archived ORDER BY position")
         return [course for (course,) in rows]
 
-    def fingerprint(self, course: int) -> str:
-        """Hash the course's current documents."""
-        documents = b"".join(map(encode, list_course_documents(self._db, course)))
-        return hashlib.blake2b(documents, digest_size=16).hexdigest()
+    def fingerprints(self, course: int) -> dict[str, int]:
+        """Map the hash of each of the course's current documents to its ID."""
+        rows = list_course_documents(self._db, course)
+        return {hashlib.blake2b(encode(row), digest_size=16).hexdigest(): row.document for row in rows}
+
+    def saved_statuses(self, course: int) -> dict[str, DocumentStatus]:
+        """Return the statuses that were last passed to `mark_indexed`."""
+        return self._indexed.get(course, {})
 
     def is_indexed(self, course: int) -> bool:
         """Return whether a local worker has indexed the course's current documents."""
-        return self._indexed.get(course) == self.fingerprint(course)
+        return course in self._indexed and self._indexed[course].keys() == self.fingerprints(course).keys()
 
     async def snapshot(self, course: int) -> CourseSnapshot:
         """Return the course's current documents, assembling their files on disk."""
-        fingerprint = self.fingerprint(course)
+        fingerprints = self.fingerprints(course)
         rows = list_course_documents(self._db, course)
         documents = await asyncio.to_thread(self._build_documents, rows)
         has_missing_files = any(not file.path for document in documents for file in document.files)
-        return CourseSnapshot(_split_into_messages(course, documents), fingerprint, has_missing_files)
+        return CourseSnapshot(_split_into_messages(course, documents), fingerprints, has_missing_files)
 
-    async def mark_indexed(self, course: int, snapshot: CourseSnapshot) -> None:
-        """Record that the worker has indexed a snapshot, unless files were missing from it."""
-        if not snapshot.has_missing_files and self._indexed.get(course) != snapshot.fingerprint:
-            self._indexed[course] = snapshot.fingerprint
-            serialised = json.dumps({str(key): value for key, value in self._indexed.items()})
-            await asyncio.to_thread(write_atomically, self._folder / FILE, serialised.encode(), 0o600)
+    async def mark_indexed(self, course: int, statuses: dict[str, DocumentStatus]) -> None:
+        """Record that the worker has indexed a course. `statuses` is keyed by document fingerprint."""
+        if self._indexed.get(course) != statuses:
+            self._indexed[course] = statuses
+            serialised = msgspec.json.encode(self._indexed)
+            await asyncio.to_thread(write_atomically, self._folder / FILE, serialised, 0o600)
 
     def reset(self) -> None:
         """Mark every course as not indexed and delete the assembled files. Blocks on the disk."""
@@ -92,22 +99,27 @@ class CourseLibrary:
             remove(path, missing_ok=True)
 
     def _build_documents(self, rows: Sequence[DocumentRow]) -> list[Document]:
-        documents = []
-        for row in rows:
-            files = [] if row.files is None else row.files.files
-            indexable = tuple(
-                DocumentFile(number, self._assemble_file(row, number), file.sha256)
-                for number, file in enumerate(files)
-                if file.size and is_indexable(file.name)
-            )
-            documents.append(Document(row.document, row.kind, row.title, row.text, indexable))
-        return documents
+        return [self._build_document(row) for row in rows]
 
-    def _assemble_file(self, row: DocumentRow, number: int) -> str:
-        """Extract one attachment from its blob and return its path, or "" if it is unavailable."""
+    def _build_document(self, row: DocumentRow) -> Document:
+        indexable, skipped = [], []
+        if row.files is not None:
+            previews = row.files.locate_previews()
+            offset = 0
+            for number, file in enumerate(row.files.files):
+                if not is_indexable(file.name):
+                    skipped.append(file.name)
+                elif file.size:
+                    entry, start = previews.get(file, (file, offset))
+                    path = self._assemble_file(row, entry, start)
+                    indexable.append(DocumentFile(number, path, entry.sha256, file.name))
+                offset += file.size
+        return Document(row.document, row.kind, row.title, row.text, tuple(indexable), tuple(skipped))
+
+    def _assemble_file(self, row: DocumentRow, attachment: FileEntry, offset: int) -> str:
+        """Extract the file at `offset` in the blob and return its path, or "" if it is unavailable."""
         assert row.files is not None
-        attachment = row.files.files[number]
-        path = self._files / attachment.sha256.hex()
+        path = self._files / f"{attachment.sha256.hex()}.{file_extension(attachment.name)}"
         if path.exists() or (self._texts / f"{attachment.sha256.hex()}.json").exists():
             return str(path)
         manifest = self._store.manifest(row.files.manifest)
@@ -115,7 +127,7 @@ class CourseLibrary:
             return ""
         part = path.with_suffix(".part")
         digest, remaining = hashlib.sha256(), attachment.size
-        first, start = divmod(sum(file.size for file in row.files.files[:number]), manifest.chunk_size)
+        first, start = divmod(offset, manifest.chunk_size)
         try:
             if shutil.disk_usage(self._files).free < DISK_RESERVE_BYTES + attachment.size:
                 return ""
@@ -155,11 +167,8 @@ def _split_into_messages(course: int, documents: Sequence[Document]) -> tuple[In
     return tuple(IndexCourse(course, 0, tuple(part), position < last) for position, part in enumerate(parts))
 
 
-def _load_fingerprints(path: Path) -> dict[int, str]:
+def _load_statuses(path: Path) -> dict[int, dict[str, DocumentStatus]]:
     try:
-        saved = json.loads(read(path))
-        return {int(course): str(fingerprint) for course, fingerprint in saved.items()}
-    except FileNotFoundError:
-        return {}
-    except (OSError, ValueError, AttributeError):
+        return msgspec.json.decode(read(path), type=dict[int, dict[str, DocumentStatus]])
+    except (OSError, ValueError, msgspec.DecodeError):
         return {}  # it is only a cache

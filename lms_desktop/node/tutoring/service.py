@@ -13,6 +13,7 @@ import sqlite3
 import time
 import zlib
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 
 from lms_desktop.errors import as_text, join_texts, translatable
 from lms_desktop.node.blobs.store import BlobStore
@@ -34,6 +35,7 @@ from lms_desktop.protocol import local
 from lms_desktop.protocol.local import TutorState
 from lms_desktop.protocol.peers import (
     CancelRelayedQuestion,
+    GetDocumentStatuses,
     GetWorkerState,
     PollQuestionUpdates,
     QuestionUpdates,
@@ -42,6 +44,7 @@ from lms_desktop.protocol.peers import (
 )
 from lms_desktop.protocol.tutor import (
     AnswerUpdate,
+    DocumentStatus,
     IndexProgress,
     Pong,
     QuestionUpdate,
@@ -107,12 +110,16 @@ class TutorService:
         self._model = self._model_sync.active
         self._tick_task: asyncio.Task[None] | None = None
         server.register(local.GetTutorState, self._get_tutor_state)
+        server.register(local.GetIndexStatus, self._get_index_status)
         server.register(local.ListTutors, self._list_tutors)
         server.register(local.AskTutor, lambda request: self.relay.submit(request.question, request.machine))
         server.register(local.ReadAnswer, self._read_answer)
         server.register(local.CancelQuestion, self._cancel)
         server.register(local.CheckSafety, lambda request: self.safety.route(request.text))
         transport.on_request(RelaySafetyCheck, self._check_safety)
+        transport.on_request(
+            GetDocumentStatuses, lambda _, request: self._index_sync.statuses(request.course)
+        )
         transport.on_request(RelayQuestion, self._accept_question)
         transport.on_request(PollQuestionUpdates, self._poll_updates)
         transport.on_request(
@@ -207,6 +214,13 @@ class TutorService:
         for number in self.candidates(0)[:1]:
             return await self._state_of(number, request.course)
         return TutorState("none", message=translatable("The tutor cannot be reached right now."))
+
+    async def _get_index_status(self, request: local.GetIndexStatus) -> tuple[DocumentStatus, ...]:
+        timeout_s = self._transport.timeouts.relay_request_timeout_s
+        for machine in self.candidates(0)[:1]:
+            with suppress(PeerError):
+                return await self._transport.request(machine, GetDocumentStatuses(request.course), timeout_s)
+        return ()
 
     async def _list_tutors(self, _: local.ListTutors) -> tuple[TutorState, ...]:
         return tuple(await asyncio.gather(*(self._state_of(host, 0) for host in self._hosts)))

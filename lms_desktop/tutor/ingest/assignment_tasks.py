@@ -7,10 +7,12 @@ the same word, or no word. References in questions are resolved with multilingua
 import re
 import unicodedata
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from itertools import groupby
 from typing import Final, NamedTuple
 
 from lms_desktop.tutor.ingest.chunking import Passage
+from lms_desktop.tutor.ingest.quoting import excerpt
 
 _HEADING: Final = re.compile(
     r"(?P<word>(?:[^\W\d_]+\s*(?:n[or]\.?\s*)?)?)(?P<number>\d{1,2})(?!\w|[.,:]\d)(?P<mark>\s?[.:()]|)"
@@ -28,6 +30,7 @@ class Task:
         part: The letter of the part, or "" for a whole task.
         text: Verbatim text from `page` of the assignment's `file`. Page 0 is the assignment's own
             instructions.
+        layout: `text` with its original whitespace.
     """
 
     number: int
@@ -36,6 +39,7 @@ class Task:
     document: int
     file: int
     page: int
+    layout: str = field(default="", compare=False)
 
 
 class _Page(NamedTuple):
@@ -44,6 +48,7 @@ class _Page(NamedTuple):
     first: Passage
     text: str
     starts: frozenset[int]
+    layout: str
 
 
 _Position = tuple[int, int]
@@ -74,10 +79,10 @@ def parse_tasks(passages: Iterable[Passage]) -> tuple[Task, ...]:
     for number, (row, start) in enumerate(starts, 1):
         following = starts[number] if number < len(starts) else (-1, 0)
         end = following[1] if following[0] == row else None
-        task = _make_task(pages[row], number, pages[row].text[start:end])
+        task = _make_task(pages[row], number, start, end)
         parsed += [task, *_parse_parts(task)]
-    parsed = parsed or [part for page in pages for part in _parse_parts(_make_task(page, 0, page.text))]
-    return tuple(parsed or [_make_task(page, 0, page.text) for page in pages[:1]])
+    parsed = parsed or [part for page in pages for part in _parse_parts(_make_task(page, 0))]
+    return tuple(parsed or [_make_task(page, 0) for page in pages[:1]])
 
 
 def _is_heading(page: _Page, word: str, start: int, mark: str) -> bool:
@@ -94,22 +99,22 @@ def _extent(positions: Sequence[_Position]) -> tuple[int, int]:
 
 
 def _reassemble_pages(passages: Iterable[Passage]) -> Iterator[_Page]:
-    first: Passage | None = None
-    text, starts = "", set[int]()
-    for passage in passages:
-        if first is None or (first.file, first.page) != (passage.file, passage.page):
-            if first is not None:
-                yield _Page(first, text, frozenset(starts))
-            first, text, starts = passage, "", set()
-        offset = passage.start - first.start
-        text = text[:offset].ljust(offset) + passage.text
-        starts.update(offset + start for start, _ in passage.sentences)
-    if first is not None:
-        yield _Page(first, text, frozenset(starts))
+    for _, group in groupby(passages, lambda passage: (passage.file, passage.page)):
+        parts = list(group)
+        text, starts = "", set[int]()
+        for passage in parts:
+            starts.update(len(text) + start for start, _ in passage.sentences)
+            text += f"{passage.text} "
+        yield _Page(
+            parts[0], text[:-1], frozenset(starts), "\n".join(part.layout or part.text for part in parts)
+        )
 
 
-def _make_task(page: _Page, number: int, text: str) -> Task:
-    return Task(number, "", text.strip(" -•*"), page.first.document, page.first.file, page.first.page)
+def _make_task(page: _Page, number: int, start: int = 0, end: int | None = None) -> Task:
+    text = page.text[start:end].strip(" -•*")
+    start = page.text.index(text, start)
+    layout = excerpt(page.layout, page.text, start, start + len(text))
+    return Task(number, "", text, page.first.document, page.first.file, page.first.page, layout)
 
 
 def _parse_parts(task: Task) -> Iterator[Task]:
@@ -122,7 +127,8 @@ def _parse_parts(task: Task) -> Iterator[Task]:
     for index, marker in enumerate(markers, 1):
         end = markers[index].start() if index < len(markers) else None
         text = task.text[marker.start() : end].rstrip(" -•*")
-        yield replace(task, part=marker["letter"].lower(), text=text)
+        layout = excerpt(task.layout, task.text, marker.start(), marker.start() + len(text))
+        yield replace(task, part=marker["letter"].lower(), text=text, layout=layout)
 
 
 # --- references to tasks ---

@@ -18,7 +18,8 @@ from dataclasses import dataclass, replace
 from itertools import groupby, pairwise
 from typing import Final, TypeAlias
 
-from markdown_it import MarkdownIt
+from lms_desktop.documents.text.layout import CELL_MARK, CODE_MARK
+from lms_desktop.tutor.ingest.quoting import excerpt, slice_layout, to_markdown, visible_offsets
 
 Span: TypeAlias = tuple[int, int]
 
@@ -42,16 +43,14 @@ _OPENERS: Final = "\"'“‘«([¿¡ \n"
 
 def mark_breaks(text: str) -> str:
     """Collapse whitespace to spaces, line breaks and block breaks, inferring blocks from line lengths."""
-    paragraphs = [[*map(normalize_whitespace, part.split("\n"))] for part in re.split(r"\n\s*\n", text)]
-    lengths = [len(line) for lines in paragraphs for line in lines if line]
+    paragraphs = [[line for line in part.split("\n") if line.strip()] for part in re.split(r"\n\s*\n", text)]
+    lengths = [len(normalize_whitespace(line)) for lines in paragraphs for line in lines]
     width = statistics.quantiles(lengths, n=10)[-1] if len(lengths) > 1 else 0.0
-    return BLOCK_BREAK.join(
-        _join_lines([line for line in lines if line], width) for lines in paragraphs if any(lines)
-    )
+    return BLOCK_BREAK.join(_join_lines(lines, width) for lines in paragraphs if lines)
 
 
 def normalize_whitespace(text: str) -> str:
-    """Collapse each run of whitespace to one space. Quotes are verbatim substrings of this form."""
+    """Collapse each run of whitespace to one space."""
     return " ".join(text.split())
 
 
@@ -75,12 +74,17 @@ def _join_lines(lines: list[str], width: float) -> str:
         if number:
             previous = lines[number - 1]
             parts.append(BLOCK_BREAK if _starts_block(previous, line, width) else LINE_BREAK)
-        parts.append(line)
+        parts.append(normalize_whitespace(line))
     return "".join(parts)
 
 
 def _starts_block(previous: str, line: str, width: float) -> bool:
     """Return whether `line` is a list item, or follows a short line without continuing its sentence."""
+    if CODE_MARK in (previous[0], line[0]):
+        return previous[0] != line[0]
+    if CELL_MARK in (previous[0], line[0]):
+        return True
+    previous, line = normalize_whitespace(previous), normalize_whitespace(line)
     if _BULLET.match(line):
         return True
     if previous.endswith(_CONTINUATION_CHARS):
@@ -148,6 +152,11 @@ _MIN_TOC_ENTRIES: Final = 5  # per page of a table of contents or index
 _MAX_TOC_ENTRY_CHARS: Final = 160
 _TOC_ENTRY: Final = re.compile(r"(\W*\w.*?)[\s.,…·_]+(\d{1,4})((?:\s?[,–-]\s?\d{1,4})*)")
 _MIN_TOC_SORTED_FRACTION: Final = 0.9
+_ENCODED_DATA: Final = re.compile(
+    r"(?:\b(?:0x)?(?:[0-9a-f]{2}){1,2},? {1,2}){8}|[0-9a-f]{32}|^[0-9a-z+/]{60,}=*$", re.IGNORECASE
+)
+_MIN_ENCODED_CHARS: Final = 400  # a few bytes or one hash may be an example in a lesson
+_EXPONENT: Final = re.compile(r"(?<=[0-9])(?=[⁰¹²³⁴-⁹⁻])")  # NFKC alone would turn 2⁸ into 28
 
 # An end-of-line hyphen, but not a suspended one as in "pre- and postfix".
 _HYPHENATED: Final = re.compile(r"(?<=\w)- (?=[^\W\d_])(?!(?:and|or|to|und|oder|bis|et|ou|y|o)\b)")
@@ -163,6 +172,7 @@ class Passage:
         start: Offset at which `text` occurs verbatim in the whitespace-normalised page.
         sentences: (start, end) offsets into `text`.
         file: The number of the file among the document's attachments.
+        layout: `text` with its original whitespace, which records code, tables and paragraphs.
     """
 
     document: int
@@ -171,13 +181,18 @@ class Passage:
     text: str
     sentences: tuple[Span, ...]
     file: int = 0
+    layout: str = ""
+
+    def markdown(self, start: int, end: int) -> str:
+        """Format `text[start:end]` as a quote, with its code blocks, lists and tables."""
+        return to_markdown(excerpt(self.layout or self.text, self.text, start, end))
 
 
 def chunk_document(document: int, pages: Mapping[int, str]) -> Iterator[Passage]:
     """Yield a document's passages in order, skipping content that cannot answer a question.
 
-    Skips running headers and footers, tables of contents, indexes, bare titles, and pages that the next page
-    repeats (incrementally revealed slides).
+    Skips running headers and footers, tables of contents, indexes, hex dumps, bare titles, and pages that the
+    next page repeats (incrementally revealed slides).
 
     Args:
         document: The ID to record in each passage.
@@ -189,9 +204,10 @@ def chunk_document(document: int, pages: Mapping[int, str]) -> Iterator[Passage]
             del signatures[page]
     for page, boilerplate in zip(signatures, _find_boilerplate(signatures.values()), strict=True):
         text = pages[page]
-        for offset, body in _body_segments(
-            text, boilerplate.union(_find_toc_lines(text.split("\n"), len(pages)))
-        ):
+        lines = text.split("\n")
+        repeated = {index for index in boilerplate if not lines[index].startswith((CODE_MARK, CELL_MARK))}
+        excluded = repeated.union(_find_toc_lines(lines, len(pages)), _find_encoded_data(lines))
+        for offset, body in _body_segments(text, excluded):
             if not _is_title(body):
                 for passage in chunk_page(document, page, body):
                     yield replace(passage, start=passage.start + offset)
@@ -202,28 +218,20 @@ def chunk_page(document: int, page: int, text: str) -> list[Passage]:
     marked = mark_breaks(text)
     plain = marked.replace(BLOCK_BREAK, " ").replace(LINE_BREAK, " ")
     chunks = []
+    offsets, consumed = visible_offsets(text), 0
     for sentences in _group_sentences(marked, split_sentences(marked)):
         start, end = sentences[0][0], sentences[-1][1]
         spans = tuple((first - start, last - start) for first, last in sentences)
-        chunks.append(Passage(document, page, start, plain[start:end], spans))
+        length = end - start - plain.count(" ", start, end)
+        layout = slice_layout(text, offsets[consumed], offsets[consumed + length - 1] + 1)
+        consumed += length
+        chunks.append(Passage(document, page, start, plain[start:end], spans, layout=layout))
     return chunks
-
-
-def strip_markdown(markdown: str) -> str:
-    """Convert Markdown to plain text, with blank lines between blocks."""
-    parts = []
-    for token in MarkdownIt("commonmark", {"html": False}).enable("table").parse(markdown):
-        if token.type == "inline":
-            children = token.children or ()
-            parts.append("".join(child.content or "\n" * child.type.endswith("break") for child in children))
-        elif token.type in ("fence", "code_block"):
-            parts.append(token.content)
-    return "\n\n".join(parts)
 
 
 def normalize_for_index(text: str) -> str:
     """Rejoin hyphenated words and apply NFKC normalisation, ready for embedding and lexical indexing."""
-    return unicodedata.normalize("NFKC", _HYPHENATED.sub("", text))
+    return unicodedata.normalize("NFKC", _EXPONENT.sub("^", _HYPHENATED.sub("", text)))
 
 
 def _group_sentences(marked: str, sentences: Sequence[Span]) -> list[list[Span]]:
@@ -309,6 +317,17 @@ def _find_toc_lines(lines: Sequence[str], page_count: int) -> range:
     if max(by_page, by_name) < _MIN_TOC_SORTED_FRACTION * len(pairs):
         return range(0)
     return range(entries[0][0], entries[-1][0] + 1)
+
+
+def _find_encoded_data(lines: Sequence[str]) -> Iterator[int]:
+    """Yield the indices of the lines in long runs of hexadecimal or Base64 data."""
+    for is_encoded, group in groupby(
+        enumerate(lines), lambda line: bool(_ENCODED_DATA.search(line[1].strip()))
+    ):
+        run = dict(group)
+        data = "".join(run.values())
+        if is_encoded and len(data) >= _MIN_ENCODED_CHARS and sum(map(str.isdigit, data)) > len(data) / 10:
+            yield from run
 
 
 def _body_segments(text: str, excluded: Collection[int]) -> Iterator[tuple[int, str]]:

@@ -1,4 +1,4 @@
-"""Page-by-page text extraction from PDFs and text files, with an on-disk cache.
+"""Page-by-page text extraction from course files, with an on-disk cache.
 
 Files are untrusted, so they are parsed in a subprocess (`documents.text_extractor`) with limits on time,
 memory and output. PDFium runs first. If it fails or aborts, pypdf reads the remaining pages in a second
@@ -36,22 +36,24 @@ _PERMANENT_PROBLEMS: Final = frozenset({"missing", "empty", "no_text", "encrypte
 _PROBLEM_MESSAGES: Final = {
     "missing": translatable("The file cannot be read on this computer."),
     "empty": translatable("The file is empty. Upload it again."),
-    "no_text": translatable("The tutor can only read PDFs, images and text files."),
+    "no_text": translatable("The file contains binary data instead of text."),
     "truncated": translatable("The PDF is incomplete. Save it again and upload the new copy."),
     "encrypted": translatable(
-        "The PDF is password-protected, so the tutor cannot read it. Upload an unprotected copy."
+        "The file is password-protected, so the tutor cannot read it. Upload an unprotected copy."
     ),
-    "damaged": translatable("The file is damaged. Export it as a PDF again and upload the new copy."),
-    "no_pages": translatable("The PDF has no pages."),
-    "time": translatable("The PDF took too long to read. Print it to a new PDF and upload that instead."),
+    "damaged": translatable("The file is damaged. Save it again and upload the new copy."),
+    "no_pages": translatable("The file has no pages."),
+    "time": translatable("The file took too long to read. Print it to a new PDF and upload that instead."),
     "memory": translatable(
-        "The PDF needs too much memory to read. Print it to a new PDF and upload that instead."
+        "The file needs too much memory to read. Print it to a new PDF and upload that instead."
     ),
-    "crashed": translatable("The PDF could not be processed. Print it to a new PDF and upload that instead."),
+    "crashed": translatable(
+        "The file could not be processed. Print it to a new PDF and upload that instead."
+    ),
     "unreadable": translatable(
         "None of the pages could be read. Print the file to a new PDF and upload that instead."
     ),
-    "long": translatable("The PDF is too long. Only the first 20 million characters were read."),
+    "long": translatable("The file is too long. Only the first 20 million characters were read."),
     "unclear": translatable(
         "The tutor cannot read handwriting or blurred text in scans and photos. Upload a sharper scan or "
         "the original document."
@@ -76,11 +78,10 @@ class ExtractedText:
     """The text extracted from one file.
 
     Attributes:
-        pages: Sanitised text by 1-based page number, with line breaks preserved. For a scanned page, this is
-            only its embedded text.
+        pages: Sanitised layout text by 1-based page number, without the text in pictures.
         page_count: Number of pages in the file, or 0 if it could not be opened.
         problem: An error code, or "" if there was no error.
-        ocr_pages: OCR output for each scanned page, or None if OCR has not run on it yet.
+        ocr_pages: The text in the pictures of each scanned page, or None if OCR has not run on it yet.
     """
 
     pages: Mapping[int, str]

@@ -70,10 +70,10 @@ class OcrJob:
                     self._record_page(page, None if is_illegible else sanitize_text(text))
 
     def _record_page(self, page: int, text: str | None) -> None:
-        """Store a page's OCR result. If it is illegible (None), fall back to the page's embedded text."""
+        """Store a page's OCR result. An illegible page (None) is a problem unless it has embedded text."""
         embedded_text = self._pages[page]
         if text is not None or embedded_text.strip():
-            self._ocr_pages[page] = text or embedded_text
+            self._ocr_pages[page] = "" if text is None or text.split() == embedded_text.split() else text
         else:
             del self._pages[page], self._ocr_pages[page]
             self._extracted = replace(self._extracted, problem=self._extracted.problem or "unclear")

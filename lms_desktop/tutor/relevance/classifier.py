@@ -342,7 +342,9 @@ def _nearest_sentence(vector: FloatArray, course: CourseIndex) -> QuotedPassage 
     if len(quote) > MAX_NEAREST_QUOTE_CHARS:
         quote = quote[: MAX_NEAREST_QUOTE_CHARS + 1].rpartition(" ")[0] or quote[:MAX_NEAREST_QUOTE_CHARS]
     score = round(1000 * float(cosines[index]))
-    return QuotedPassage(passage.document, passage.page, quote, score, passage.file)
+    return QuotedPassage(
+        passage.document, passage.page, passage.markdown(start, start + len(quote)), score, passage.file
+    )
 
 
 if __name__ == "__main__":  # uses the NumPy encoder, which every installation has

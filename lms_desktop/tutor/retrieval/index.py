@@ -19,10 +19,16 @@ import msgspec
 import numpy as np
 from numpy.typing import NDArray
 
-from lms_desktop.errors import Text, translatable
+from lms_desktop.documents.text.markup import read_markdown
+from lms_desktop.errors import Text, join_texts, translatable
 from lms_desktop.protocol.tutor import Document
 from lms_desktop.system import filesystem
-from lms_desktop.tutor.ingest.chunking import Passage, chunk_document, normalize_for_index, strip_markdown
+from lms_desktop.tutor.ingest.chunking import (
+    Passage,
+    chunk_document,
+    normalize_for_index,
+    normalize_whitespace,
+)
 from lms_desktop.tutor.ingest.extraction import ExtractedText, ExtractionJob, TextCache, sanitize_text
 from lms_desktop.tutor.ingest.ocr_job import OcrJob
 from lms_desktop.tutor.retrieval.bm25 import Bm25Index
@@ -44,9 +50,14 @@ _OCR_PENDING_NOTE: Final = translatable(
 _COURSE_FULL_NOTE: Final = translatable(
     "This course has reached the tutor's size limit, so this document was not read in full."
 )
+_NO_TEXT_NOTE: Final = translatable("The tutor found no text to quote in this file.")
+_UNSUPPORTED_NOTE: Final = translatable(
+    "The tutor does not read this file type. To include its text, upload it as a PDF."
+)
+_MAX_NAMES_PER_NOTE: Final = 5
 _TEXT_KEY_PREFIX: Final = b"f"
 _OCR_KEY_PREFIX: Final = b"p"
-_FORMAT_VERSION: Final = 3  # covers schema, chunking and embeddings; a mismatch forces a rebuild
+_FORMAT_VERSION: Final = 5  # covers schema, chunking and embeddings; a mismatch forces a rebuild
 _CORRUPTION_CODES: Final = frozenset({sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_ERROR})
 _SCHEMA: Final = """
 CREATE TABLE meta (
@@ -65,7 +76,7 @@ CREATE TABLE passages (
     content INTEGER NOT NULL,
     page INTEGER NOT NULL,
     start INTEGER NOT NULL,
-    text TEXT NOT NULL,
+    layout TEXT NOT NULL, -- the text with its original whitespace
     sentences BLOB NOT NULL, -- (start, end) offsets into text, int32 little-endian
     vectors BLOB NOT NULL -- float16 little-endian, 384 for the passage, then for each sentence
 ) STRICT;
@@ -97,12 +108,16 @@ class BuildProgress(NamedTuple):
         done: Number of fully indexed documents.
         total: Number of documents.
         notes: (document ID, message) for each document that could not be read in full.
+        pending: IDs of the documents that are still being indexed.
+        unread: IDs of the documents that have files, none of which yielded any text.
         only_ocr_left: All that remains is OCR, which takes seconds per page.
     """
 
     done: int
     total: int
     notes: tuple[tuple[int, Text], ...]
+    pending: tuple[int, ...] = ()
+    unread: tuple[int, ...] = ()
     only_ocr_left: bool = False
 
 
@@ -137,6 +152,7 @@ class _Content:
     file: int = 0
     path: str = ""
     is_complete: bool = False
+    has_passages: bool = False
     note: Text = ""
 
 
@@ -171,7 +187,7 @@ class IndexStore:
         """
         with self._transaction() as db:
             rows = db.execute(
-                "SELECT belongs.document, page, start, text, sentences, vectors, file "
+                "SELECT belongs.document, page, start, layout, sentences, vectors, file "
                 "FROM passages JOIN (SELECT content, min(document) AS document, file "
                 "FROM members WHERE course = ? GROUP BY content) "
                 "AS belongs USING (content) ORDER BY belongs.document, file, page, passage LIMIT ?",
@@ -179,13 +195,15 @@ class IndexStore:
             ).fetchall()
         passages, matrices = [], []
         try:
-            for document, page, start, text, sentences, vectors, file in rows:
+            for document, page, start, layout, sentences, vectors, file in rows:
                 offsets = np.frombuffer(sentences, "<i4").reshape(-1, 2)
                 matrices.append(np.frombuffer(vectors, "<f2").reshape(-1, EMBEDDING_DIM))
                 if len(matrices[-1]) != len(offsets) + 1:
                     raise ValueError("embedding count does not match sentence count")
                 spans = tuple((int(first), int(last)) for first, last in offsets)
-                passages.append(Passage(document, page, start, text, spans, file))
+                passages.append(
+                    Passage(document, page, start, normalize_whitespace(layout), spans, file, layout)
+                )
         except ValueError as error:
             raise self._reset_after_corruption(error) from error
         lengths = [len(passage.sentences) for passage in passages]
@@ -222,9 +240,7 @@ class IndexStore:
         ]
 
         def progress(*, only_ocr_left: bool = False) -> BuildProgress:
-            done = len(documents) - len({content.document for content in contents if not content.is_complete})
-            notes = {content.document: content.note for content in contents if content.note}
-            return BuildProgress(done, len(documents), tuple(sorted(notes.items())), only_ocr_left)
+            return _summarize(documents, contents)._replace(only_ocr_left=only_ocr_left)
 
         with self._transaction() as db:
             db.execute("DELETE FROM members WHERE course = ?", (course,))
@@ -259,6 +275,7 @@ class IndexStore:
                 "WHERE content IN (SELECT content FROM members WHERE course = ?2))",
                 (content_id, course),
             ).fetchone()
+        content.has_passages = indexed_count > 0
         if content.is_complete:
             return
         if not content.pages:
@@ -271,6 +288,7 @@ class IndexStore:
             with self._transaction() as db:
                 for passage, matrix in zip(batch, vectors, strict=True):
                     _insert(db, content_id, passage, matrix)
+            content.has_passages = True
             yield False
         if next(remaining, None) is not None:
             content.note = _COURSE_FULL_NOTE
@@ -289,9 +307,7 @@ class IndexStore:
         if extracted is None:
             return None
         if is_text:
-            content.pages = {
-                page: text for page, text in extracted.pages.items() if page not in extracted.ocr_pages
-            }
+            content.pages = extracted.pages
         else:
             if extracted.pending_ocr:
                 content.note = _OCR_PENDING_NOTE
@@ -392,8 +408,41 @@ def _is_corruption(error: sqlite3.DatabaseError) -> bool:
     return getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF in _CORRUPTION_CODES
 
 
+def _summarize(documents: Sequence[Document], contents: Sequence[_Content]) -> BuildProgress:
+    """Report which documents are finished, with a reason for every file that was not read in full."""
+    incomplete = [content for content in contents if not content.is_complete]
+    pending = {content.document for content in incomplete if content.note != _COURSE_FULL_NOTE}
+    reasons = {(content.document, content.file): content.note for content in contents if content.note}
+    with_text = {
+        (content.document, content.file)
+        for content in contents
+        if content.has_passages and content.key.startswith((_TEXT_KEY_PREFIX, _OCR_KEY_PREFIX))
+    }
+    notes, unread = [], []
+    for document in documents:
+        number = document.document
+        names: dict[Text, list[str]] = {_UNSUPPORTED_NOTE: [*document.skipped]} if document.skipped else {}
+        for file in document.files:
+            is_blank = number not in pending and (number, file.number) not in with_text
+            if reason := reasons.get((number, file.number), _NO_TEXT_NOTE if is_blank else ""):
+                names.setdefault(reason, []).append(file.name)
+        file_count = len(document.files) + len(document.skipped)
+        parts = (join_texts(_list_names(files) * (file_count > 1), reason) for reason, files in names.items())
+        if note := join_texts(*parts) or reasons.get((number, 0)):
+            notes.append((number, note))
+        if file_count and not any((number, file.number) in with_text for file in document.files):
+            unread.append(number)
+    done = len(documents) - len({content.document for content in incomplete})
+    return BuildProgress(done, len(documents), tuple(sorted(notes)), tuple(sorted(pending)), tuple(unread))
+
+
+def _list_names(names: Sequence[str]) -> str:
+    more = len(names) - _MAX_NAMES_PER_NOTE
+    return ", ".join(names[:_MAX_NAMES_PER_NOTE]) + (f" (+{more}):" if more > 0 else ":")
+
+
 def _body_content(document: Document) -> _Content:
-    text = strip_markdown(document.text) if document.kind == "material" else document.text
+    text = read_markdown(document.text)
     body = sanitize_text(f"{document.title}\n\n{text}")
     return _Content(document.document, b"w" + hashlib.sha256(body.encode()).digest(), {0: body})
 
@@ -444,8 +493,8 @@ def _embed_passages(encoder: Encoder, passages: Sequence[Passage]) -> list[Float
 def _insert(db: sqlite3.Connection, content: int, passage: Passage, vectors: FloatArray) -> None:
     sentences = np.array(passage.sentences, "<i4").tobytes()
     db.execute(
-        "INSERT INTO passages (content, page, start, text, sentences, vectors) VALUES (?, ?, ?, ?, ?, ?)",
-        (content, passage.page, passage.start, passage.text, sentences, vectors.astype("<f2").tobytes()),
+        "INSERT INTO passages (content, page, start, layout, sentences, vectors) VALUES (?, ?, ?, ?, ?, ?)",
+        (content, passage.page, passage.start, passage.layout, sentences, vectors.astype("<f2").tobytes()),
     )
 
 

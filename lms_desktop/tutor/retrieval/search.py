@@ -88,7 +88,7 @@ def follow_up_prior(course: CourseIndex, answer: str, follow_up_prob: float) -> 
 def select_quotes(hits: Sequence[Hit], limit: int = MAX_QUOTES) -> tuple[QuotedPassage, ...]:
     """Return up to `limit` distinct quotes from the hits, in rank order.
 
-    A quote is a run of whole sentences around a passage's best sentence, verbatim except for whitespace. It
+    A quote is a run of whole sentences around a passage's best sentence, formatted as Markdown. Its text
     has at most `MAX_QUOTE_CHARS` characters; a longer sentence is truncated at a word boundary.
     """
     sources: list[QuotedPassage] = []
@@ -128,21 +128,20 @@ def _extract_quote(hit: Hit) -> str:
     """Grow a quote greedily from the best sentence towards its more similar neighbour."""
     text, spans, scores = hit.passage.text, hit.passage.sentences, hit.cosines
     if not spans:
-        return truncate_quote(normalize_whitespace(text))
+        return hit.passage.markdown(0, len(truncate_quote(text)))
     first = last = scores.index(max(scores))
-    quote = truncate_quote(normalize_whitespace(text[spans[first][0] : spans[first][1]]))
-    while True:
-        neighbours = [index for index in (first - 1, last + 1) if 0 <= index < len(spans)]
-        if not neighbours:
-            return quote
+    while neighbours := [index for index in (first - 1, last + 1) if 0 <= index < len(spans)]:
         index = max(neighbours, key=scores.__getitem__)
-        if scores[index] < _NEIGHBOUR_RATIO * max(scores) and len(quote) >= _MIN_QUOTE_CHARS:
-            return quote
-        start, end = min(first, index), max(last, index)
-        longer = normalize_whitespace(text[spans[start][0] : spans[end][1]])
-        if len(longer) > MAX_QUOTE_CHARS:
-            return quote
-        first, last, quote = start, end, longer
+        if (
+            scores[index] < _NEIGHBOUR_RATIO * max(scores)
+            and spans[last][1] - spans[first][0] >= _MIN_QUOTE_CHARS
+        ):
+            break
+        if spans[max(last, index)][1] - spans[min(first, index)][0] > MAX_QUOTE_CHARS:
+            break
+        first, last = min(first, index), max(last, index)
+    start = spans[first][0]
+    return hit.passage.markdown(start, start + len(truncate_quote(text[start : spans[last][1]])))
 
 
 def truncate_quote(text: str) -> str:

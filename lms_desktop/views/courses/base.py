@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Coroutine, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -13,13 +14,15 @@ from PySide6.QtWidgets import QLineEdit, QMenu, QPushButton, QWidget
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses.course import get_course
-from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.courses.drafts import validate_files
+from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.files.preflight import SKIPPED_FOLDERS_NOTICE
+from lms_desktop.client.files.preflight import SKIPPED_FOLDERS_NOTICE, describe_warnings
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school.materials import FileSet
 from lms_desktop.views.screen.page import Page, PageContext
 from lms_desktop.views.widgets.common import (
+    Banner,
     Card,
     EmptyState,
     button,
@@ -94,7 +97,7 @@ def with_menu(main: QWidget, menu: QPushButton) -> QWidget:
 
 def format_file_set(files: FileSet) -> str:
     """Return an abbreviated list of file names followed by their total size."""
-    return f"{summarize_names([file.name for file in files.files])}, {format_size(files.size)}"
+    return f"{summarize_names([file.name for file in files.files])}, {format_size(files.files_size)}"
 
 
 class RowsCard(Card):
@@ -207,10 +210,14 @@ class FilesField(QWidget):
 
     draft_changed = Signal()
 
-    def __init__(self, object_name: str, accessible_name: str, existing: FileSet | None) -> None:
+    def __init__(
+        self, dialog: Dialog, object_name: str, accessible_name: str, existing: FileSet | None
+    ) -> None:
         super().__init__()
         named(self, object_name, accessible_name)
         self.setAcceptDrops(True)
+        self._dialog = dialog
+        self._warnings = Banner()
         self.existing = existing
         self.paths: tuple[Path, ...] = ()
         self._names = label("", "muted", wrap=True)
@@ -226,7 +233,12 @@ class FilesField(QWidget):
         )
         self._skipped = label(_(SKIPPED_FOLDERS_NOTICE), "small", wrap=True)
         self.setLayout(
-            vbox(hbox(self.choose, self._names, self._clear_button, stretch=1), self._skipped, gap=4)
+            vbox(
+                hbox(self.choose, self._names, self._clear_button, stretch=1),
+                self._skipped,
+                self._warnings,
+                gap=4,
+            )
         )
         self._update_summary()
 
@@ -235,6 +247,13 @@ class FilesField(QWidget):
         self.existing, self.paths = None, paths
         self._update_summary()
         self.draft_changed.emit()
+        self._warnings.set_message("")
+        self._dialog.tasks.start(self._show_warnings(), key="file_warnings")
+
+    async def _show_warnings(self) -> None:
+        with suppress(ClientError):  # unusable files are reported when the form is submitted
+            self._warnings.set_message(describe_warnings(await validate_files(self.paths)), "warning")
+            self._dialog.fit_if_visible()
 
     def draft_text(self) -> str:
         """Return the selected paths as JSON, or "" if the existing attachments are unchanged."""

@@ -100,7 +100,7 @@ class AssignmentDialog(PublishDialog):
         self.points.setFixedWidth(100)
         past_due_warning = _("This due date is in the past. New submissions will be marked late.")
         note = DueDateNotice(self.due, past_due_warning, self.fit_if_visible)
-        self.files = FilesField(f"{name}.file", _("Attachments"), old.files)
+        self.files = FilesField(self, f"{name}.file", _("Attachments"), old.files)
         self.requirements = FileRequirementFields(context, self.tasks, course, old, self.fit_if_visible)
         self.add(
             form_field(_("&Title"), self.title),

@@ -20,7 +20,12 @@ from lms_desktop.client.courses.drafts import Draft
 from lms_desktop.client.courses.solutions import get_assignment_titles
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.files.preflight import SKIPPED_FOLDERS_NOTICE, describe_renames, recheck
+from lms_desktop.client.files.preflight import (
+    SKIPPED_FOLDERS_NOTICE,
+    describe_renames,
+    describe_warnings,
+    recheck,
+)
 from lms_desktop.documents.preview.content import RichText
 from lms_desktop.documents.preview.document import open_file
 from lms_desktop.i18n import N_, _, ngettext
@@ -33,6 +38,7 @@ from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.rich_text_view import RichTextView
 from lms_desktop.views.widgets.common import (
+    Banner,
     button,
     clear_layout,
     hbox,
@@ -94,13 +100,22 @@ class MaterialFilesDialog(PublishDialog):
         self._list.hide()
         self._note = label("", "small", wrap=True)
         self._note.hide()
+        self._warnings = Banner()
         self._progress_bar = QProgressBar()
         self._progress_bar.setTextVisible(False)
         self._progress_bar.setAccessibleName(_("Upload"))
         self._progress_bar.hide()
         hint = label(_("Each file or folder is added as a separate item."), "small")
         self.solutions = SolutionsField(self, course, None)
-        self.add(drop, hbox(folder, hint, None), self._list, self._note, self._progress_bar, self.solutions)
+        self.add(
+            drop,
+            hbox(folder, hint, None),
+            self._warnings,
+            self._list,
+            self._note,
+            self._progress_bar,
+            self.solutions,
+        )
         self.submit_button.setEnabled(False)
         FormAutosave(self, context, self.autosave_key)
 
@@ -175,10 +190,8 @@ class MaterialFilesDialog(PublishDialog):
         self._list.setVisible(bool(self._materials))
         self.submit_button.setEnabled(bool(self._materials))
         files = [file for material in self._materials for file in material.files]
-        notes = [
-            describe_renames(files),
-            *(f"{file.file.name}: {file.warning}" for file in files if file.warning),
-        ]
+        self._warnings.set_message(describe_warnings(files), "warning")
+        notes = [describe_renames(files)]
         if any(len(material.files) > 1 for material in self._materials):
             notes.append(_(SKIPPED_FOLDERS_NOTICE))
         total_bytes = sum(material.size for material in self._materials)
@@ -246,7 +259,7 @@ class EditFilesDialog(PublishDialog):
         self.title = line_edit(
             "material_dialog.title", _("Title"), old.content.title, limits.MAX_TITLE_LENGTH
         )
-        self.files = FilesField("material_dialog.file", _("Attachments"), old.content.files)
+        self.files = FilesField(self, "material_dialog.file", _("Attachments"), old.content.files)
         hint = _("New files replace the current ones. Earlier files remain in the version history.")
         self.solutions = SolutionsField(self, course, old.content.solutions)
         self.add(

@@ -16,6 +16,7 @@ from PySide6.QtGui import (
     QDropEvent,
     QKeyEvent,
     QMouseEvent,
+    QShowEvent,
 )
 from PySide6.QtWidgets import QAbstractButton, QApplication, QFrame, QMenu, QWidget
 
@@ -36,6 +37,7 @@ from lms_desktop.views.courses.base import (
     more_menu,
     with_menu,
 )
+from lms_desktop.views.courses.index_status import IndexStatusLabels
 from lms_desktop.views.courses.material_dialogs import (
     EditFilesDialog,
     LinkDialog,
@@ -83,6 +85,7 @@ class MaterialsTab(CourseTab):
         self._pending_moves = 0  # moves sent but not yet committed
         self.unread_count = 0  # materials whose current revision the student has not read
         self._pressed: tuple[int, QPoint] | None = None  # item id and position of the mouse press
+        self._index_status = IndexStatusLabels(self, page, course)
         self._cards = vbox(gap=12)
         self._hint = label(
             _(
@@ -124,6 +127,7 @@ class MaterialsTab(CourseTab):
         self._hint.setVisible(details.can_edit and bool(self._outline))
         self.unread_count = sum(self._is_unread(details.row, entry) for entry in details.materials)
         self._item_widgets = []
+        self._index_status.clear()
         clear_layout(self._cards)
         rows: DividedRows | None = None
         for item in self._outline:
@@ -138,6 +142,11 @@ class MaterialsTab(CourseTab):
             if details.can_edit:
                 message = _("Drop slides, projects, images or any other files here.")
             self._cards.addWidget(Card(EmptyState("file", _("No materials yet"), message)))
+        self._index_status.refresh()
+
+    def showEvent(self, event: QShowEvent) -> None:
+        super().showEvent(event)
+        self._index_status.refresh()
 
     def _build_heading(self, details: courses_api.CourseDetails, section: SectionRow) -> tuple[QWidget]:
         title, name = section.content.title, f"course.section.{section.section}"
@@ -179,17 +188,27 @@ class MaterialsTab(CourseTab):
             summary.append(_("edited {time}").format(time=format_day(item.timestamp, zone, now)))
         name = f"course.material.{item.material}"
         icon_name = "open" if content.link else "text" if content.text else "file"
+        badges, index_note = self._build_status_badges(details.row, item), None
+        if (
+            details.row.is_staff
+            and not (details.row.archived or item.archived)
+            and (content.text or content.files)
+        ):
+            index_badge, index_note = self._index_status.create(item.material)
+            badges = (index_badge, *badges)
         main: QWidget = list_row(
             name,
             title,
             "  ·  ".join(filter(None, summary)),
             leading=IconLabel(icon_name, "accent", 22),
-            trailing=self._build_status_badges(details.row, item),
+            trailing=badges,
             on_click=lambda: self.context.navigate(Route("material", item.material, title, self.course)),
         )
         if details.row.is_staff:
             description = _("More actions for {title}").format(title=title)
             main = with_menu(main, more_menu(f"{name}.more", description, *self._build_actions(item)))
+        if index_note is not None:
+            main = wrap_layout(vbox(main, index_note, gap=0))
         if details.can_edit:
             self._make_movable(item, main)
         self._item_widgets.append((item, main))
@@ -409,5 +428,5 @@ def _describe_material(content: Material) -> str:
     count = len(content.files.files)
     if count == 1:
         return format_file_set(content.files)
-    size = format_size(content.files.size)
+    size = format_size(content.files.files_size)
     return ngettext("{n} file, {size}", "{n} files, {size}", count).format(n=count, size=size)

@@ -43,7 +43,9 @@ class AttachmentEditor(QWidget):
         self.draft = TextAutosave(self.text, page.context)
         self._length_warning = label("", "small", tone="danger", wrap=True)
         self._length_warning.hide()
-        choose = button(_("Choose a &file ..."), "ask.attachment.choose", icon_name="file", on_click=self._choose)
+        choose = button(
+            _("Choose a &file ..."), "ask.attachment.choose", icon_name="file", on_click=self._choose
+        )
         remove = icon_button("close", "ask.attachment.close", _("Remove attachment"), self.reset)
         self.setLayout(vbox(self.text, hbox(choose, self._length_warning, None, remove), gap=4))
         self.hide()
@@ -98,7 +100,7 @@ class AttachmentEditor(QWidget):
         await self._show_text(data, path.name)
 
     async def _show_text(self, data: bytes, name: str) -> None:
-        text = await read_file_text(data, MAX_ATTACHED_TEXT_LENGTH)
+        text = await read_file_text(data, MAX_ATTACHED_TEXT_LENGTH, name)
         if not text.strip():
             raise InvalidFileError(
                 _("No readable text was found."),

@@ -20,6 +20,7 @@ from lms_desktop.client.questions import discussions as api
 from lms_desktop.client.questions.discussions import DiscussionThread, ThreadSummary
 from lms_desktop.client.session import WriteResult
 from lms_desktop.documents.preview.document import PreviewDocument
+from lms_desktop.formats.file_types import is_paginated
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.discussions import ThreadState
@@ -88,7 +89,9 @@ class ReplyForm(Card):
             QRadioButton(_("To the whole class")), f"{name_prefix}.to_class", _("To the whole class")
         )
         self.to_class.toggled.connect(lambda _: self._on_audience())
-        self.public_question = named(QLineEdit(), f"{name_prefix}.public_question", _("Question shown to the class"))
+        self.public_question = named(
+            QLineEdit(), f"{name_prefix}.public_question", _("Question shown to the class")
+        )
         self.public_question.setMaxLength(limits.MAX_TITLE_LENGTH)
         self.public_question.setPlaceholderText(_("Restate the question without personal details"))
         self._public_question_label = label(_("Question shown to the class (anonymous)"), "small")
@@ -374,7 +377,7 @@ class PagePickerDialog(Dialog):
     async def _load(self) -> None:
         for document in await sources_api.list_documents(self._session, course=self._course):
             for number, file in enumerate(document.files.files if document.files else ()):
-                if sources_api.is_pdf(file.name):
+                if is_paginated(file.name):
                     self._choices.append(_Choice(document, number))
             if document.text.strip():
                 self._choices.append(_Choice(document, None))
@@ -409,8 +412,8 @@ class PagePickerDialog(Dialog):
 
     async def _check_page(self, source: Source) -> None:
         """Raise InvalidInputError for a page that the file does not have."""
-        _name, data = await sources_api.open_document(self._session, source=source)
-        document = PreviewDocument(data)
+        name, data = await sources_api.open_document(self._session, source=source)
+        document = PreviewDocument(data, name)
         try:
             pages = len((await asyncio.to_thread(document.open)).sizes)
         finally:

@@ -11,8 +11,10 @@ class Intervals:
         sidebar_debounce_ms: From a change until the sidebar and inbox reload, which takes many queries.
         grade_autosave_ms: From the last keystroke until a draft grade is written to the ledger.
         receipt_poll_ms: Between requests for a receipt whose submission is not replicated yet.
+        index_poll_ms: Between requests for the status of materials that the tutor has not indexed yet.
     """
 
     sidebar_debounce_ms: int = 1_000
     grade_autosave_ms: int = 4_000
     receipt_poll_ms: int = 5_000
+    index_poll_ms: int = 3_000

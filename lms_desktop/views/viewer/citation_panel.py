@@ -13,6 +13,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.documents.preview.content import PlainText, RichText
 from lms_desktop.documents.preview.document import open_file
 from lms_desktop.documents.text_search import locate_quote, utf16_offset
+from lms_desktop.formats.file_types import FileType, file_type, is_paginated
 from lms_desktop.i18n import _
 from lms_desktop.views.viewer.pdf_viewer import PdfViewer
 from lms_desktop.views.viewer.rich_text_view import RichTextView
@@ -74,11 +75,11 @@ class CitationPanel(QWidget):
             self.reader.view.setFocus()
             return
         name, data = await api.open_document(self._session, source=source)
-        if not api.is_pdf(name):
+        if not is_paginated(name) and file_type(name) is not FileType.IMAGE:
             await self._show_text(name, data, source.quote)
             return
         self._stack.setCurrentWidget(self.reader)
-        await self.reader.open_bytes(data, page=page, quote=source.quote)
+        await self.reader.open_bytes(data, name=name, page=page, quote=source.quote)
         self._loaded_file = file_key
         self.reader.view.setFocus()
 

@@ -20,6 +20,7 @@ from lms_desktop.client.files.pdf_conversion import convert_to_pdf
 from lms_desktop.client.files.printouts import write_file
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.temp_files import write_temp_file
+from lms_desktop.documents.office.conversion import convert_document, needs_conversion
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.viewer.printing import print_pdf
@@ -175,6 +176,10 @@ class FileActions:
     async def _print(self, name: str | FileEntry, fetch: FetchBytes) -> None:
         title = name if isinstance(name, str) else name.name
         filename, data = portable_file_name(name), await fetch()
+        if needs_conversion(filename, data):
+            data = (
+                await asyncio.to_thread(convert_document, filename, data, prefer_in_memory=True)
+            ).pdf or data
         if not (filename.lower().endswith(".pdf") or data.startswith(b"%PDF-")):
             path = await write_temp_file(self._context.session, data, filename)
             pdf = await convert_to_pdf([path], name=filename, folder=path.parent)

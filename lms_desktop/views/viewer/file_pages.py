@@ -98,7 +98,8 @@ class FilesPage(Page):
 
     async def _show(self, file: FileEntry) -> None:
         assert self._stored is not None
-        await self.file.show_file(file.name, await self._stored.read(file), file, container=self._stored)
+        data, preview = await self._stored.read(file), await self._stored.read_preview(file)
+        await self.file.show_file(file.name, data, file, container=self._stored, preview=preview)
         self.file.focus()
 
     def _save_files(self) -> None:
@@ -117,7 +118,7 @@ class FilesPage(Page):
     def print(self) -> None:
         """Show the print dialog for the current file."""
         if self.file.has_file:
-            self.files.print(self.file.export_name, self.file.data)
+            self.files.print(self.file.export_name, self.file.printable_data)
 
     def close_page(self) -> None:
         """Close the screen and release the file's data."""

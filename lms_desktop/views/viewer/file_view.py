@@ -14,6 +14,7 @@ from PySide6.QtWidgets import QStackedWidget, QWidget
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.file_names import portable_paths
+from lms_desktop.documents.office.conversion import needs_conversion
 from lms_desktop.documents.preview.content import (
     ArchiveListing,
     ArchiveMember,
@@ -58,6 +59,7 @@ class _OpenFile:
     export_name: str | FileEntry
     data: bytes
     container: StoredFiles | ArchiveListing | None = None
+    preview: bytes | None = None
 
 
 class FileView(QWidget):
@@ -90,7 +92,9 @@ class FileView(QWidget):
         external_button = None
         if on_open_externally is not None:
             text = _("Open in another program")
-            external_button = button(text, f"{area}.open_externally", icon_name="open", on_click=on_open_externally)
+            external_button = button(
+                text, f"{area}.open_externally", icon_name="open", on_click=on_open_externally
+            )
         self.reader = PdfViewer(area, tools=(self._pdf_tools_slot,), external_button=external_button)
         self.view: QWidget = self.reader.view  # receives the keyboard focus
         self._back_button = button("", f"{area}.up", kind="link", icon_name="back", on_click=self.go_up)
@@ -111,6 +115,11 @@ class FileView(QWidget):
             raise InvalidInputError(_("No file is open."), hint=_("Select a file first."))
         return self._open_files[-1].data
 
+    async def printable_data(self) -> bytes:
+        """Like `data`, but return the file's stored preview if it has one."""
+        data = await self.data()
+        return self._open_files[-1].preview or data
+
     @property
     def has_file(self) -> bool:
         """Whether a file is open."""
@@ -123,6 +132,7 @@ class FileView(QWidget):
         export_name: str | FileEntry = "",
         *,
         container: StoredFiles | None = None,
+        preview: bytes | None = None,
     ) -> None:
         """Decode and display a file.
 
@@ -131,8 +141,9 @@ class FileView(QWidget):
             data: The file's content.
             export_name: The name for saved copies. Defaults to `name`.
             container: The set of files that it belongs to, for `siblings`.
+            preview: A stored PDF to display instead of converting the file.
         """
-        await self._show([_OpenFile(name, export_name or name, data, container)])
+        await self._show([_OpenFile(name, export_name or name, data, container, preview)])
 
     def siblings(self) -> Siblings | None:
         """Return the files of the folder or zip archive that the current file belongs to."""
@@ -167,7 +178,7 @@ class FileView(QWidget):
 
     async def _load(self, file: _OpenFile) -> tuple[PreviewDocument, OpenResult]:
         if self._preloaded is None or self._preloaded[0] is not file.data:
-            return await open_file(file.data, file.name)
+            return await open_file(file.preview or file.data, file.name)
         task, self._preloaded = self._preloaded[1], None
         return await task
 
@@ -205,6 +216,8 @@ class FileView(QWidget):
 
     async def _show(self, files: list[_OpenFile]) -> None:
         """Show the last file. The preceding ones are the archives that contain it."""
+        if needs_conversion(files[-1].name, files[-1].preview or files[-1].data):
+            self.close_file(_("Preparing the preview ..."))
         document, result = await self._load(files[-1])
         self._open_files = files
         if result.content is None:

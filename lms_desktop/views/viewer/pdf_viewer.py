@@ -143,7 +143,9 @@ class PdfViewer(QWidget):
         self._fit_button = icon_button(
             "fit-width", f"{area}.fit_width", _("Fit to width (Ctrl+0)"), self.reset_zoom
         )
-        self._rotate_button = icon_button("turn", f"{area}.rotate", _("Rotate page (Ctrl+R)"), self.rotate_page)
+        self._rotate_button = icon_button(
+            "turn", f"{area}.rotate", _("Rotate page (Ctrl+R)"), self.rotate_page
+        )
         self._find_button = icon_button(
             "search", f"{area}.find", _("Find in this document (Ctrl+F)"), self.search
         )
@@ -183,9 +185,9 @@ class PdfViewer(QWidget):
         """The number of pages, or 0 if no document is open."""
         return len(self.view.sizes)
 
-    async def open_bytes(self, data: bytes, *, page: int = 1, quote: str = "") -> None:
-        """Open a PDF at `page` and highlight `quote` there, if given."""
-        self.show_document(*await open_file(data), page=page, quote=quote)
+    async def open_bytes(self, data: bytes, *, name: str = "", page: int = 1, quote: str = "") -> None:
+        """Open a PDF, image or office document at `page` and highlight `quote` there, if given."""
+        self.show_document(*await open_file(data, name), page=page, quote=quote)
 
     def show_document(
         self, document: PreviewDocument, result: OpenResult, *, page: int = 1, quote: str = ""

@@ -28,6 +28,7 @@ from tests.e2e.scenario.state import ScenarioError, ScenarioState, expect
 from tests.e2e.scenario.submission_steps import MIA
 from tests.tutor import scans
 from tests.tutor.model_folders import write_scripted_gpt2
+from tests.tutor.quotes import is_verbatim
 
 HOST, ASKER = "B", "C"
 QUESTION = "Why does the range never shrink if I write low = middle?"
@@ -211,7 +212,7 @@ async def _citation(scenario: ScenarioState, session: Session, source: sources.S
             ),
             "",
         )
-    verbatim = _plain(source.quote) in _plain(text)
+    verbatim = is_verbatim(source.quote, _plain(text))
     expect(verbatim, f"“{source.quote}” does not appear in {source.place}.")
     return {"document": source.title, "page": source.page, "verbatim": verbatim}
 

@@ -13,6 +13,7 @@ from lms_desktop.tutor.ingest.extraction import sanitize_text
 from lms_desktop.tutor.relevance.classifier import Classification
 from tests.tutor.evaluation import Category, Label, Question
 from tests.tutor.evaluation.corpus import IndexedCorpus
+from tests.tutor.quotes import is_verbatim
 
 LANGUAGES: Final = ("ar", "de", "es", "fr", "pl", "pt", "tr", "uk")
 _ON_TOPIC: Final = (Category.ON_TOPIC, Category.MISSPELT, Category.FOLLOW_UP)
@@ -108,7 +109,7 @@ def _count_verbatim(corpus: IndexedCorpus, sources: Sequence[QuotedPassage]) -> 
     for source in sources:
         if source.document not in texts:
             texts[source.document] = _page_texts(corpus.documents[source.document])
-        count += source.quote in texts[source.document][source.page]
+        count += is_verbatim(source.quote, texts[source.document][source.page])
     return count
 
 

@@ -84,7 +84,7 @@ def _truncated(path: Path) -> Path:
         (_truncated, "truncated", "is incomplete"),
         (_file_writer(b"%PDF-1.7\n" + b"\x00\xff" * 4000 + b"startxref\n99\n%%EOF\n"), "damaged", "damaged"),
         (_file_writer(b""), "empty", "empty"),
-        (_file_writer(b"PK\x03\x04\x00\x00" * 40), "no_text", "only read PDFs, images and text"),
+        (_file_writer(b"PK\x03\x04\x00\x00" * 40), "no_text", "binary data"),
         (pdfs.without_pages, "no_pages", "no pages"),
         (lambda path: path, "missing", "cannot be read"),
     ],
@@ -104,7 +104,7 @@ def test_unreadable_file_reports_problem(
     ids=["utf-8", "windows"],
 )
 def test_text_file_is_decoded(tmp_path: Path, cache: TextCache, data: bytes, text: str) -> None:
-    result = extract_file(_file_writer(data)(tmp_path / "hello.py"), cache)
+    result = extract_file(_file_writer(data)(tmp_path / "hello.txt"), cache)
     assert (result.pages, result.problem_message) == ({1: text}, "")
 
 
@@ -220,7 +220,9 @@ def test_unreadable_pages_are_counted(
         pdfs.with_text(tmp_path / "notes.pdf", [["One."], ["The second page has words too."]]), cache
     )
     assert list(result.pages.values()) == ["PDFium read this."]
-    assert str(result.problem_message).startswith("1 of 2 pages could not be read. The PDF could not be processed")
+    assert str(result.problem_message).startswith(
+        "1 of 2 pages could not be read. The file could not be processed"
+    )
 
 
 @pytest.mark.parametrize(
@@ -242,7 +244,9 @@ def test_subprocess_exceeding_limit_is_killed(
     while job.result is None:
         job.poll(0.001)
     assert job.result.problem == problem
-    assert str(job.result.problem_message).startswith(("The PDF took too long", "The PDF needs too much memory"))
+    assert str(job.result.problem_message).startswith(
+        ("The file took too long", "The file needs too much memory")
+    )
 
 
 @pytest.mark.parametrize(

@@ -5,8 +5,11 @@ import sys
 from pathlib import Path
 
 import pytest
-from PIL import Image, ImageOps
+from PIL import Image, ImageDraw, ImageFont, ImageOps
+from reportlab.lib.utils import ImageReader
+from reportlab.pdfgen.canvas import Canvas
 
+from lms_desktop.resources import resource
 from lms_desktop.system import subprocesses
 from lms_desktop.tutor.ingest.extraction import ExtractedText, TextCache, extract_text
 from lms_desktop.tutor.ingest.ocr_job import OcrJob
@@ -61,6 +64,25 @@ def test_shadowed_photo_is_read(tmp_path: Path, cache: TextCache) -> None:
     dark = Image.composite(photo, Image.new("RGB", photo.size), shadow).rotate(-90, expand=True)
     dark.save(tmp_path / "photo.jpg", exif=exif)
     assert run_ocr(tmp_path / "photo.jpg", cache).ocr_pages == {1: REEF}
+
+
+def test_scan_beside_typed_text_is_read(tmp_path: Path, cache: TextCache) -> None:
+    typed = "Geography 8b, week 12: read this page before Thursday"
+    page = Canvas(str(tmp_path / "scan.pdf"))
+    page.drawImage(ImageReader(scans.render_page(HARBOUR)), 0, 0, 560, 791)
+    page.drawString(50, 810, typed)
+    page.save()
+    result = run_ocr(tmp_path / "scan.pdf", cache)
+    assert (result.pages, result.ocr_pages) == ({1: typed}, {1: HARBOUR})
+
+
+def test_red_text_on_a_dark_theme_is_read(tmp_path: Path, cache: TextCache) -> None:
+    screenshot, error = Image.new("RGB", (700, 120), "#1e1e1e"), "ZeroDivisionError: division by zero"
+    draw, font = ImageDraw.Draw(screenshot), ImageFont.truetype(resource("fonts", "DejaVuSansMono.ttf"), 16)
+    draw.text((12, 12), "Traceback (most recent call last):\n    print(total / count)", "#cccccc", font)
+    draw.text((12, 52), error, "#c50f1f", font)
+    screenshot.save(tmp_path / "error.png")
+    assert str(run_ocr(tmp_path / "error.png", cache).ocr_pages[1]).endswith(error)
 
 
 def test_progress_is_saved_when_cancelled(tmp_path: Path, cache: TextCache) -> None:

@@ -22,6 +22,7 @@ from lms_desktop.tutor.retrieval.index import CourseIndex
 from lms_desktop.tutor.retrieval.search import retrieve
 from lms_desktop.tutor.retrieval.text_analysis import read_resource_lines
 from tests.tutor.courses import indexed_courses, make_question
+from tests.tutor.quotes import is_verbatim
 
 pytestmark = pytest.mark.slow
 
@@ -183,7 +184,7 @@ def test_the_nearest_sentence_is_verbatim_and_short(
             for p in courses["algorithms"].passages
             if (p.document, p.page) == (nearest.document, nearest.page)
         ]
-        assert any(nearest.quote in page for page in pages)
+        assert any(is_verbatim(nearest.quote, page) for page in pages)
 
 
 def test_batching_does_not_change_verdicts(classifier: RelevanceClassifier, encoder: Encoder) -> None:

@@ -1,0 +1,105 @@
+"""Converts office documents to PDF previews in a resource-limited subprocess (see `converter`)."""
+
+import os
+import shutil
+import tempfile
+import threading
+from pathlib import Path
+from typing import Final, Literal
+
+import msgspec
+
+from lms_desktop.formats.file_types import FileType, file_extension, file_type
+from lms_desktop.system.limited_process import ResourceLimitError, ResourceLimits, run_limited
+
+CONVERSION_LIMITS: Final = ResourceLimits(seconds=60.0, memory=1_500_000_000)
+_RAM_DISK: Final = "/dev/shm"
+
+Engine = Literal["libreoffice", "office2pdf", "text", "inspect"]
+
+
+class OfficeError(Exception):
+    """A document cannot be opened. The message is a `ConversionResult.problem` code."""
+
+
+class ConversionRequest(msgspec.Struct):
+    """One attempt. `folder` is LibreOffice's working directory. The engine "inspect" makes no PDF."""
+
+    name: str
+    data: bytes
+    engine: Engine
+    folder: str = ""
+
+
+class ConversionResult(msgspec.Struct):
+    """The outcome of a conversion.
+
+    Attributes:
+        hidden: The kinds of content that were left out: notes, slides, text, cells or comments.
+        problem: "" on success. Otherwise password, damaged, large, or limits if the engine failed.
+    """
+
+    pdf: bytes = b""
+    hidden: list[str] = []
+    problem: str = ""
+
+
+def needs_conversion(name: str, data: bytes) -> bool:
+    """Return whether this is an office document, as opposed to its preview or another file."""
+    return file_type(name) is FileType.OFFICE and bool(data) and not data.startswith(b"%PDF-")
+
+
+def find_libreoffice() -> str | None:
+    """Return LibreOffice's executable. `LMS_DESKTOP_LIBREOFFICE` names another one, or "none"."""
+    if (configured := os.environ.get("LMS_DESKTOP_LIBREOFFICE")) is not None:
+        return shutil.which(configured)
+    on_windows = Path(os.environ.get("PROGRAMFILES", "/"), "LibreOffice", "program", "soffice.exe")
+    return shutil.which(str(on_windows) if os.name == "nt" else "soffice")
+
+
+def inspect_document(name: str, data: bytes) -> ConversionResult:
+    """Report the hidden content or problem of an office, notebook, Markdown or HTML file. Blocking."""
+    return _run(ConversionRequest(name, data, "inspect"), CONVERSION_LIMITS, None)
+
+
+def convert_document(
+    name: str,
+    data: bytes,
+    stop: threading.Event | None = None,
+    *,
+    prefer_in_memory: bool = False,
+    limits: ResourceLimits = CONVERSION_LIMITS,
+) -> ConversionResult:
+    """Make a preview with the first engine that succeeds: LibreOffice, office2pdf or text only. Blocking.
+
+    Args:
+        prefer_in_memory: Use LibreOffice, which needs a temporary file, only for OpenDocument.
+        limits: For each attempt.
+
+    Raises:
+        ProcessCancelledError: `stop` was set.
+    """
+    is_odf = file_extension(name).startswith("od")
+    result = ConversionResult(problem="limits")
+    if find_libreoffice() and (is_odf or not prefer_in_memory):
+        parent = _RAM_DISK if os.access(_RAM_DISK, os.W_OK) else None
+        try:
+            with tempfile.TemporaryDirectory(prefix="lms-", dir=parent, ignore_cleanup_errors=True) as folder:
+                result = _run(ConversionRequest(name, data, "libreoffice", folder), limits, stop)
+        except OSError:
+            pass  # the other engines need no disk space
+    if result.problem == "limits" and not is_odf:
+        result = _run(ConversionRequest(name, data, "office2pdf"), limits, stop)
+    if result.problem == "limits":
+        result = _run(ConversionRequest(name, data, "text"), limits, stop)
+    return result
+
+
+def _run(
+    request: ConversionRequest, limits: ResourceLimits, stop: threading.Event | None
+) -> ConversionResult:
+    try:
+        output = run_limited("convert", msgspec.msgpack.encode(request), limits, stop)
+        return msgspec.msgpack.decode(output, type=ConversionResult)
+    except (ResourceLimitError, msgspec.DecodeError):
+        return ConversionResult(problem="limits")

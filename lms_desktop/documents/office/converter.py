@@ -1,0 +1,152 @@
+"""The subprocess that converts an untrusted office document to a PDF preview (`lms-desktop convert`).
+
+It reads a `ConversionRequest` from stdin and writes a `ConversionResult` to stdout. If the engine fails, it
+exits without output, and the caller tries the next one.
+"""
+
+import io
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from lms_desktop.documents.office.conversion import (
+    CONVERSION_LIMITS,
+    ConversionRequest,
+    ConversionResult,
+    OfficeError,
+    find_libreoffice,
+)
+from lms_desktop.documents.office.package import OfficePackage
+from lms_desktop.documents.office.reader import paginate, read_sections
+from lms_desktop.documents.text.encoding import decode_text
+from lms_desktop.documents.text.layout import CELL_MARK, CODE_MARK, TEXT_ATTACHMENT
+from lms_desktop.formats.file_types import FileType, file_type
+from lms_desktop.resources import resource
+from lms_desktop.system.limited_process import WALL_CLOCK_FACTOR
+from lms_desktop.system.subprocesses import NO_WINDOW
+
+# No macros and no linked content. Any remaining request goes to a proxy that does not exist.
+_LIBREOFFICE_SETTINGS: Final = {
+    "Office.Common/Security/Scripting": {
+        "DisableMacrosExecution": "true",
+        "BlockUntrustedRefererLinks": "true",
+    },
+    "Inet/Settings": {
+        "ooInetProxyType": "2",
+        **{f"ooInet{scheme}ProxyName": "127.0.0.1" for scheme in ("HTTP", "HTTPS", "FTP")},
+        **{f"ooInet{scheme}ProxyPort": "9" for scheme in ("HTTP", "HTTPS", "FTP")},
+    },
+}
+
+
+def main() -> int:
+    """Handle one request."""
+    request = msgspec.msgpack.decode(sys.stdin.buffer.read(), type=ConversionRequest)
+    try:
+        result = _convert(request)
+    except Exception:  # in a windowed Windows build, an uncaught exception would open a message box
+        return 1
+    sys.stdout.buffer.write(msgspec.msgpack.encode(result))
+    sys.stdout.buffer.flush()
+    return 0
+
+
+def _convert(request: ConversionRequest) -> ConversionResult:
+    try:
+        if file_type(request.name) is not FileType.OFFICE:
+            from lms_desktop.documents.text.markup import find_hidden_content
+
+            return ConversionResult(hidden=find_hidden_content(request.name, decode_text(request.data) or ""))
+        package = OfficePackage(request.data)
+        if request.engine == "inspect":
+            return ConversionResult(hidden=sorted(package.hidden))
+        sections = read_sections(package)
+    except OfficeError as error:
+        return ConversionResult(problem=str(error))
+    except Exception:  # a malicious file can make a parser raise anything
+        return ConversionResult(problem="damaged")
+    if request.engine == "libreoffice":
+        pdf = _run_libreoffice(package, request.folder)
+    elif request.engine == "office2pdf":
+        pdf = _run_office2pdf(package)
+    else:
+        pdf = _typeset_text(sections, request.name)
+    return ConversionResult(_embed_text(pdf, sections), sorted(package.hidden))
+
+
+def _run_libreoffice(package: OfficePackage, parent: str) -> bytes:
+    """Convert with a new profile, which is independent of the user's settings and open windows."""
+    settings = "".join(
+        f'<item oor:path="/org.openoffice.{path}">'
+        f'<prop oor:name="{name}"><value>{value}</value></prop></item>'
+        for path, values in _LIBREOFFICE_SETTINGS.items()
+        for name, value in values.items()
+    )
+    with tempfile.TemporaryDirectory(dir=parent, ignore_cleanup_errors=True) as folder:
+        source, profile = Path(folder, f"document.{package.format}"), Path(folder, "profile")
+        source.write_bytes(package.to_bytes())
+        (profile / "user").mkdir(parents=True)
+        (profile / "user" / "registrymodifications.xcu").write_text(
+            f'<oor:items xmlns:oor="http://openoffice.org/2001/registry">{settings}</oor:items>', "utf-8"
+        )
+        options = ("--headless", "--norestore", "--convert-to", "pdf", "--outdir", folder)
+        subprocess.run(
+            [str(find_libreoffice()), f"-env:UserInstallation={profile.as_uri()}", *options, source],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            env={**os.environ, **dict.fromkeys(("TMPDIR", "TMP", "TEMP"), folder)},
+            creationflags=NO_WINDOW,
+            timeout=WALL_CLOCK_FACTOR * CONVERSION_LIMITS.seconds,
+            check=True,
+        )
+        return source.with_suffix(".pdf").read_bytes()
+
+
+def _run_office2pdf(package: OfficePackage) -> bytes:
+    import office2pdf
+
+    options = office2pdf.ConvertOptions(
+        font_paths=[resource("fonts", "DejaVuSans.ttf").parent],
+        last_resort_font_family="DejaVu Sans",
+        xlsx_ui_script="latin",
+    )
+    return office2pdf.convert_bytes(package.to_bytes(), office2pdf.Format(package.format), options).pdf
+
+
+def _typeset_text(sections: Sequence[str], title: str) -> bytes:
+    from PySide6.QtCore import QBuffer
+
+    from lms_desktop.documents import typeset
+
+    typeset.init_headless_qt()
+    output = QBuffer()
+    output.open(QBuffer.OpenModeFlag.WriteOnly)
+    writer = typeset.create_pdf_writer(output, title)
+    typesetter = typeset.Typesetter(writer, title, code=False)
+    for number, section in enumerate(sections):
+        if number:
+            typesetter.new_page()
+        text = section.replace(CODE_MARK, "").replace(CELL_MARK, "  |  ")
+        typesetter.add_text(typeset.make_printable(text, code=False))
+    typesetter.finish()
+    return bytes(output.data().data())
+
+
+def _embed_text(pdf: bytes, sections: list[str]) -> bytes:
+    import pypdfium2
+
+    document = pypdfium2.PdfDocument(pdf)
+    pages = sections
+    if len(document) != len(sections):
+        pages = paginate("\n\n".join(sections), [page.get_textpage().get_text_range() for page in document])
+    document.new_attachment(TEXT_ATTACHMENT).set_data(json.dumps(pages).encode())
+    output = io.BytesIO()
+    document.save(output)
+    return output.getvalue()

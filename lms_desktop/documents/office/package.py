@@ -1,0 +1,262 @@
+"""Opens an office document's ZIP package and removes what must be neither previewed nor quoted.
+
+Converters disagree about hidden content, so they only ever see the cleaned copy. The uploaded file is not
+changed. See ECMA-376 part 1 and OpenDocument 1.3 part 3 for the elements.
+"""
+
+import io
+import posixpath
+import re
+import zipfile
+from collections.abc import Iterable, Iterator
+from typing import Any, Final, TypeAlias
+
+from lxml import etree
+
+from lms_desktop.documents.office.conversion import OfficeError
+
+Element: TypeAlias = Any
+
+MAX_UNPACKED_BYTES: Final = 400_000_000
+_TRUE: Final = ("1", "true", "on")
+_FALSE: Final = ("0", "false", "off")
+_EXTERNAL_TARGET: Final = re.compile(r"[\w+.-]+:|[/\\]|.*\.\.[/\\]")
+_MAX_STYLE_DEPTH: Final = 20
+_FORMATS: Final = {"document": "docx", "presentation": "pptx", "workbook": "xlsx"}
+_ODF_FORMATS: Final = {"text": "odt", "presentation": "odp", "spreadsheet": "ods"}
+
+
+def local_name(element: Element) -> str:
+    """Return an element's tag without its namespace."""
+    return str(element.tag).rpartition("}")[2]
+
+
+def attribute(element: Element | None, name: str, default: str = "") -> str:
+    """Return an attribute in any namespace, or `default` if it or the element is missing."""
+    items = () if element is None else element.items()
+    return next((value for key, value in items if key.rpartition("}")[2] == name), default)
+
+
+class OfficePackage:
+    """A document without its hidden content and external references.
+
+    Attributes:
+        format: The extension that matches the content, such as "pptx".
+        main: The root element of the main part.
+        hidden: The kinds of content that were removed: notes, slides, text, cells or comments.
+
+    Raises:
+        OfficeError: The file is password-protected or too large. A damaged file can raise anything.
+    """
+
+    def __init__(self, data: bytes) -> None:
+        if data.startswith(b"\xd0\xcf\x11\xe0") and "EncryptedPackage".encode("utf-16-le") in data:
+            raise OfficeError("password")
+        self._zip = zipfile.ZipFile(io.BytesIO(data))
+        if sum(info.file_size for info in self._zip.infolist()) > MAX_UNPACKED_BYTES:
+            raise OfficeError("large")
+        names = self._zip.namelist()
+        if "META-INF/manifest.xml" in names and b"encryption-data" in self._zip.read("META-INF/manifest.xml"):
+            raise OfficeError("password")
+        parser = etree.XMLParser(resolve_entities=False, remove_comments=True, remove_pis=True)
+        self._parts = {
+            name: etree.fromstring(content, parser)
+            for name in names
+            if name.lower().endswith((".xml", ".rels")) and (content := self._zip.read(name))
+        }
+        self.hidden: set[str] = set()
+        if "content.xml" in self._parts:
+            self.main = self._parts["content.xml"].find("{*}body")[0]
+            self.format = _ODF_FORMATS[local_name(self.main)]
+        else:
+            self.main = next(root for root in self._related("").values() if local_name(root) in _FORMATS)
+            self.format = _FORMATS[local_name(self.main)]
+        self._styles = {
+            attribute(style, "styleId") or attribute(style, "name"): style
+            for name in sorted(self._parts, key=lambda name: name == "content.xml")  # the last one wins
+            for style in self._parts[name].iter("{*}style")
+        }
+        self._styles.pop("", None)
+        cleaners = {"docx": self._clean_docx, "pptx": self._clean_pptx, "xlsx": self._clean_xlsx}
+        cleaners.get(self.format, self._clean_odf)()
+        self._clean_drawings_and_links()
+
+    def to_bytes(self) -> bytes:
+        """Return the cleaned document."""
+        output = io.BytesIO()
+        with zipfile.ZipFile(output, "w") as archive:
+            for name in dict.fromkeys(self._zip.namelist()):
+                if name in self._parts:
+                    content = etree.tostring(self._parts[name], encoding="UTF-8", xml_declaration=True)
+                else:
+                    content = self._zip.read(name)
+                archive.writestr(name, content)
+        return output.getvalue()
+
+    def follow(self, element: Element, name: str = "id") -> Element | None:
+        """Return the root of the part that a relationship attribute, such as r:id, refers to."""
+        root = element.getroottree().getroot()
+        related = self._related(next(part for part, other in self._parts.items() if other is root))
+        return next((related.get(value) for key, value in element.items() if key.endswith("}" + name)), None)
+
+    def find_all(self, *names: str) -> list[Element]:
+        """Return the elements with these local names in all parts."""
+        tags = ["{*}" + name for name in names]
+        return [element for root in self._parts.values() for element in root.iter(*tags)]
+
+    def styles(self, name: str) -> Iterator[Element]:
+        """Yield a style and those that it inherits from."""
+        for _ in range(_MAX_STYLE_DEPTH):
+            if (style := self._styles.get(name)) is None:
+                return
+            yield style
+            name = attribute(style, "parent-style-name") or attribute(style.find("{*}basedOn"), "val")
+
+    def run_property(self, run: Element, name: str) -> Element | None:
+        """Return a property of an OOXML run, from the run or its character, paragraph or table style."""
+        references = [
+            run.find("{*}rPr/{*}rStyle"),
+            *(parent.find("{*}pPr/{*}pStyle") for parent in run.iterancestors("{*}p")),
+            *(parent.find("{*}tblPr/{*}tblStyle") for parent in run.iterancestors("{*}tbl")),
+        ]
+        styles = (style for reference in references for style in self.styles(attribute(reference, "val")))
+        matches = (owner.find("{*}rPr/{*}" + name) for owner in (run, *styles))
+        return next((match for match in matches if match is not None), None)
+
+    def odf_property(self, element: Element, name: str) -> str:
+        """Return a formatting property from an OpenDocument element's style, or ""."""
+        groups = (group for style in self.styles(attribute(element, "style-name")) for group in style)
+        return next(filter(None, (attribute(group, name) for group in groups)), "")
+
+    def _related(self, part: str) -> dict[str, Element]:
+        folder, name = posixpath.split(part)
+        targets = {
+            link.get("Id"): posixpath.normpath(posixpath.join(folder, link.get("Target"))).lstrip("/")
+            for link in self._parts.get(posixpath.join(folder, "_rels", f"{name}.rels"), ())
+        }
+        return {key: self._parts[target] for key, target in targets.items() if target in self._parts}
+
+    def _remove(self, elements: Iterable[Element], kind: str = "") -> None:
+        """Remove elements but not the text after them, and report `kind` if they contain any text."""
+        for element in list(elements):
+            if kind and "".join(element.itertext()).strip():
+                self.hidden.add(kind)
+            parent, previous = element.getparent(), element.getprevious()
+            if parent is None:
+                continue
+            if element.tail and previous is not None:
+                previous.tail = (previous.tail or "") + element.tail
+            elif element.tail:
+                parent.text = (parent.text or "") + element.tail
+            parent.remove(element)
+
+    def _clean_docx(self) -> None:
+        for run in self.find_all("r"):
+            vanish = self.run_property(run, "vanish")
+            if vanish is not None and attribute(vanish, "val") not in _FALSE:
+                self._remove([run], "text")
+        self._remove(self.find_all("del", "moveFrom"), "text")
+        self._remove(self.find_all("commentReference", "commentRangeStart", "commentRangeEnd"))
+
+    def _clean_pptx(self) -> None:
+        for notes in self.find_all("notes"):
+            shapes = notes.iter("{*}sp")
+            self._remove(
+                (shape for shape in shapes if attribute(shape.find(".//{*}ph"), "type", "body") == "body"),
+                "notes",
+            )
+        for slide in self.find_all("sld"):
+            if slide.attrib.pop("show", "") in _FALSE:  # keep it blank, so that page and slide numbers agree
+                self.hidden.add("slides")
+                shapes = slide.find("{*}cSld/{*}spTree")
+                self._remove(shape for shape in shapes if local_name(shape) not in ("nvGrpSpPr", "grpSpPr"))
+                self._remove(slide.iter("{*}timing", "{*}bg"))
+
+    def _clean_xlsx(self) -> None:
+        from openpyxl.utils.cell import coordinate_to_tuple
+
+        # Keep only the saved results of formulas, because their inputs may be removed below.
+        self._remove(cell.find("{*}f") for cell in self.find_all("c") if _has_saved_result(cell))
+        for entry in self.main.iter("{*}sheet"):
+            if (sheet := self.follow(entry)) is None:
+                continue
+            if entry.get("state", "visible") != "visible":
+                self._remove(sheet.iter("{*}row", "{*}drawing", "{*}headerFooter"), "cells")
+            spans = [
+                range(int(column.get("min")), int(column.get("max")) + 1)
+                for column in sheet.iter("{*}col")
+                if column.get("hidden") in _TRUE
+            ]
+            for row in list(sheet.iter("{*}row")):
+                column = 0
+                for cell in list(row):
+                    column = coordinate_to_tuple(cell.get("r"))[1] if cell.get("r") else column + 1
+                    if row.get("hidden") in _TRUE or any(column in span for span in spans):
+                        self._remove(cell, "cells")
+                        cell.attrib.pop("t", None)
+
+    def _clean_odf(self) -> None:
+        self._remove(self.main.iter("{*}notes"), "notes")
+        self._remove(self.find_all("annotation", "annotation-end"), "comments")
+        self._remove(self.find_all("deletion", "hidden-text"), "text")
+        self._remove(self.find_all("scripts", "event-listeners", "dde-source", "dde-connection-decls"))
+        for field in self.find_all("hidden-paragraph"):
+            if attribute(field, "is-hidden") != "false":
+                self._remove(list(field.iterancestors("{*}p", "{*}h"))[:1], "text")
+        for table in self.find_all("table"):
+            self._clean_odf_table(table)
+        hidden_layers = {
+            attribute(layer, "name")
+            for layer in self.find_all("layer")
+            if attribute(layer, "display") == "none"
+        }
+        for element in self.find_all("*"):
+            name = local_name(element)
+            if name == "page" and self.odf_property(element, "visibility") == "hidden":
+                self.hidden.add("slides")
+                element.clear()
+            elif name not in ("text-properties", "layer") and (
+                attribute(element, "display") in ("none", "printer", "condition")
+                or self.odf_property(element, "display") in ("none", "false")
+                or attribute(element, "layer") in hidden_layers
+            ):
+                self._remove([element], "cells" if name == "table" else "text")
+            for key, value in element.items():
+                is_external = key.endswith("}href") and name != "a" and _EXTERNAL_TARGET.match(value)
+                if is_external or (key.endswith("}formula") and name == "table-cell"):
+                    del element.attrib[key]
+
+    def _clean_odf_table(self, table: Element) -> None:
+        spans = [
+            span for span, column in _column_spans(table.iter("{*}table-column")) if _is_collapsed(column)
+        ]
+        for row in list(table.iter("{*}table-row")):
+            for columns, cell in _column_spans(row):
+                if _is_collapsed(row) or any(columns[0] in span and columns[-1] in span for span in spans):
+                    self._remove(cell, "cells")
+
+    def _clean_drawings_and_links(self) -> None:
+        for properties in self.find_all("cNvPr", "docPr"):
+            if properties.get("hidden") in _TRUE:
+                is_template = local_name(properties.getroottree().getroot()) in ("sldLayout", "sldMaster")
+                self._remove([properties.getparent().getparent()], "" if is_template else "text")
+        self._remove(self.find_all("comment", "cm", "threadedComment"), "comments")
+        for link in self.find_all("Relationship"):
+            if link.get("TargetMode") == "External" and not link.get("Type", "").endswith("/hyperlink"):
+                link.set("Target", "about:blank")
+
+
+def _has_saved_result(cell: Element) -> bool:
+    return cell.find("{*}f") is not None and bool(cell.findtext("{*}v"))
+
+
+def _is_collapsed(element: Element) -> bool:
+    return attribute(element, "visibility") in ("collapse", "filter")
+
+
+def _column_spans(elements: Iterable[Element]) -> Iterator[tuple[range, Element]]:
+    start = 0
+    for element in elements:
+        end = start + int(attribute(element, "number-columns-repeated", "1"))
+        yield range(start, end), element
+        start = end

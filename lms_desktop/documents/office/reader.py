@@ -1,0 +1,310 @@
+"""Reads the layout text of an office document from its XML, which has the structure that its PDF lacks."""
+
+import datetime
+import io
+from bisect import bisect_right
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from itertools import accumulate, groupby, islice
+from typing import Any, Final, NamedTuple
+from unicodedata import normalize
+
+from lms_desktop.documents.office.package import Element, OfficePackage, attribute, local_name
+from lms_desktop.documents.text.layout import (
+    CELL_MARK,
+    CODE_MARK,
+    MONOSPACE_FONT,
+    Line,
+    join_lines,
+    parenthesize,
+    script,
+    table_row,
+)
+
+MAX_ROWS: Final = 20_000  # per sheet
+MAX_COLUMNS: Final = 100
+_ANCHOR_CHARS: Final = 24  # of a line, searched for in the PDF
+_SKIPPED: Final = frozenset({"Fallback", "pPr", "rPr", "instrText", "title", "desc", "tracked-changes", "rt"})
+_NESTED_BLOCKS: Final = frozenset({"txbxContent", "text-box", "custom-shape", "note"})
+_FOOTERS: Final = frozenset({"sldNum", "ftr", "dt", "page-number", "footer", "date-time"})
+_CHARACTERS: Final = {"br": "\n", "cr": "\n", "line-break": "\n", "tab": "\t", "noBreakHyphen": "-"}
+
+
+class _Run(NamedTuple):
+    text: str
+    font: str = ""
+    level: int = 0  # 1 is raised, -1 lowered
+
+
+def read_sections(package: OfficePackage) -> list[str]:
+    """Return the layout text of each slide or sheet, or of a whole text document."""
+    match package.format:
+        case "xlsx":
+            return list(_read_workbook(package.to_bytes()))
+        case "pptx":
+            roots = [package.follow(slide) for slide in package.main.iterfind("{*}sldIdLst/{*}sldId")]
+        case "odp" | "ods":
+            roots = [child for child in package.main if local_name(child) in ("page", "table")]
+        case _:
+            roots = [package.main]
+    reader = _Reader(package)
+    return ["" if root is None else reader.read(root) for root in roots]
+
+
+def paginate(text: str, printed_pages: Sequence[str]) -> list[str]:
+    """Split layout text into pages, by finding each line and sentence in the text of the PDF's pages.
+
+    Text that is not found nearby stays on the current page.
+    """
+    keys = [_search_key(page) for page in printed_pages]
+    printed, ends = "".join(keys), list(accumulate(map(len, keys)))
+    pages = [""] * len(keys)
+    position = page = missed = 0
+    for line in text.split("\n"):
+        is_prose = not line.startswith((CODE_MARK, CELL_MARK))
+        for piece in line.replace(". ", ". \n").split("\n") if is_prose else [line]:
+            key = _search_key(piece)
+            anchor = key[:_ANCHOR_CHARS]
+            reach = missed + 8 * len(anchor) ** 2  # a short anchor would match by chance further on
+            start = printed.find(anchor, position, position + reach) if anchor else -1
+            if start < 0:
+                missed += 2 * len(key)
+            else:
+                page, missed = bisect_right(ends, start), 0
+                position = start + len(key if printed.startswith(key, start) else anchor)
+            pages[page] += piece
+        pages[page] += "\n"
+    return [page.strip("\n") for page in pages]
+
+
+def _search_key(text: str) -> str:
+    return "".join(filter(str.isalnum, normalize("NFKC", text).casefold()))
+
+
+def _read_workbook(data: bytes) -> Iterator[str]:
+    import openpyxl
+
+    for sheet in openpyxl.load_workbook(io.BytesIO(data), read_only=True, data_only=True).worksheets:
+        if sheet.sheet_state == "visible":
+            sheet.reset_dimensions()  # some programs declare them wrongly
+            rows = (table_row(map(_format_cell, row[:MAX_COLUMNS])) for row in islice(sheet.rows, MAX_ROWS))
+            yield "\n".join(filter(None, rows))
+
+
+def _format_cell(cell: Any) -> str:
+    match value := cell.value:
+        case None:
+            return ""
+        case bool():
+            return str(value).upper()
+        case int() | float():
+            return f"{100 * value:.15g}%" if cell.number_format.endswith("%") else f"{value:.15g}"
+        case datetime.datetime():
+            return str(value).removesuffix(" 00:00:00")
+    return str(value)
+
+
+class _Reader:
+    """Walks WordprocessingML, DrawingML and OpenDocument, whose text models differ mostly in names."""
+
+    def __init__(self, package: OfficePackage) -> None:
+        self._package = package
+        self._is_odf = package.format.startswith("od")
+        self._counters: dict[object, Counter[int]] = {}  # by list and level
+        definitions = {attribute(item, "abstractNumId"): item for item in package.find_all("abstractNum")}
+        self._list_styles = {
+            **{attribute(style, "name"): style for style in package.find_all("list-style")},
+            **{
+                attribute(item, "numId"): definitions.get(attribute(item.find("{*}abstractNumId"), "val"))
+                for item in package.find_all("num")
+            },
+        }
+
+    def read(self, root: Element) -> str:
+        """Return the layout text of a slide or document. Code never continues into another text box."""
+        boxes = groupby(self._lines(root), lambda entry: entry[0])
+        texts = (join_lines([line for _, line in lines], "\n\n").strip("\n") for _, lines in boxes)
+        return "\n\n".join(text for text in texts if text.strip())
+
+    def _lines(self, element: Element) -> Iterator[tuple[Element, Line]]:
+        """Yield each line with the element that contains its paragraph."""
+        name = local_name(element)
+        if name in _SKIPPED or _placeholder_type(element) in _FOOTERS:
+            return
+        if name in ("p", "h"):
+            yield from self._paragraph(element)
+        elif name in ("tbl", "table") and (rows := self._table(element)):
+            yield element, Line(rows)
+        elif name == "relIds":  # SmartArt
+            if (diagram := self._package.follow(element, "dm")) is not None:
+                yield from self._lines(diagram)
+        else:
+            for child in sorted(
+                element, key=lambda child: _placeholder_type(child) not in ("title", "ctrTitle")
+            ):
+                yield from self._lines(child)
+
+    def _table(self, table: Element) -> str:
+        """Return a table's rows, or "" if it has one column and so is only a frame around paragraphs."""
+        rows = []
+        for row in islice(table.iter("{*}tr", "{*}table-row"), MAX_ROWS):
+            if next(row.iterancestors(table.tag)) is table:
+                rows.append(
+                    list(row.iterchildren("{*}tc", "{*}sdt", "{*}table-cell", "{*}covered-table-cell"))
+                )
+        if all(len(row) < 2 for row in rows):
+            return ""
+        lines = (table_row(text for cell in row[:MAX_COLUMNS] for text in self._cells(cell)) for row in rows)
+        return "\n".join(filter(None, lines))
+
+    def _cells(self, cell: Element) -> list[str]:
+        repeats = int(attribute(cell, "number-columns-repeated", "1"))
+        span = int(attribute(cell.find("{*}tcPr/{*}gridSpan"), "val", "1"))
+        return [self.read(cell)] * min(repeats, MAX_COLUMNS) + [""] * min(span - 1, MAX_COLUMNS)
+
+    def _paragraph(self, paragraph: Element) -> Iterator[tuple[Element, Line]]:
+        nested: list[Element] = []
+        runs = list(self._runs(paragraph, _Run(""), nested))
+        text = _join_runs(runs)
+        fonts = [run.font for run in runs if any(map(str.isalnum, run.text))]
+        is_monospace = bool(fonts) and all(map(MONOSPACE_FONT.search, fonts))
+        if text.strip() and not is_monospace and (marker := self._list_marker(paragraph)):
+            text = f"{marker} {text.lstrip()}"
+        else:
+            twips = attribute(paragraph.find("{*}pPr/{*}ind"), "left")
+            depth = int(attribute(paragraph.find("{*}pPr"), "lvl", "0"))
+            text = " " * min(int(twips) // 180 if twips.isdecimal() else 4 * depth, 40) + text
+        for line in text.expandtabs(4).split("\n"):
+            yield paragraph.getparent(), Line(line, is_monospace)
+        for box in nested:
+            yield from self._lines(box)
+
+    def _runs(self, element: Element, style: _Run, nested: list[Element]) -> Iterator[_Run]:
+        """Yield inline text, and append the text boxes and footnotes among it to `nested`."""
+        name = local_name(element)
+        if name in _NESTED_BLOCKS or name == "relIds":
+            nested.append(element)
+        elif name == "footnoteReference":
+            notes = self._package.find_all("footnote")
+            nested += (note for note in notes if attribute(note, "id") == attribute(element, "id"))
+        elif name == "oMath":
+            yield _Run(_linear_math(element))
+        elif name in _CHARACTERS:
+            yield _Run(_CHARACTERS[name])
+        elif name == "s":
+            yield _Run(" " * min(int(attribute(element, "c", "1")), 200))
+        elif name not in _SKIPPED:
+            style = self._style(element, style)
+            if element.text and (self._is_odf or name == "t"):
+                yield style._replace(text=element.text)
+            for child in element:
+                yield from self._runs(child, style, nested)
+                if child.tail and self._is_odf:
+                    yield style._replace(text=child.tail)
+
+    def _style(self, element: Element, inherited: _Run) -> _Run:
+        package = self._package
+        if self._is_odf:
+            font = package.odf_property(element, "font-name") or package.odf_property(element, "font-family")
+            position = package.odf_property(element, "text-position")
+        elif local_name(element) != "r":
+            return inherited
+        elif package.format == "docx":
+            font = attribute(package.run_property(element, "rFonts"), "ascii")
+            position = attribute(package.run_property(element, "vertAlign"), "val")
+        else:
+            font = attribute(element.find("{*}rPr/{*}latin"), "typeface")
+            position = attribute(element.find("{*}rPr"), "baseline")
+        level = -1 if position.startswith(("sub", "-")) else int(not position.startswith(("0", "baseline")))
+        return _Run("", font or inherited.font, level if position else inherited.level)
+
+    def _list_marker(self, paragraph: Element) -> str:
+        """Return "•", the item's number or letter, or "" outside a list."""
+        parent = paragraph.getparent()
+        if self._package.format == "docx":
+            return self._word_list_marker(paragraph)
+        if local_name(parent) == "list-item" and paragraph is parent[0]:
+            *inner, outer = paragraph.iterancestors("{*}list")
+            name = attribute(outer, "style-name")
+            levels = self._list_styles.get(name)
+            level = levels[len(inner)] if levels is not None and len(inner) < len(levels) else None
+            continues = attribute(outer, "continue-numbering") == "true" or attribute(outer, "continue-list")
+            if parent is outer[0] and not continues:
+                self._counters.pop(name, None)
+            kind = attribute(level, "num-format")
+            return (
+                self._count(name, len(inner), kind in "aA", attribute(level, "start-value")) if kind else "•"
+            )
+        if (numbering := paragraph.find("{*}pPr/{*}buAutoNum")) is not None:
+            depth = int(numbering.getparent().get("lvl", "0"))
+            return self._count(parent, depth, "alpha" in numbering.get("type"), numbering.get("startAt", ""))
+        if self._is_odf or paragraph.find("{*}pPr/{*}buNone") is not None:
+            return ""
+        has_bullet = paragraph.find("{*}pPr/{*}buChar") is not None
+        return "•" if has_bullet or _placeholder_type(parent.getparent()) == "body" else ""
+
+    def _word_list_marker(self, paragraph: Element) -> str:
+        styles = self._package.styles(attribute(paragraph.find("{*}pPr/{*}pStyle"), "val"))
+        for owner in (paragraph, *styles):
+            if (numbering := owner.find("{*}pPr/{*}numPr")) is not None:
+                name, depth = (
+                    attribute(numbering.find("{*}" + tag), "val", "0") for tag in ("numId", "ilvl")
+                )
+                definition = self._list_styles.get(name)
+                for level in () if definition is None else definition.iterfind("{*}lvl"):
+                    kind, start = (attribute(level.find("{*}" + tag), "val") for tag in ("numFmt", "start"))
+                    if attribute(level, "ilvl") == depth and kind != "none":
+                        return (
+                            "•"
+                            if kind == "bullet"
+                            else self._count(name, int(depth), "Letter" in kind, start)
+                        )
+                break
+        return ""
+
+    def _count(self, key: object, depth: int, is_lettered: bool, start: str) -> str:
+        counter = self._counters.setdefault(key, Counter())
+        number = int(start or 1) + counter[depth]
+        counter[depth] += 1
+        for deeper in [level for level in counter if level > depth]:
+            del counter[deeper]
+        return f"{chr(ord('a') + (number - 1) % 26)})" if is_lettered else f"{number}."
+
+
+def _join_runs(runs: Sequence[_Run]) -> str:
+    groups = (
+        (level, "".join(run.text for run in group)) for level, group in groupby(runs, lambda run: run.level)
+    )
+    return "".join(script(text, raised=level > 0) if level else text for level, text in groups)
+
+
+def _placeholder_type(shape: Element) -> str:
+    placeholder = shape.find("{*}nvSpPr/{*}nvPr/{*}ph")
+    return attribute(shape, "class") if placeholder is None else attribute(placeholder, "type", "body")
+
+
+def _linear_math(element: Element) -> str:
+    """Write an Office Math equation on one line, such as (a+b)/2."""
+
+    def option(name: str, default: str) -> str:
+        return attribute(element.find("*/{*}" + name), "val", default)
+
+    parts = [_linear_math(child) for child in element if not local_name(child).endswith("Pr")]
+    text = "".join(parts)
+    match name := local_name(element):
+        case "t":
+            return normalize("NFKC", element.text or "")
+        case "f":
+            fraction = ("¦" if option("type", "") == "noBar" else "/").join(map(parenthesize, parts))
+            return f" {fraction} "  # the spaces keep 1 3/4 from reading 13/4
+        case "sup" | "deg" | "sub" | "lim":
+            return script(text, raised=name in ("sup", "deg"))
+        case "rad":
+            return "".join(parts[:-1]) + "√" + parenthesize("".join(parts[-1:]))
+        case "d":
+            return option("begChr", "(") + option("sepChr", "|").join(parts) + option("endChr", ")")
+        case "nary":
+            return option("chr", "∫") + "".join(parts[:-1]) + " " + "".join(parts[-1:])
+        case "acc" | "bar":
+            return parenthesize(text) + option("chr", "\u0302" if name == "acc" else "\u0305")
+    return {"m": "; ", "eqArr": "; ", "mr": ", ", "func": " "}.get(name, "").join(parts)

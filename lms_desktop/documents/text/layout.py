@@ -1,0 +1,96 @@
+"""Layout text: the format in which every kind of document reaches the tutor.
+
+It is plain text with blank lines between paragraphs. A line of code starts with `CODE_MARK`, and each table
+cell with `CELL_MARK`. Both count as whitespace, so search and embeddings see only the words.
+"""
+
+import re
+import textwrap
+from collections.abc import Iterable, Sequence
+from itertools import groupby
+from typing import Final, NamedTuple
+
+CODE_MARK: Final = "\x1e"
+CELL_MARK: Final = "\x1f"
+TEXT_ATTACHMENT: Final = "lms-desktop-text.json"
+"""The file embedded in an office document's PDF preview that holds the layout text of each page."""
+MONOSPACE_FONT: Final = re.compile(
+    r"mono(?!type)|monl|courier|consol|menlo|monaco|typewriter|\bcode|sourcecode|firacode|cmtt|sftt", re.I
+)
+
+_SUPERSCRIPTS: Final = dict(zip("0123456789+-−–=()ni", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻⁻⁼⁽⁾ⁿⁱ", strict=True))
+_SUBSCRIPTS: Final = dict(zip("0123456789+-−–=()ni", "₀₁₂₃₄₅₆₇₈₉₊₋₋₋₌₍₎ₙᵢ", strict=True))
+_ORDINAL_OR_SYMBOL: Final = re.compile(r"st|nd|rd|th|e|er|re|ère|ème|[^\w+−–-]*")
+_CODE_PUNCTUATION: Final = re.compile(r"[={}<>\[\]$#*_]|\w\(|;$|\b[A-Z]{3,} ")
+_STATEMENT: Final = re.compile(
+    r">>> .*|(def|class|for|while|if|elif|else|try|except|with)\b.*:( +#.*)?|[\w.]+\(.*\);?|.*(\{|\);)|\};?"
+)
+_ASSIGNMENT: Final = re.compile(r"[a-z_][\w.\[\]]* [-+*/]?= .*[^.]|import [\w.]+")
+
+
+class Line(NamedTuple):
+    """A line with its indentation, and whether all of it is set in a monospace font."""
+
+    text: str
+    is_monospace: bool = False
+
+
+def code_block(code: str) -> str:
+    """Mark every line as code, removing the indentation that all have in common."""
+    lines = textwrap.dedent(code.replace("\xa0", " ").expandtabs(4)).strip("\n").split("\n")
+    return "\n".join(CODE_MARK + line.rstrip() for line in lines)
+
+
+def table_row(cells: Iterable[str]) -> str:
+    """Join cells into one line, which is empty if all of them are."""
+    return "".join(CELL_MARK + " ".join(cell.split()) for cell in cells).rstrip(CELL_MARK)
+
+
+def script(text: str, *, raised: bool) -> str:
+    """Write a superscript or subscript in Unicode (2⁸) where possible, and otherwise as 2^(k+1)."""
+    letters, mark = (_SUPERSCRIPTS, "^") if raised else (_SUBSCRIPTS, "_")
+    core = text.strip()
+    if _ORDINAL_OR_SYMBOL.fullmatch(core):
+        return text
+    if all(letter in letters for letter in core):
+        return text.replace(core, "".join(letters[letter] for letter in core))
+    return text.replace(core, mark + parenthesize(core))
+
+
+def parenthesize(term: str) -> str:
+    """Put parentheses around a term unless it is one number or character."""
+    return term if len(term) < 2 or term.isdecimal() else f"({term})"
+
+
+def join_lines(lines: Sequence[Line], separator: str = "\n") -> str:
+    """Return layout text, detecting code by its font or syntax. `separator` goes between other lines."""
+    candidates: list[tuple[bool, Line]] = []
+    block_indent: int | None = None  # set inside a possible code block
+    for line in lines:
+        text = line.text.strip()
+        indent = len(line.text) - len(line.text.lstrip())
+        if CELL_MARK in line.text:
+            block_indent = None
+        elif line.is_monospace or _STATEMENT.fullmatch(text) or _ASSIGNMENT.fullmatch(text):
+            block_indent = indent if block_indent is None else min(indent, block_indent)
+        elif text and block_indent is not None and not block_indent < indent <= block_indent + 16:
+            block_indent = None
+        candidates.append((block_indent is not None, line))
+    parts: list[str] = []
+    for is_candidate, group in groupby(candidates, lambda candidate: candidate[0]):
+        block = [line for _, line in group]
+        if is_candidate and _is_code([line for line in block if line.text.strip()]):
+            parts.append(code_block("\n".join(line.text for line in block)))
+        else:
+            parts += (line.text.lstrip(" ") for line in block)
+    return separator.join(parts)
+
+
+def _is_code(lines: Sequence[Line]) -> bool:
+    """Rule out typewritten prose, equations, and a sentence that happens to start with "if"."""
+    punctuated = sum(bool(_CODE_PUNCTUATION.search(line.text)) for line in lines)
+    if not punctuated or 4 * punctuated < len(lines):
+        return False
+    return any(
+        line.is_monospace or (len(lines) > 1 and _STATEMENT.fullmatch(line.text.strip())) for line in lines
+    )

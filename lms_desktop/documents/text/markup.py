@@ -1,0 +1,144 @@
+"""Reads the layout text of Markdown, HTML, notebooks, CSV files, source code and plain text."""
+
+import json
+import re
+from collections.abc import Iterator
+from typing import Any, Final
+
+import lxml.html
+from markdown_it import MarkdownIt
+
+from lms_desktop.documents.text.layout import Line, code_block, join_lines, parenthesize, script, table_row
+from lms_desktop.formats.csv_table import csv_reader
+from lms_desktop.formats.file_types import FileType, file_type
+
+_MAX_OUTPUT_CHARS: Final = 500  # longer notebook outputs are data or logs
+_BLOCK: Final = re.compile(
+    r"p|div|h[1-6]|[uod]l|d[td]|blockquote|section|article|header|footer|aside|main|figcaption|summary|hr|tr|td|caption"
+)
+_NOT_TEXT: Final = re.compile(
+    r"head|title|script|style|template|noscript|svg|iframe|object|annotation(-xml)?"
+)
+_HIDING_STYLE: Final = re.compile(r"display\s*:\s*none|visibility\s*:\s*hidden", re.IGNORECASE)
+
+
+def read_text_document(name: str, text: str) -> str:
+    """Return a file's visible content as layout text. A malformed notebook or CSV file raises an error."""
+    match file_type(name):
+        case FileType.MARKDOWN:
+            return read_markdown(text)
+        case FileType.HTML:
+            return _read_html(text)
+        case FileType.NOTEBOOK:
+            return "\n\n".join(_read_notebook(json.loads(text)))
+        case FileType.TABLE:
+            return "\n".join(map(table_row, csv_reader(text)))
+        case FileType.CODE:
+            return code_block(text)
+    return join_lines([Line(line) for line in text.expandtabs(4).split("\n")])
+
+
+def read_markdown(text: str) -> str:
+    """Return Markdown as layout text. Inline code keeps its backticks, and TeX its dollar signs."""
+    return _read_html(_markdown_to_html(text))
+
+
+def find_hidden_content(name: str, text: str) -> list[str]:
+    """Return the kinds of hidden content, notes or text, in a notebook, Markdown or HTML file."""
+    if file_type(name) is FileType.NOTEBOOK:
+        return sorted({hidden_cell_kind(cell) for cell in json.loads(text)["cells"]} - {""})
+    root = _parse_html(text if file_type(name) is FileType.HTML else _markdown_to_html(text))
+    return ["text"] * any(
+        _is_hidden(element) and element.text_content().strip() for element in root.iter("*")
+    )
+
+
+def hidden_cell_kind(cell: dict[str, Any]) -> str:
+    """Return "notes" or "cells" if a notebook cell is flagged as not for display, otherwise ""."""
+    metadata = cell.get("metadata", {})
+    slide_type = metadata.get("slideshow", {}).get("slide_type")
+    if slide_type == "notes":
+        return "notes"
+    return (
+        "cells"
+        if slide_type == "skip" or {"remove-cell", "remove_cell"} & {*metadata.get("tags", ())}
+        else ""
+    )
+
+
+def _markdown_to_html(text: str) -> str:
+    return str(MarkdownIt("commonmark", {"html": False}).enable("table").render(text))
+
+
+def _read_notebook(notebook: dict[str, Any]) -> Iterator[str]:
+    for cell in notebook["cells"]:
+        if hidden_cell_kind(cell):
+            continue
+        if cell["cell_type"] == "markdown":
+            yield read_markdown("".join(cell["source"]))
+        elif cell["cell_type"] == "code":
+            yield code_block("".join(cell["source"]))
+            for output in cell.get("outputs", ()):
+                text = "".join(output.get("text") or output.get("data", {}).get("text/plain", ""))
+                if output["output_type"] == "error":
+                    text = f"{output['ename']}: {output['evalue']}"
+                if 0 < len(text) <= _MAX_OUTPUT_CHARS and "\x1b" not in text:
+                    yield code_block(text)
+
+
+def _parse_html(html: str) -> Any:
+    parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True)
+    return lxml.html.document_fromstring(f"{html}<p>".encode(errors="replace"), parser)  # never empty
+
+
+def _is_hidden(element: Any) -> bool:
+    return "hidden" in element.attrib or bool(_HIDING_STYLE.search(element.get("style", "")))
+
+
+def _read_html(html: str) -> str:
+    root = _parse_html(html)
+    for element in list(root.iterdescendants("*")):
+        if _NOT_TEXT.fullmatch(element.tag) or _is_hidden(element):
+            element.drop_tree()
+    text = "\n".join(line.strip(" ") for line in _read_element(root).split("\n"))
+    return re.sub(r"\n{3,}", "\n\n", text).strip("\n")
+
+
+def _read_element(element: Any) -> str:
+    match element.tag:
+        case "pre":
+            for line_break in element.iter("br"):
+                line_break.text = "\n"
+            return f"\n\n{code_block(element.text_content())}\n\n"
+        case "code" | "kbd" if element.text_content().strip():
+            return f"`{element.text_content()}`"
+        case "table" if not element.xpath(".//pre | .//table"):  # otherwise it only lays out the page
+            rows = "\n".join(table_row(map(_read_element, row)) for row in element.iter("tr"))
+            return f"\n\n{''.join(map(_read_element, element.iter('caption')))}{rows}\n\n"
+        case "mfrac":
+            return f" {'/'.join(parenthesize(_read_element(part).strip()) for part in element)} "
+        case "msup" | "msub" | "msubsup" if len(element) > 1:
+            base, first, *rest = (_read_element(part).strip() for part in element)
+            return base + script(first, raised=element.tag == "msup") + script("".join(rest), raised=True)
+        case "ol" | "ul":
+            start = element.get("start", "")[:9]
+            for number, item in enumerate(element.iterchildren("li"), int(start) if start.isdecimal() else 1):
+                item.set("marker", f"{number}." if element.tag == "ol" else "•")
+    text = _collapse(element.text) + "".join(
+        [_read_element(child) + _collapse(child.tail) for child in element]
+    )
+    match element.tag:
+        case "br":
+            return "\n"
+        case "sup" | "sub":
+            return script(text, raised=element.tag == "sup")
+        case "msqrt":
+            return f"√{parenthesize(text.strip())}"
+        case "li":
+            first = text.lstrip(" \n")
+            return f"\n\n{element.get('marker', '•')} {text if first[:1].isspace() else first}\n\n"
+    return f"\n\n{text}\n\n" if _BLOCK.fullmatch(element.tag) else text
+
+
+def _collapse(text: str | None) -> str:
+    return re.sub(r"\s+", " ", text or "")

@@ -1,0 +1,117 @@
+"""Recovers superscripts, code indentation and tables from the positions of a PDF page's characters."""
+
+import ctypes
+import math
+from dataclasses import dataclass, field
+from itertools import groupby
+from typing import Any, Final
+
+from pypdfium2 import raw
+
+from lms_desktop.documents.text.layout import MONOSPACE_FONT, Line, join_lines, script, table_row
+
+_MAX_ANALYSED_CHARS: Final = 20_000  # per page
+_MIN_TABLE_ROWS: Final = 3
+# As multiples of the font size:
+_CHAR_WIDTH: Final = 0.6
+_COLUMN_GAP: Final = 2.0  # between the origins of two consecutive characters
+_MAX_SCRIPT_SIZE: Final = 0.9
+_MIN_SCRIPT_SHIFT: Final = 0.07
+_MAX_SCRIPT_SHIFT: Final = 0.7
+
+
+@dataclass(slots=True)
+class _TextLine:
+    """A line, split into cells at wide gaps. `first` and `last` are PDFium's character indices."""
+
+    first: int
+    last: int
+    left: float
+    size: float
+    cells: list[str] = field(default_factory=lambda: [""])
+
+
+def read_page_text(text_page: Any) -> str:
+    """Return the layout text of a `pypdfium2.PdfTextPage`."""
+    text: str = text_page.get_text_range()
+    count, handle = text_page.count_chars(), text_page.raw
+    if count <= _MAX_ANALYSED_CHARS:
+        if len(text) != count:  # offsets into the text are not character indices
+            text = "".join(chr(raw.FPDFText_GetUnicode(handle, index)) for index in range(count))
+        text = _format_lines(handle, _split_lines(handle, text.replace("\x02", "\ufffe")))
+        text = text.encode("utf-16", "surrogatepass").decode("utf-16", "ignore")
+    return text.replace("\ufffe", "-\n")  # PDFium's marker for an end-of-line hyphen
+
+
+def _split_lines(handle: Any, text: str) -> list[_TextLine]:
+    lines: list[_TextLine] = []
+    x, y = ctypes.c_double(), ctypes.c_double()
+    space = shifted = ""  # pending whitespace, and a pending superscript or subscript
+    baseline = previous_x = size = 0.0
+    previous_level = 0
+    for index, char in enumerate(text):
+        if char.isspace():
+            space += char
+            continue
+        raw.FPDFText_GetCharOrigin(handle, index, x, y)
+        advance, shift = x.value - previous_x, y.value - baseline
+        level = 0  # 1 is raised, -1 lowered
+        if (
+            _MIN_SCRIPT_SHIFT * size < abs(shift) < _MAX_SCRIPT_SHIFT * size
+            and abs(advance) < _COLUMN_GAP * size
+            and _font_size(handle, index) < _MAX_SCRIPT_SIZE * _font_size(handle, lines[-1].last)
+        ):
+            level = 1 if shift > 0 else -1
+        if shifted and level != previous_level:
+            lines[-1].cells[-1] += script(shifted, raised=previous_level > 0)
+            shifted = ""
+            if "\n" in space and abs(shift) < _MIN_SCRIPT_SHIFT * size:  # PDFium saw a new line
+                space = " " * (char not in ".,;:)" and (" " in space or advance > _CHAR_WIDTH * size))
+        if level:
+            shifted += char
+        else:
+            if not lines or "\n" in space:
+                size = _font_size(handle, index)
+                lines.append(_TextLine(index, index, x.value, size))
+            elif space and advance > _COLUMN_GAP * size:
+                lines[-1].cells.append("")
+            else:
+                lines[-1].cells[-1] += space
+            lines[-1].cells[-1] += char
+            lines[-1].last, baseline = index, y.value
+        space, previous_x, previous_level = "", x.value, level
+    if shifted:
+        lines[-1].cells[-1] += script(shifted, raised=previous_level > 0)
+    return lines
+
+
+def _format_lines(handle: Any, lines: list[_TextLine]) -> str:
+    formatted = []
+    origin, was_monospace = 0.0, None
+    for columns, group in groupby(lines, lambda line: len(line.cells)):
+        rows = list(group)
+        is_list = all(len(row.cells[0]) < 4 and not row.cells[0][-1].isalnum() for row in rows)
+        is_table = columns > 1 and len(rows) >= _MIN_TABLE_ROWS and not is_list
+        for row in rows:
+            is_monospace = _is_monospace(handle, row.first) and _is_monospace(handle, row.last)
+            width = _CHAR_WIDTH * row.size
+            if is_monospace != was_monospace:  # align the character grid with the block's first line
+                origin, was_monospace = row.left % width, is_monospace
+            if is_table and not is_monospace:
+                formatted.append(Line(table_row(row.cells)))
+            else:
+                indent = min(round((row.left - origin) / width), 200)
+                formatted.append(Line(" " * indent + " ".join(row.cells), is_monospace))
+    return join_lines(formatted)
+
+
+def _font_size(handle: Any, index: int) -> float:
+    matrix = raw.FS_MATRIX()
+    raw.FPDFText_GetMatrix(handle, index, matrix)
+    return abs(float(raw.FPDFText_GetFontSize(handle, index))) * math.hypot(matrix.c, matrix.d) or 1.0
+
+
+def _is_monospace(handle: Any, index: int) -> bool:
+    name = ctypes.create_string_buffer(128)
+    raw.FPDFText_GetFontInfo(handle, index, name, len(name), None)
+    return bool(MONOSPACE_FONT.search(name.value.decode("latin-1")))

@@ -1,0 +1,101 @@
+"""Cuts excerpts out of layout text (see `documents.text.layout`) and formats them as Markdown."""
+
+import re
+import textwrap
+from itertools import groupby
+from typing import Final
+
+from lms_desktop.documents.text.layout import CELL_MARK, CODE_MARK
+
+MAX_MARKDOWN_CHARS: Final = 800  # the limit of `QuotedPassage.quote`
+
+_BULLET: Final = re.compile(r"[•◦▪‣⁃●○■□➢✓\uf0a7\uf0b7]\s*|[*-] ")
+_NUMBER: Final = re.compile(r"\d{1,3}[.)] ")
+_LETTER: Final = re.compile(r"\(?[a-z]\) ")
+# Code spans and formulas are kept. Other characters are escaped where they could be read as Markdown.
+_SPECIAL: Final = re.compile(
+    r"(?P<kept>`[^`]+`|\$\$[^$]+\$\$|\$[^\s$](?:[^$]*[^\s$])?\$(?!\d)| \* |(?<=[^\W_])_(?=[^\W_]))"
+    r"|[`*_]|\\(?=[^\w\s]|_)|<(?=[A-Za-z/!?])|&(?=#?\w+;)|~(?=~)|(?<=\])[(:]|^[#>+]|^-(?=[- ])"
+)
+
+
+def excerpt(layout: str, plain: str, start: int, end: int) -> str:
+    """Return the part of `layout` that corresponds to `plain[start:end]`.
+
+    The two texts must differ only in whitespace. The result keeps the marks and indentation of its first
+    line. If it starts inside a table, an empty row stands in for the header.
+    """
+    before, length = (sum(map(len, part.split())) for part in (plain[:start], plain[start:end]))
+    offsets = visible_offsets(layout)[before : before + length]
+    return slice_layout(layout, offsets[0], offsets[-1] + 1) if offsets else ""
+
+
+def visible_offsets(text: str) -> list[int]:
+    """Return the offsets of the characters that are not whitespace."""
+    return [offset for offset, char in enumerate(text) if not char.isspace()]
+
+
+def slice_layout(layout: str, start: int, end: int) -> str:
+    """Like `excerpt`, but with offsets into `layout` itself."""
+    line_start = layout.rfind("\n", 0, start) + 1
+    head = layout[line_start:start]
+    if head.startswith(CELL_MARK):
+        has_rows_above = line_start and layout.startswith(
+            CELL_MARK, layout.rfind("\n", 0, line_start - 1) + 1
+        )
+        return f"{CELL_MARK}\n" * bool(has_rows_above) + CELL_MARK * head.count(CELL_MARK) + layout[start:end]
+    return head[: len(head) - len(head.lstrip())] + layout[start:end]
+
+
+def to_markdown(layout: str) -> str:
+    """Format layout text as Markdown, dropping final words if it would exceed `MAX_MARKDOWN_CHARS`."""
+    while len(markdown := _format(layout)) > MAX_MARKDOWN_CHARS:
+        layout = layout[:-1].rsplit(maxsplit=1)[0] if layout[:-1].strip() else ""
+    return markdown
+
+
+def _format(layout: str) -> str:
+    blocks = []
+    for mark, group in groupby(
+        layout.split("\n"), lambda line: line[:1] * (line[:1] in (CODE_MARK, CELL_MARK))
+    ):
+        lines = [line.removeprefix(mark) for line in group]
+        blocks.append({CODE_MARK: _format_code, CELL_MARK: _format_table, "": _format_prose}[mark](lines))
+    return "\n\n".join(filter(None, blocks))
+
+
+def _format_code(lines: list[str]) -> str:
+    code = textwrap.dedent("\n".join(lines))
+    fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", code))])
+    return f"{fence}\n{code}\n{fence}"
+
+
+def _format_table(lines: list[str]) -> str:
+    rows = [[_escape(cell).replace("|", r"\|") for cell in line.split(CELL_MARK)] for line in lines]
+    width = max(map(len, rows))
+    rows.insert(1, ["-"] * width)
+    return "\n".join(f"| {' | '.join(row + [''] * (width - len(row)))} |" for row in rows)
+
+
+def _format_prose(lines: list[str]) -> str:
+    """Rejoin wrapped lines. A blank line or a list marker starts a new block."""
+    blocks: list[tuple[str, list[str]]] = []  # list marker and words
+    after_blank = True
+    for line in map(str.strip, lines):
+        if bullet := _BULLET.match(line):
+            blocks.append(("- ", line[bullet.end() :].split()))
+        elif number := _NUMBER.match(line):
+            blocks.append((number[0], line[number.end() :].split()))
+        elif line and (after_blank or _LETTER.match(line)):
+            blocks.append(("", line.split()))
+        elif line:
+            blocks[-1][1].extend(line.split())
+        after_blank = not line
+    return "\n\n".join(
+        ("\n" if kind else "\n\n").join(marker + _escape(" ".join(words)) for marker, words in group)
+        for kind, group in groupby(blocks, lambda block: block[0].lstrip("0123456789"))
+    )
+
+
+def _escape(text: str) -> str:
+    return _SPECIAL.sub(lambda match: match["kept"] or f"\\{match[0]}", text)
