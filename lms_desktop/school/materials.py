@@ -24,8 +24,6 @@ from lms_desktop.school.schema import FORBIDDEN_CHARACTERS, Command, Database, E
 from lms_desktop.trust.receipts import MAX_FILES, FileEntries, FileEntry
 from lms_desktop.trust.wire import Count, Hash, Record
 
-MAX_PREVIEWS = 200
-
 
 class Preview(Record):
     """The PDF preview of the office document at index ``file`` of a `FileSet`."""
@@ -43,7 +41,7 @@ class FileSet(Record):
     empty_folders: Annotated[
         tuple[Annotated[str, Meta(max_length=250)], ...], Meta(max_length=MAX_FILES)
     ] = ()
-    previews: Annotated[tuple[Preview, ...], Meta(max_length=MAX_PREVIEWS)] = ()
+    previews: Annotated[tuple[Preview, ...], Meta(max_length=MAX_FILES)] = ()
 
     @property
     def files_size(self) -> int:

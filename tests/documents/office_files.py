@@ -98,7 +98,7 @@ def pptx() -> bytes:
 
     def shape(*paragraphs: str, hidden: int = 0) -> str:
         return (
-            f'<p:sp><p:nvSpPr><p:cNvPr id="{2 + hidden}" name="Text" hidden="{hidden}"/><p:cNvSpPr txBox="1"/>'
+            f'<p:sp><p:nvSpPr><p:cNvPr id="{2 + hidden}" name="T" hidden="{hidden}"/><p:cNvSpPr txBox="1"/>'
             '<p:nvPr/></p:nvSpPr><p:spPr><a:xfrm><a:off x="500000" y="500000"/>'
             '<a:ext cx="8000000" cy="4000000"/></a:xfrm></p:spPr>'
             f"<p:txBody><a:bodyPr/>{_wrap('a:p', *paragraphs)}</p:txBody></p:sp>"

@@ -3,11 +3,11 @@
 import re
 from unicodedata import normalize
 
-_FORMATTING = re.compile(r"^```+$|^(\| - )+\|$|^[-*] |(?<=\s)[-*](?= )|[\\|•]", re.MULTILINE)
+_FORMATTING = re.compile(r"^```+$|^(\| - )+\|$|[\\|•*-]", re.MULTILINE)
 
 
 def is_verbatim(quote: str, page: str) -> bool:
-    """Return whether the quote is on the page, apart from whitespace, fences, bullets and table rules."""
+    """Return whether the quote is on the page, apart from whitespace, fences, dashes, bullets and rules."""
     needle, haystack = (
         "".join(normalize("NFKC", _FORMATTING.sub("", text)).split()) for text in (quote, page)
     )

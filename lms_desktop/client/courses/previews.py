@@ -10,7 +10,7 @@ from lms_desktop.client.files.preflight import CheckedFile
 from lms_desktop.documents.office.conversion import convert_document
 from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.school import limits
-from lms_desktop.school.materials import MAX_PREVIEWS, Preview
+from lms_desktop.school.materials import Preview
 
 
 async def make_previews(
@@ -38,7 +38,7 @@ async def make_previews(
 
     try:
         for number, entry in enumerate(files):
-            if file_type(entry.file.name) is FileType.OFFICE and len(previews) < MAX_PREVIEWS:
+            if file_type(entry.file.name) is FileType.OFFICE:
                 if on_progress is not None:
                     on_progress(sum(earlier.file.size for earlier in files[:number]), total)
                 pdf, sha256 = await asyncio.to_thread(convert, entry)

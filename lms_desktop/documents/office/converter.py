@@ -78,7 +78,9 @@ def _convert(request: ConversionRequest) -> ConversionResult:
         pdf = _run_office2pdf(package)
     else:
         pdf = _typeset_text(sections, request.name)
-    return ConversionResult(_embed_text(pdf, sections), sorted(package.hidden))
+    if any(sections):  # otherwise the tutor reads the PDF's own text
+        pdf = _embed_text(pdf, sections, are_slides=package.format in ("pptx", "odp"))
+    return ConversionResult(pdf, sorted(package.hidden))
 
 
 def _run_libreoffice(package: OfficePackage, parent: str) -> bytes:
@@ -111,6 +113,7 @@ def _run_libreoffice(package: OfficePackage, parent: str) -> bytes:
 
 def _run_office2pdf(package: OfficePackage) -> bytes:
     import office2pdf
+    import office2pdf._native  # otherwise imported by name, which PyInstaller cannot see
 
     options = office2pdf.ConvertOptions(
         font_paths=[resource("fonts", "DejaVuSans.ttf").parent],
@@ -139,12 +142,12 @@ def _typeset_text(sections: Sequence[str], title: str) -> bytes:
     return bytes(output.data().data())
 
 
-def _embed_text(pdf: bytes, sections: list[str]) -> bytes:
+def _embed_text(pdf: bytes, sections: list[str], *, are_slides: bool) -> bytes:
     import pypdfium2
 
     document = pypdfium2.PdfDocument(pdf)
     pages = sections
-    if len(document) != len(sections):
+    if not are_slides or len(document) != len(sections):
         pages = paginate("\n\n".join(sections), [page.get_textpage().get_text_range() for page in document])
     document.new_attachment(TEXT_ATTACHMENT).set_data(json.dumps(pages).encode())
     output = io.BytesIO()

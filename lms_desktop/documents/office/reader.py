@@ -167,9 +167,10 @@ class _Reader:
         runs = list(self._runs(paragraph, _Run(""), nested))
         text = _join_runs(runs)
         fonts = [run.font for run in runs if any(map(str.isalnum, run.text))]
+        fonts = fonts or [run.font for run in runs if run.text.strip()]
         is_monospace = bool(fonts) and all(map(MONOSPACE_FONT.search, fonts))
         if text.strip() and not is_monospace and (marker := self._list_marker(paragraph)):
-            text = f"{marker} {text.lstrip()}"
+            text = f"{marker} {' '.join(text.split())}"
         else:
             twips = attribute(paragraph.find("{*}pPr/{*}ind"), "left")
             depth = int(attribute(paragraph.find("{*}pPr"), "lvl", "0"))

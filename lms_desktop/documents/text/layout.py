@@ -66,6 +66,7 @@ def join_lines(lines: Sequence[Line], separator: str = "\n") -> str:
     """Return layout text, detecting code by its font or syntax. `separator` goes between other lines."""
     candidates: list[tuple[bool, Line]] = []
     block_indent: int | None = None  # set inside a possible code block
+    has_body = False  # a line of the block ends in a colon or brace, so indented lines belong to it
     for line in lines:
         text = line.text.strip()
         indent = len(line.text) - len(line.text.lstrip())
@@ -73,8 +74,11 @@ def join_lines(lines: Sequence[Line], separator: str = "\n") -> str:
             block_indent = None
         elif line.is_monospace or _STATEMENT.fullmatch(text) or _ASSIGNMENT.fullmatch(text):
             block_indent = indent if block_indent is None else min(indent, block_indent)
-        elif text and block_indent is not None and not block_indent < indent <= block_indent + 16:
+        elif text and block_indent is not None and not (has_body and 0 < indent - block_indent <= 16):
             block_indent = None
+        has_body = block_indent is not None and (
+            has_body or text.split(" #")[0].rstrip().endswith((":", "{"))
+        )
         candidates.append((block_indent is not None, line))
     parts: list[str] = []
     for is_candidate, group in groupby(candidates, lambda candidate: candidate[0]):

@@ -2,6 +2,7 @@
 
 import ctypes
 import math
+import re
 from dataclasses import dataclass, field
 from itertools import groupby
 from typing import Any, Final
@@ -12,6 +13,8 @@ from lms_desktop.documents.text.layout import MONOSPACE_FONT, Line, join_lines, 
 
 _MAX_ANALYSED_CHARS: Final = 20_000  # per page
 _MIN_TABLE_ROWS: Final = 3
+_SCRIPT_BASE: Final = re.compile(r"[\w)\]}|.,;:!?'\"’”∑∏∫]")  # not an oversized bullet
+_MAX_SCRIPT_CHARS: Final = 20  # more is ordinary text after a drop cap or a large number
 # As multiples of the font size:
 _CHAR_WIDTH: Final = 0.6
 _COLUMN_GAP: Final = 2.0  # between the origins of two consecutive characters
@@ -59,16 +62,17 @@ def _split_lines(handle: Any, text: str) -> list[_TextLine]:
         if (
             _MIN_SCRIPT_SHIFT * size < abs(shift) < _MAX_SCRIPT_SHIFT * size
             and abs(advance) < _COLUMN_GAP * size
+            and _SCRIPT_BASE.match(text[lines[-1].last])
             and _font_size(handle, index) < _MAX_SCRIPT_SIZE * _font_size(handle, lines[-1].last)
         ):
             level = 1 if shift > 0 else -1
         if shifted and level != previous_level:
-            lines[-1].cells[-1] += script(shifted, raised=previous_level > 0)
+            lines[-1].cells[-1] += _format_script(shifted, previous_level)
             shifted = ""
             if "\n" in space and abs(shift) < _MIN_SCRIPT_SHIFT * size:  # PDFium saw a new line
                 space = " " * (char not in ".,;:)" and (" " in space or advance > _CHAR_WIDTH * size))
         if level:
-            shifted += char
+            shifted += " " * bool(shifted and space) + char
         else:
             if not lines or "\n" in space:
                 size = _font_size(handle, index)
@@ -81,8 +85,12 @@ def _split_lines(handle: Any, text: str) -> list[_TextLine]:
             lines[-1].last, baseline = index, y.value
         space, previous_x, previous_level = "", x.value, level
     if shifted:
-        lines[-1].cells[-1] += script(shifted, raised=previous_level > 0)
+        lines[-1].cells[-1] += _format_script(shifted, previous_level)
     return lines
+
+
+def _format_script(text: str, level: int) -> str:
+    return script(text, raised=level > 0) if len(text) <= _MAX_SCRIPT_CHARS else f" {text}"
 
 
 def _format_lines(handle: Any, lines: list[_TextLine]) -> str:

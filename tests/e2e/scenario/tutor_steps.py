@@ -212,7 +212,7 @@ async def _citation(scenario: ScenarioState, session: Session, source: sources.S
             ),
             "",
         )
-    verbatim = is_verbatim(source.quote, _plain(text))
+    verbatim = is_verbatim(source.quote, text.replace("\ufffe", "-"))  # PDFium's end-of-line hyphen
     expect(verbatim, f"“{source.quote}” does not appear in {source.place}.")
     return {"document": source.title, "page": source.page, "verbatim": verbatim}
 
@@ -226,11 +226,6 @@ def _pages(pdf: bytes) -> tuple[str, ...]:
         return tuple(page.get_textpage().get_text_range() for page in document)
     finally:
         document.close()
-
-
-def _plain(text: str) -> str:
-    """Remove whitespace and restore the line-end hyphens that PDFium marks."""
-    return "".join(text.replace("\ufffe", "-").split())
 
 
 # -- machines ------------------------------------------------------------------------------------------------

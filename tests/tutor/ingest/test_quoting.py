@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from markdown_it import MarkdownIt
 from reportlab.lib.styles import getSampleStyleSheet
+from reportlab.pdfgen.canvas import Canvas
 from reportlab.platypus import Paragraph, Preformatted, SimpleDocTemplate, Table
 
 from lms_desktop.documents.text.layout import code_block, table_row
@@ -120,3 +121,13 @@ def test_hex_dump_is_not_indexed_but_a_short_example_is() -> None:
 def test_formatted_quote_is_located_on_its_page() -> None:
     page = "28 values\n• Unit Bits\nnibble 4\nbyte 8"
     assert locate_quote(page, f"2⁸ values\n\n{TABLE}") == (0, len(page))
+
+
+def test_text_after_a_large_bullet_is_not_a_superscript(tmp_path: Path) -> None:
+    page = Canvas(str(tmp_path / "a.pdf"))
+    page.setFontSize(30)
+    page.drawString(50, 696, "•")
+    page.setFontSize(18)
+    page.drawString(75, 700, "42")
+    page.save()
+    assert extract_text(tmp_path / "a.pdf", bytes(32), TextCache(tmp_path / "text")).pages[1].endswith("42")
