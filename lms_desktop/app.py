@@ -441,8 +441,10 @@ class EmbeddedNode(QObject):
             log.error("node exited with status %s; restarting", status)
             self._start()
         else:
+            from lms_desktop.errors import decode_line
+
             reason = (
-                _(self._stderr_lines[-1].removeprefix("lms-desktop node: "))
+                str(decode_line(self._stderr_lines[-1]))
                 if self._stderr_lines
                 else _("The service stopped with exit code {status}.").format(status=status)
             )

@@ -6,10 +6,11 @@ message code with parameters, and the app renders it with `str`:
     raise NodeError(translatable("Entry {index} is missing from the backup", index=7))
 """
 
+import json
 import re
 from typing import Annotated, Final
 
-from msgspec import Meta, Struct
+from msgspec import Meta, MsgspecError, Struct, convert, to_builtins
 
 from lms_desktop.i18n import SOURCE_LANGUAGE, _, current_language, format_integer
 
@@ -92,6 +93,20 @@ def join_texts(*texts: Text) -> Text:
         return next(iter(params.values()), "")
     code = " ".join(f"{{{name}}}" for name in params)
     return translatable(code, **params)
+
+
+def encode_line(text: Text) -> str:
+    """Encode a text as one line of ASCII JSON, for a subprocess to print."""
+    return json.dumps(to_builtins(text))
+
+
+def decode_line(line: str) -> Text:
+    """Reverse `encode_line`. Any other output of a subprocess is returned unchanged."""
+    try:
+        text: Text = convert(json.loads(line), Text)
+    except (ValueError, MsgspecError):
+        return line
+    return text
 
 
 class UserFacingError(Exception):

@@ -123,9 +123,9 @@ def check_folder(root: Path, needed: int, free: int) -> None:
 
 def missing_system_packages(*, full_tier: bool) -> list[str]:
     """Return the missing Debian packages. Always empty on platforms other than Linux."""
-    from lms_desktop.system import qt_check
+    from lms_desktop.system import qt_libraries
 
-    packages = qt_check.missing_packages()
+    packages = qt_libraries.missing_packages()
     if sys.platform == "linux":
         python = f"python3.{sys.version_info.minor}"
         if importlib.util.find_spec("ensurepip") is None:

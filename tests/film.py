@@ -20,9 +20,9 @@ from PySide6.QtCore import QPointF, QRectF, QSize, Qt, QTimer
 from PySide6.QtGui import QColor, QCursor, QFont, QGuiApplication, QImage, QPainter, QPolygonF
 from PySide6.QtWidgets import QPushButton
 
+from lms_desktop.demo.launcher import DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.resources import resource
-from lms_desktop.demo.launcher import DemoLauncherWindow
 from tests.e2e.gui_driver import (
     GuiDriver,
     missing_tools,

@@ -158,7 +158,7 @@ class DemoLauncherWindow(QWidget):
 
     def __init__(self, school: DemoSchool) -> None:
         super().__init__()
-        self.setObjectName("chooser")
+        self.setObjectName("launcher")
         self.setWindowTitle(_("LMS Desktop: demo school"))
         self.resize(1040, 720)
         self.school = school

@@ -171,15 +171,15 @@ def diagnose_peer(
 
 def _connection_finding(name: str, is_online: bool | None, ports_open: bool) -> Finding:
     if is_online:
-        return Finding("heard", Health.OK, _("{name} is connected.").format(name=name))
+        return Finding("reachability", Health.OK, _("{name} is connected.").format(name=name))
     if is_online is None:
         text = _(
             "Cannot check the connection to {name} because the background service is not running."
         ).format(name=name)
-        return Finding("heard", Health.NOTE, text, _("Start the background service."))
+        return Finding("reachability", Health.NOTE, text, _("Start the background service."))
     if ports_open:
         return Finding(
-            "heard",
+            "reachability",
             Health.FAULT,
             _("The ports of {name} are open, but it is not connected.").format(name=name),
             _(
@@ -188,7 +188,7 @@ def _connection_finding(name: str, is_online: bool | None, ports_open: bool) -> 
             ),
         )
     return Finding(
-        "heard",
+        "reachability",
         Health.FAULT,
         _("{name} is not connected.").format(name=name),
         _("Fix the problems above. If its address has changed, restart its background service."),

@@ -112,7 +112,7 @@ def _check_quarantine(data_dir: Path) -> list[Finding]:
     fix = _("Delete them once this computer has recovered and they are no longer needed as evidence: {names}")
     return [
         Finding(
-            "aside",
+            "quarantine",
             Health.NOTE,
             text,
             fix.format(names=", ".join(path.name for path in quarantined[:MAX_NAMES_SHOWN])),

@@ -193,7 +193,8 @@ def _convert_image(data: bytes, kind: str, path: Path, title: str) -> int:
     finally:
         if painter is not None:
             painter.end()
-        reader.setDevice(None)  # the reader would otherwise use the buffer after it is freed
+        # The reader would otherwise use the buffer after it is freed. The stubs wrongly disallow None.
+        reader.setDevice(None)  # type: ignore[arg-type]
     return frames
 
 

@@ -16,7 +16,7 @@ import sys
 import threading
 from collections.abc import Callable, MutableMapping
 
-from lms_desktop.errors import translatable
+from lms_desktop.errors import as_text, encode_line, translatable
 from lms_desktop.node.errors import NodeError
 from lms_desktop.node.machine.data_dir import DataDirectory, clear_data_dir, restrict_permissions
 from lms_desktop.node.machine.lifecycle import MachineState
@@ -49,7 +49,8 @@ def run(options: NodeOptions) -> int:
             runner.run(_serve(options, notifier))
     except (NodeError, TrustError, OSError, sqlite3.Error) as error:
         _log.error("node exiting: %s", error)
-        print(f"lms-desktop node: {error}", file=sys.stderr, flush=True)
+        line = encode_line(as_text(error)) if options.embedded else f"lms-desktop node: {error}"
+        print(line, file=sys.stderr, flush=True)
         return error.exit_status if isinstance(error, NodeError) else EXIT_FAILURE
     except KeyboardInterrupt:
         return 0

@@ -680,7 +680,7 @@ class AskTutor(Request[None]):
 class ReadAnswer(Request[Annotated[tuple[AnswerUpdate, ...], Meta(max_length=MAX_ARRAY_ITEMS)]]):
     """Long-poll for a question's updates, skipping the first `after`. Empty on timeout.
 
-    Updates are retained for ten minutes after the last one. Fails with `unknown_question` if the question must be
+    Updates are retained for ten minutes after the last one. Fails with `unknown_question` if it must be
     sent again.
     """
 

@@ -39,7 +39,7 @@ WRAPPED_BYTES = 241
 """Makes a signed command about `COMMAND_BYTES` long."""
 VOTERS = (2, 4, 6)
 CLIENT_SESSIONS = 64
-UNDER_WAY = (1, 64, 256)
+IN_FLIGHT = (1, 64, 256)
 MAX_ATTEMPTS = 5
 VERIFY_ITERATIONS = 5_000
 PRESIGNED_PER_S = 12_000
@@ -52,34 +52,34 @@ def measure(quick: bool) -> Mapping[str, float]:
     samples: Figures = defaultdict(list)
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        raw = stack.enter_context(closing(_raw(_folder(folder, "raw"))))
-        signed, school = _signed(_folder(folder, "signed"))
+        raw = stack.enter_context(closing(start_raw_cluster(make_folder(folder, "raw"))))
+        signed, school = start_signed_cluster(make_folder(folder, "signed"))
         stack.callback(signed.close)
         reason = skip_reason()
-        etcd = None if reason else stack.enter_context(closing(Etcd(_folder(folder, "etcd"))))
+        etcd = None if reason else stack.enter_context(closing(Etcd(make_folder(folder, "etcd"))))
         if reason:
             print(f"skipping etcd: {reason}")
-        changes = partial(_changes, school)
-        _load(raw, _opaque, 64, duration_s / 2)  # warm up
-        _load(signed, changes, 64, duration_s / 2)
+        changes = partial(signed_commands, school)
+        run_load(raw, opaque_commands, 64, duration_s / 2)  # warm up
+        run_load(signed, changes, 64, duration_s / 2)
         for _ in range(rounds):
-            for count in UNDER_WAY:
-                _note(samples, "commit", count, _load(raw, _opaque, count, duration_s))
+            for count in IN_FLIGHT:
+                record_sample(samples, "commit", count, run_load(raw, opaque_commands, count, duration_s))
                 for api, load in etcd.load_generators.items() if etcd else ():
-                    _note(samples, f"etcd_{api}_commit", count, load(count, duration_s))
-                _note(samples, "signed", count, _load(signed, changes, count, duration_s))
+                    record_sample(samples, f"etcd_{api}_commit", count, load(count, duration_s))
+                record_sample(samples, "signed", count, run_load(signed, changes, count, duration_s))
         metrics = {name: statistics.median(values) for name, values in samples.items()}
         metrics["check_cpu_us"] = _verify_cpu_us(school)
         metrics |= {"node_rss_mb": raw.memory_mb(), "signed_node_rss_mb": signed.memory_mb()}
     return {**metrics, **(_ratios(metrics) if etcd else {})}
 
 
-def _folder(parent: Path, name: str) -> Path:
+def make_folder(parent: Path, name: str) -> Path:
     (parent / name).mkdir()
     return parent / name
 
 
-def _load(
+def run_load(
     cluster: Cluster, commands: Callable[[int], Iterator[bytes]], count: int, duration_s: float
 ) -> Sample:
     """Load the leader for one turn, retrying with fresh commands if leadership changes."""
@@ -96,7 +96,7 @@ def _load(
     raise RuntimeError("the machine is too busy to keep a stable leader")
 
 
-def _note(samples: Figures, name: str, count: int, sample: Sample) -> None:
+def record_sample(samples: Figures, name: str, count: int, sample: Sample) -> None:
     if count == 1:
         samples[f"{name}_p50_ms_1"].append(sample.p50_ms)
     else:
@@ -112,7 +112,7 @@ def _ratios(metrics: Mapping[str, float]) -> dict[str, float]:
         ("commit_p50_ms_1", min),
         ("commits_per_s_64", max),
         ("commits_per_s_256", max),
-        *((f"commit_cpu_us_{count}", min) for count in UNDER_WAY),
+        *((f"commit_cpu_us_{count}", min) for count in IN_FLIGHT),
     ):
         etcd_values = [metrics[name] for api in apis if (name := f"etcd_{api}_{metric}") in metrics]
         ratios[f"etcd_{metric}"] = best(etcd_values)
@@ -122,14 +122,14 @@ def _ratios(metrics: Mapping[str, float]) -> dict[str, float]:
     return ratios
 
 
-def _raw(folder: Path) -> Cluster:
+def start_raw_cluster(folder: Path) -> Cluster:
     cluster = Cluster(folder, "raw", VOTERS)
     cluster.write(_opaque_log(cluster.configuration(1)))
     cluster.start_all()
     return cluster
 
 
-def _signed(folder: Path) -> tuple[Cluster, SeededSchool]:
+def start_signed_cluster(folder: Path) -> tuple[Cluster, SeededSchool]:
     cluster = Cluster(folder, "signed", VOTERS)
     school = SeededSchool()
     school.append(EntryType.CONFIG, cluster.configuration(len(school.entries)))
@@ -147,11 +147,11 @@ def _verify_cpu_us(school: SeededSchool) -> float:
     return (time.process_time() - before) / VERIFY_ITERATIONS * 1e6
 
 
-def _opaque(_presigned: int) -> Iterator[bytes]:
+def opaque_commands(_presigned: int) -> Iterator[bytes]:
     return repeat(os.urandom(COMMAND_BYTES))
 
 
-def _changes(school: SeededSchool, presigned: int) -> Iterator[bytes]:
+def signed_commands(school: SeededSchool, presigned: int) -> Iterator[bytes]:
     """Return commands that cycle through 64 new client sessions, the first `presigned` signed up front."""
     client_sessions = [
         Author(school.alice.number, school.alice.key, random_bytes(16)) for _ in range(CLIENT_SESSIONS)

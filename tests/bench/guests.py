@@ -32,7 +32,7 @@ def measure(quick: bool) -> Mapping[str, float]:
         quiet = measure_writes(school, lambda: time.monotonic() > quiet_until)
         rebooting = thread.submit(asyncio.run, _reboot(entry, reboots))
         figures = measure_writes(school, rebooting.done)
-        retired = sum(not row.active for row in school.leader().rows(MachineRow, "machines"))
+        retired = sum(not row.active for row in school.leader().rows(MachineRow, "list_machines"))
         return {
             "reboots": retired,
             "duration_s": rebooting.result(),

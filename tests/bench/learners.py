@@ -221,7 +221,7 @@ def _enrol(school: ProcessCluster, leader: NodeProcess, ports: Sequence[int]) ->
     count = len(ports) // 2
     listed = TokenAdd("bench", signing.public, curve.public, count, expires)
     assert school.write(leader, listed) == 0
-    author = max(row.token for row in leader.rows(TokenRow, "tokens"))  # the only one that may still be used
+    author = max(row.token for row in leader.rows(TokenRow, "list_tokens"))  # the only usable one
     client_sessions, learners = list[bytes](), dict[str, Learner]()
     for number, port_pair in enumerate(zip(ports[::2], ports[1::2], strict=True), start=1):
         key, own, incarnation = SigningKey.generate(), CurveKeys.generate(), random_bytes(16)

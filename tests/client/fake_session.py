@@ -35,7 +35,9 @@ class FakeSession:
         self.person = SimpleNamespace(number=person, role=role)
         self.queries: list[str] = []
         self.max_rows = self.decrypted_count = 0
-        self.decryptor = SimpleNamespace(decrypt_all_as_staff=self._decrypt, decrypt_overrides=self._decrypt_overrides)
+        self.decryptor = SimpleNamespace(
+            decrypt_all_as_staff=self._decrypt, decrypt_overrides=self._decrypt_overrides
+        )
         self._world = world
 
     async def query(self, _row: type, name: str, *arguments: Any) -> list[Any]:
@@ -55,7 +57,7 @@ class FakeSession:
         decrypted = [(row, decode(OverrideContent, row.ciphertext)) for row in rows]
         return [pair for pair in decrypted if not as_student or pair[1].student == self.person.number]
 
-    async def ready(self) -> None:
+    async def wait_for_keys(self) -> None:
         pass
 
     async def now_ms(self) -> int:

@@ -68,7 +68,7 @@ async def serve(folder: Path) -> None:
     def reject(_: Reject) -> None:
         raise RequestRejectedError("no_space", "There is no space")
 
-    async def on_exit(_: Exit) -> str:
+    async def on_exit(_request: Exit) -> str:
         for _ in range(3 * DRAIN_LIMIT):
             server.publish(Changed(4, 17))
             await asyncio.sleep(0)

@@ -30,7 +30,7 @@ def test_lost_work_claim_is_listed_until_graded() -> None:
     assert (item.number, item.course) == (assignment, class_.course)
     assert claims(class_, class_.outsider) == []
     world.draft_grade(instructor, assignment, class_.ann, replaces=earlier)
-    assert claims(class_, instructor)[0].title.startswith("1 claim of")
+    assert claims(class_, instructor)[0].title.startswith("1 lost submission claim to")
     world.draft_grade(instructor, assignment, class_.bo)
     assert claims(class_, instructor) == []
 

@@ -64,7 +64,9 @@ class FakeSession:
         assert request.author == ALICE
         return tuple(self.node_receipts[request.start : request.start + 1])
 
-    async def fetch_raw_receipt(self, _session: object, row: Any, **_kwargs: object) -> tuple[bool, bytes, None]:
+    async def fetch_raw_receipt(
+        self, _session: object, row: Any, **_kwargs: object
+    ) -> tuple[bool, bytes, None]:
         answer = self.receipts[row.position]
         if isinstance(answer, ClientError):
             raise answer

@@ -258,9 +258,7 @@ def test_incompatible_protocol_is_reported_with_a_remedy(tmp_path: Path) -> None
 
     async def run() -> None:
         async with connect(tmp_path) as (link, _):
-            with pytest.raises(
-                IncompatibleNodeError, match="app is out of date"
-            ) as caught:
+            with pytest.raises(IncompatibleNodeError, match="app is out of date") as caught:
                 await link.call(Echo(), timeout_s=TIMEOUT_S)
             assert "Update the app" in caught.value.hint
 

@@ -43,7 +43,9 @@ def test_override_applies_only_if_it_replaces_the_current_one(class_: Classroom)
         Accommodation(assignment, class_.bo, None, True),
     )
     world.accept(instructor, plaintext_override(assignment, class_.ann, second))
-    assert overrides_for(class_, instructor).accommodations == (Accommodation(assignment, class_.bo, None, True),)
+    assert overrides_for(class_, instructor).accommodations == (
+        Accommodation(assignment, class_.bo, None, True),
+    )
 
 
 def test_student_with_new_keys_starts_from_first_decryptable_override(class_: Classroom) -> None:

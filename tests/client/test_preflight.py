@@ -179,7 +179,7 @@ def test_too_many_files_are_rejected_before_any_is_read(tmp_path: Path) -> None:
     (tmp_path / "many").mkdir()
     for number in range(101):
         (tmp_path / "many" / f"{number}.txt").touch()
-    with pytest.raises(InvalidInputError, match="You selected 101 files. The maximum is 100"):
+    with pytest.raises(InvalidInputError, match=r"You selected 101 files\. The maximum is 100"):
         asyncio.run(preflight.inspect_all([tmp_path / "many"]))
     with pytest.raises(InvalidFileError, match="empty"):
         asyncio.run(preflight.inspect_file(tmp_path / "many" / "1.txt"))

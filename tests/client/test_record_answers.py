@@ -66,7 +66,7 @@ def test_answers_follow_an_assignment_from_publication_to_grade(
         assert (await answer_text(mia, classroom, "due", assignment)).startswith("It is due on ")
         assert (await answer_text(mia, classroom, "due", assignment)).endswith(", in 2 days.")
         assert "can be submitted after" in await answer_text(mia, classroom, "late", assignment)
-        assert "whole assignment: 20." in await answer_text(mia, classroom, "points", assignment)
+        assert "Points possible: 20." in await answer_text(mia, classroom, "points", assignment)
         for reason in ("missing", "arrived", "grade", "feedback"):
             assert "You have not submitted it yet." in await answer_text(
                 mia, classroom, reason, assignment

@@ -156,8 +156,8 @@ def test_invalid_rows_are_explained_and_valid_rows_imported() -> None:
     assert [person.username for person in preview.people] == ["ok"]
     problems = {row.line: row.problem for row in preview.invalid}
     assert problems[2] == "the name is required"
-    assert problems[3] == "the username is required"
-    assert problems[4].startswith("the username must be 1 to 64 of a-z")
+    assert problems[3] == "the username is missing"
+    assert problems[4].startswith("the username must be 1 to 64 characters (a-z")
     assert problems[5] == f"the name is longer than {limits.MAX_NAME_LENGTH} characters"
     assert problems[6] == "the name contains an invalid character"
     assert problems[7] == "the row has 4 columns, but the header has 2"
@@ -170,8 +170,8 @@ def test_invalid_rows_are_explained_and_valid_rows_imported() -> None:
         (b"", r"empty"),
         (b"\xef\xbb\xbf\n \n", r"empty"),
         (b"name,mail\nAnn,a@x.org", r"Line 1: the column username is missing.*name,username"),
-        (b"\nlogin\nann", r"Line 2: the column name is required"),
-        (b"first name,login\nAnn,ann", r"the column name is required"),
+        (b"\nlogin\nann", r"Line 2: the column name is missing"),
+        (b"first name,login\nAnn,ann", r"the column name is missing"),
         (b"Ann Lee,ann\n", r"the columns name and username are missing"),
         (b"name,login,Username\nAnn,ann,ann", r"“login” and “Username” are duplicate"),
         (b"sourcedId,username,givenName,familyName\nu4,tea,Tea,Cher", r"OneRoster .* roles\.csv"),

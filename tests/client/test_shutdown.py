@@ -21,6 +21,4 @@ def test_unseen_machines_are_reported_as_unknown() -> None:
     unknown = "Not seen since this computer started: PC-07."
     assert text_of(on, off) == "Yes, all work is synced."
     assert text_of(on, silent) == f"Yes, for the computers that could be checked. {unknown}"
-    assert text_of(machine("PC-01", unsynced=1), silent) == (
-        f"Not yet: PC-01 has 1 unsynced item. {unknown}"
-    )
+    assert text_of(machine("PC-01", unsynced=1), silent) == (f"Not yet: PC-01 has 1 unsynced item. {unknown}")

@@ -18,7 +18,7 @@ from tests.client.folders import write_tree
 
 def user(data: Path, number: int, key: int) -> Any:
     keys = SimpleNamespace(encryption=EncryptionKey(bytes([key]) * 32))
-    return SimpleNamespace(private=data / "private" / str(number), keys=keys)
+    return SimpleNamespace(private_dir=data / "private" / str(number), keys=keys)
 
 
 def sweep(data: Path) -> None:
@@ -51,7 +51,7 @@ def test_edited_and_new_files_are_encrypted_to_their_owner(tmp_path: Path, mia: 
     sheet.write_bytes(b"Mars")
     os.utime(sheet, ns=(before.st_atime_ns, before.st_mtime_ns))  # same size, same time
     sheet.with_name("saved as.txt").write_bytes(b"Mars, Venus")
-    temp_files.remove_temp_files(mia.private)
+    temp_files.remove_temp_files(mia.private_dir)
     sweep(tmp_path)
     assert not readable(tmp_path, b"Mars")
     assert not readable(tmp_path, b"planets")
@@ -59,7 +59,7 @@ def test_edited_and_new_files_are_encrypted_to_their_owner(tmp_path: Path, mia: 
         working_copies.restore(user(tmp_path, 1, 3))
     for stranger in (user(tmp_path, 2, 2), user(tmp_path, 1, 3)):
         assert restored(stranger) == {}
-        temp_files.remove_temp_files(stranger.private)
+        temp_files.remove_temp_files(stranger.private_dir)
     for _sign_in in range(2):
         assert restored(mia) == {"week/planets.txt": b"Mars", "week/saved as.txt": b"Mars, Venus"}
         sweep(tmp_path)

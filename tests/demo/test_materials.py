@@ -47,8 +47,8 @@ def test_each_unusable_file_is_reported_with_its_reason(tmp_path: Path) -> None:
     scan = asyncio.run(scan_folder(tmp_path, exclude=tmp_path / "out"))
     assert titles(scan) == {"": ["talk"]}
     for name, reason in {
-        ".secret.txt": "hidden",
-        ".git": "hidden",
+        ".secret.txt": "Hidden",
+        ".git": "Hidden",
         "fake.pdf": "not a PDF",
         "cut.pdf": "incomplete",
         "empty.txt": "empty",

@@ -59,7 +59,9 @@ class RenderedImage:
         self.opened = self.document.open()
         self.size = self.opened.sizes[page]
         self._width, height = (round(side / 0.75) for side in self.size)
-        self._pixels = self.document.request(RenderRequest(page, self._width, height), RenderedPage).pixels
+        self._pixels: bytes = self.document.request(
+            RenderRequest(page, self._width, height), RenderedPage
+        ).pixels
 
     def colour(self, x: int, y: int) -> str:
         """Return the name of a pixel's strongest colour channel."""
@@ -96,7 +98,7 @@ def test_image_formats_open_as_pages(data: bytes) -> None:
 @pytest.mark.parametrize("kind", ["JPEG", "TIFF"])
 def test_image_respects_exif_orientation_and_rotation(kind: str) -> None:
     decoded = RenderedImage(make_image(kind, orientation=6))
-    assert decoded.size == (24, 48)
+    assert decoded.size == (24.0, 48.0)
     assert (decoded.colour(2, 2), decoded.colour(29, 61)) == ("blue", "red")
     decoded.document.rotate([0])
     assert decoded.document.open().sizes == [(48, 24)]

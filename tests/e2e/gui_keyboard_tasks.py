@@ -214,7 +214,9 @@ class KeyboardScenario:
             await yusuf.set_text("ask.question", text)
             await yusuf.press("Return")
             await until(
-                lambda number=number: len(yusuf.page._chat.states) == number and not yusuf.page._chat.is_running,
+                lambda number=number: (
+                    len(yusuf.page._chat.states) == number and not yusuf.page._chat.is_running
+                ),
                 "an answer",
             )
             await yusuf.settle()

@@ -102,7 +102,8 @@ class SubmitAndGradeScenario:
         reading, week = omar.page.materials._outline
         await omar.drag(f"course.section.{week.section}", f"course.material.{reading.material}")
         await until(
-            lambda: omar.page.materials._outline[0] == replace(week, sort_order=reading.sort_order), "the new order"
+            lambda: omar.page.materials._outline[0] == replace(week, sort_order=reading.sort_order),
+            "the new order",
         )
         await omar.settle()
 
@@ -275,7 +276,9 @@ class SubmitAndGradeScenario:
         self._signal(others, signal.SIGSTOP)
         try:
             await driver.click("submission.submit")
-            await until(lambda: driver.page.submit_panel._pending_item is not None, "the submission in the outbox")
+            await until(
+                lambda: driver.page.submit_panel._pending_item is not None, "the submission in the outbox"
+            )
             await self.school.kill(victim)
         finally:
             self._signal(others, signal.SIGCONT)

@@ -1,6 +1,6 @@
 """The real app, scripted to sign in, type an announcement without sending it, and wait.
 
-Usage: `python -m tests.e2e.scripted_announcement_app APP_SCRIPT-ARGUMENTS`. Reads the username, passphrase,
+Usage: `python -m tests.e2e.scripted_announcement_app APP-ARGUMENTS`. Reads the username, passphrase,
 course ID and text from stdin, one per line. Prints "typed" after the last keystroke and "kept" once a draft
 is on disk.
 """
@@ -24,8 +24,8 @@ POLL_INTERVAL_MS = 20
 class ScriptedAnnouncementWindow(AppWindow):
     """A main window that performs each step as soon as the UI is ready."""
 
-    def __init__(self, user_data: Path, preferences: Preferences, *, known: bool) -> None:
-        super().__init__(user_data, preferences, has_school=known)
+    def __init__(self, user_data: Path, preferences: Preferences, *, has_school: bool) -> None:
+        super().__init__(user_data, preferences, has_school=has_school)
         self._inputs = [line.strip() for line in sys.stdin]
         self._drafts = user_data / "drafts"
         self._step = 0

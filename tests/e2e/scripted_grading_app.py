@@ -1,6 +1,6 @@
 """The real app, scripted to sign in, type a grade and wait to be killed.
 
-Usage: `python -m tests.e2e.scripted_grading_app APP_SCRIPT-ARGUMENTS`. Reads the username, passphrase,
+Usage: `python -m tests.e2e.scripted_grading_app APP-ARGUMENTS`. Reads the username, passphrase,
 assignment ID, points and feedback from stdin, one per line. Prints "typed" once the draft is on disk.
 """
 
@@ -25,9 +25,9 @@ NEVER_MS = 10 * 60 * 1000  # the draft on the disk must be the only copy
 class ScriptedGradingWindow(AppWindow):
     """A main window that performs each step as soon as the UI is ready."""
 
-    def __init__(self, user_data: Path, preferences: Preferences, *, known: bool) -> None:
+    def __init__(self, user_data: Path, preferences: Preferences, *, has_school: bool) -> None:
         super().__init__(
-            user_data, preferences, has_school=known, intervals=Intervals(grade_autosave_ms=NEVER_MS)
+            user_data, preferences, has_school=has_school, intervals=Intervals(grade_autosave_ms=NEVER_MS)
         )
         self._inputs = [line.strip() for line in sys.stdin]
         self._signed_in = self._typed = False

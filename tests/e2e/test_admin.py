@@ -52,7 +52,7 @@ def test_backup_check_and_restore_from_the_command_line(tmp_path: Path) -> None:
 
     try:
         error_output = admin("backup", str(share), "--data", str(old.data), status=1)
-        assert "cannot be used" in error_output, "a missing folder must not be created"
+        assert "Cannot access the backup folder" in error_output, "a missing folder must not be created"
         share.mkdir()
         output = admin("backup", str(share), "--data", str(old.data))
         assert "Backup verified. It contains" in output
@@ -67,7 +67,7 @@ def test_backup_check_and_restore_from_the_command_line(tmp_path: Path) -> None:
     secrets = "\n".join((key, "ines", passphrase, ""))
     mistyped = secrets.replace("ines", "nobody")
     assert "username" in admin("restore", str(share), "--data", str(new.data), stdin=mistyped, status=1)
-    assert "in epoch 2" in admin("restore", str(share), "--data", str(new.data), stdin=secrets)
+    assert "(epoch 2)" in admin("restore", str(share), "--data", str(new.data), stdin=secrets)
 
     async def run() -> None:
         new.start()

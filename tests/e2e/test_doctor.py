@@ -79,7 +79,7 @@ def test_doctor_diagnoses_cluster_and_logs_contain_no_personal_data(tmp_path: Pa
                 finding["fix"] for area in findings.values() for finding in area if finding["state"] == "note"
             )
             status, findings = await asyncio.to_thread(doctor, computers[0].data, "b")
-            assert (status, states(findings, "heard")) == (0, {"ok"})
+            assert (status, states(findings, "reachability")) == (0, {"ok"})
 
             await classroom.school.kill(computers[1])
 
@@ -93,7 +93,7 @@ def test_doctor_diagnoses_cluster_and_logs_contain_no_personal_data(tmp_path: Pa
             assert "connection refused" in findings["consensus"][0]["what"]
             assert "Start the background service" in findings["files"][0]["fix"]
             status, findings = await asyncio.to_thread(doctor, computers[0].data, "PC-99")
-            assert "no machine called PC-99" in findings["machine"][0]["what"]
+            assert "No computer named PC-99" in findings["machine"][0]["what"]
             _status, findings = await asyncio.to_thread(doctor, computers[0].data)
             assert "B" in findings["network"][-1]["what"]
             status, findings = await asyncio.to_thread(doctor, computers[1].data)

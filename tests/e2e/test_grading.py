@@ -521,7 +521,9 @@ def test_imported_grade_applies_to_the_exported_version(graders: GradingFixture,
             graders.second, assignment=assignment, row=late.student, points=100, feedback=""
         )
         ((name, reason),) = await grade_csv.import_grades(staff, preview=preview)
-        assert (name, "Someone else" in reason) == (late.name, True), "a conflict must be reported as a failure"
+        assert (name, "Someone else" in reason) == (late.name, True), (
+            "a conflict must be reported as a failure"
+        )
         rows = (await grades.load_grading_roster(staff, assignment=assignment)).rows
         assert {row.username for row in rows if row.is_outdated} == set(graders.submitted_files)
 

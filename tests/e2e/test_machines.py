@@ -29,6 +29,11 @@ async def current_leader(lab: Classroom) -> int | None:
     return next((row.machine for row in page.machines if page.status.quorum and row.role == "leader"), None)
 
 
+async def has_online_voters(lab: Classroom, count: int) -> bool:
+    page = await machines.load_overview(lab.admin)
+    return [row.online for row in page.machines if row.role in machines.VOTER_ROLES] == [True] * count
+
+
 def test_storage_node_tagging_and_permanent_removal(lab: Classroom) -> None:
     async def run() -> None:
         a, b, _ = lab.school.nodes
@@ -36,7 +41,9 @@ def test_storage_node_tagging_and_permanent_removal(lab: Classroom) -> None:
         assert (await row_of(lab, "B")).storage_node
         await machines.set_storage_node(lab.admin, machine=machine, storage_node=False)
         assert not (await row_of(lab, "B")).storage_node
+        await eventually(lambda: has_online_voters(lab, 2))
         await machines.set_storage_node(lab.admin, machine=machine, storage_node=True)
+        await eventually(lambda: has_online_voters(lab, 3))
         with pytest.raises(CommandRejectedError) as caught:
             await machines.remove_machine(lab.students[0], machine=machine)
         assert caught.value.code == Outcome.NOT_ADMINISTRATOR
@@ -49,7 +56,9 @@ def test_storage_node_tagging_and_permanent_removal(lab: Classroom) -> None:
             "a removed machine must not be counted"
         )
         leader = await eventually(lambda: current_leader(lab))
-        with pytest.raises(NodeRequestError, match="Stop using it for storage"):  # That would lose the quorum.
+        with pytest.raises(
+            NodeRequestError, match="Stop using it for storage"
+        ):  # That would lose the quorum.
             await machines.remove_machine(lab.admin, machine=leader)
 
         sent = await machines.set_storage_node(

@@ -152,7 +152,7 @@ def test_oversized_submission_is_rejected(classroom: Classroom, tmp_path: Path) 
             with path.open("wb") as file:
                 file.truncate(12_000_000)
             large.append(path)
-        with pytest.raises(InvalidInputError, match=r"24\.0 MB together, more than the limit of 20 MB"):
+        with pytest.raises(InvalidInputError, match=r"total 24\.0 MB\. The maximum is 20 MB"):
             await submit.prepare_submission(student, assignment=classroom.assignment, paths=large)
 
     asyncio.run(run())

@@ -76,7 +76,9 @@ def test_a_scheduled_test_returns_with_its_work_solutions_and_tutor_setting(tmp_
                 await assert_resubmitted(classroom, item)
             (setting,) = await staff.query(TutorSettingRow, "list_stored_tutor_settings", classroom.course)
             assert (setting.assignment, setting.mode) == (test, TutorMode.OFF)
-            (material,) = await staff.query(MaterialRow, "list_materials", classroom.course, staff.person.number)
+            (material,) = await staff.query(
+                MaterialRow, "list_materials", classroom.course, staff.person.number
+            )
             assert material.content.solutions == Solutions(
                 (await course.get_assignment(staff, copied)).stable_id
             )

@@ -180,7 +180,9 @@ def test_erasing_a_student_removes_the_lost_changes_about_them(recovered: Recove
         )
         student = (await session_at(school, machine, STUDENTS[0].username)).person.number
         await wait_for_lost_changes(staff)
-        entries = tuple(row.position for row in await admin.query(ErasableEntryRow, "list_name_entries", student))
+        entries = tuple(
+            row.position for row in await admin.query(ErasableEntryRow, "list_name_entries", student)
+        )
         await admin.send(Purge(entries, "Left", student), label="")
         shown = str(
             [(change.summary, change.plaintext) for change in (await changes.load_lost_changes(staff)).own]
@@ -198,8 +200,15 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
     }
     assert never_restored == {
         *("WrappedKeysSet", "PersonAdd", "PersonInvite", "InvitationAccept", "PersonSetActive"),
-        *("PersonSetRole", "PersonRename", "TokenAdd", "TokenRevoke", "RoomTokenAdd", "MachineJoin"),
-        *("MachineSet", "MachineAddress", "CourseStaff", "CourseEnrol", "CourseUnenrol", "CourseGroup"),
+        *("PersonSetRole", "PersonRename", "TokenAdd", "TokenRevoke", "GuestTokenAdd", "MachineJoin"),
+        *(
+            "MachineUpdate",
+            "MachineAddress",
+            "CourseSetStaff",
+            "CourseEnrol",
+            "CourseUnenrol",
+            "CourseSetGroup",
+        ),
         *("Purge", "Submission", "SubmissionWithdraw", "GradeSeen"),
     }
 

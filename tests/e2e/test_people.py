@@ -43,7 +43,7 @@ def test_roster_import_reports_each_invalid_row(tmp_path: Path) -> None:
         for line, message in bad.items():
             name, username, role = lines[line - 1].split(",")
             reason = (
-                "username is required"
+                "username is missing"
                 if not username
                 else "name"
                 if not name

@@ -236,7 +236,7 @@ def test_restore_after_total_loss_preserves_work_and_receipts(tmp_path: Path) ->
                 await submit.open_own_submission(restored_student, version=page.versions[0])
             )
             assert data == file.read_bytes()
-            assert "epoch 1" in verify(saved, d)
+            assert "refers to version 1" in verify(saved, d)
         lines = await gradebook.load_own_grades(restored_student)
         assert [line.content.points for line in lines if line.content.points is not None] == [POINTS - 100]
 
@@ -270,7 +270,7 @@ def test_restore_after_total_loss_preserves_work_and_receipts(tmp_path: Path) ->
         later = await new_assignment(classroom)
         file = pdfs.unique(tmp_path, "work3.pdf", 3)
         saved = await submit_and_save_receipt(restored_student, later, file, durable=False)
-        assert "epoch 2" in verify(saved, e)
+        assert "refers to version 2" in verify(saved, e)
 
         async def digests_match() -> bool:
             return (await d.status()).digest == (await e.status()).digest

@@ -187,7 +187,9 @@ def test_gpu_host_serves_until_it_fails_or_is_untagged(
 
 
 async def _exchange_count(classroom: Classroom) -> int:
-    return len(await classroom.students[0].query(ExchangeRow, "list_course_exchanges", classroom.course, 0, 0))
+    return len(
+        await classroom.students[0].query(ExchangeRow, "list_course_exchanges", classroom.course, 0, 0)
+    )
 
 
 def test_tutor_answers_without_quorum_and_queues_the_exchange(classroom: Classroom) -> None:

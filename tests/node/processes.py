@@ -166,7 +166,7 @@ class NodeProcess:
                 for reply in decode_frame(socket.recv()):
                     if reply.number == call_id:
                         if reply.error is not None:
-                            raise CallRejectedError(reply.error.code, reply.error.message)
+                            raise CallRejectedError(reply.error.code, str(reply.error.message))
                         return reply.response
         raise TimeoutError(f"{self.name} did not respond to {request}")
 

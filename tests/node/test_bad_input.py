@@ -128,7 +128,7 @@ def test_doctor_reports_corrupt_ledger_and_its_recovery(cluster: ProcessCluster)
     machine.start()
     until(lambda: "was damaged" in machine.alarm)
     findings = run_checks(machine.data)
-    (quarantined,) = (item for item in findings if item.area == "aside")
+    (quarantined,) = (item for item in findings if item.area == "quarantine")
     assert f"{log_storage.LEDGER_FILE}.damaged-" in quarantined.fix
     (finding,) = (item for item in findings if item.area == "ledger_corrupt")
     assert "was damaged" in finding.what
@@ -287,7 +287,7 @@ def test_local_api_tolerates_malformed_input(cluster: ProcessCluster) -> None:
             b"\x01" + encode([1, 2, 3]),
             b"\x01" + encode([1, ["nonsense"]]),
             b"\x01" + encode_call(1, Submit(b"\xc1", None, "")),
-            b"\x01" + encode([1, ["RunQuery", "people", [1], -1]]),
+            b"\x01" + encode([1, ["RunQuery", "list_people", [1], -1]]),
         ):
             app.send(frame)
         app.send_multipart([b"\x01\xc1"] * 50)

@@ -43,7 +43,7 @@ def wait_for_new_incarnation(machine: NodeProcess, before: str) -> None:
 
 
 def people(machine: NodeProcess) -> set[str]:
-    return {row.username for row in machine.rows(PersonRow, "people")}
+    return {row.username for row in machine.rows(PersonRow, "list_people")}
 
 
 def number_of(machine: NodeProcess) -> int:

@@ -135,15 +135,15 @@ def test_queries_are_validated_and_paginated(cluster: ProcessCluster) -> None:
     assert rejection_code(machine, RunQuery("no_such_query", Raw(encode(())))) == "unknown"
     assert rejection_code(machine, RunQuery("get_person", Raw(encode(("one",))))) == "malformed"
     assert rejection_code(machine, RunQuery("get_person", Raw(encode(())))) == "malformed"
-    result = page("person", 1)
+    result = page("get_person", 1)
     assert (result.applied, result.next_start) == (machine.status.applied, None)
     assert rows(result)[0][:3] == [1, "Ada Admin", "ada"]
     names = sorted(f"student-{number:02}" for number in range(12))
     for name in names:
         cluster.add_person(machine, name)
-    rest = page("people", start=5)
-    assert (rows(rest), rest.next_start) == (rows(page("people"))[5:], None)
-    assert rows(page("people", start=10_000)) == []
+    rest = page("list_people", start=5)
+    assert (rows(rest), rest.next_start) == (rows(page("list_people"))[5:], None)
+    assert rows(page("list_people", start=10_000)) == []
 
 
 def test_submit_reports_outcome_and_is_idempotent(cluster: ProcessCluster) -> None:
@@ -258,6 +258,6 @@ def test_node_without_school_serves_only_machine_requests(tmp_path: Path) -> Non
             cluster.create_school(machine, PersonSetActive(99, False))
         assert machine.call(Hello("test", 1, 1)).cluster_id is None
         cluster.create_school(machine)
-        assert machine.rows(PersonRow, "person", 1)[0].username == "ada"
+        assert machine.rows(PersonRow, "get_person", 1)[0].username == "ada"
     finally:
         cluster.close()

@@ -24,7 +24,7 @@ def update(process: NodeProcess) -> None:
 
 
 def name_on(machine: NodeProcess) -> str:
-    return machine.rows(SchoolRow, "school")[0].name
+    return machine.rows(SchoolRow, "get_school")[0].name
 
 
 @pytest.fixture

@@ -226,7 +226,7 @@ def test_divergent_node_stops_applying_until_rebuilt(three_nodes: ProcessCluster
     machine.start()
     until(lambda: machine.is_voter)
     three_nodes.add_person(three_nodes.leader(), "differs")
-    until(lambda: "differs from the voting computers" in machine.alarm)
+    until(lambda: "differs from the storage computers" in machine.alarm)
     applied, _, _ = machine.state
     three_nodes.add_person(three_nodes.leader(), "further")
     assert machine.state[0] == applied

@@ -46,7 +46,7 @@ class SensitiveContent:
         key = SigningKey.generate().public
         username = SECRETS["the username"].decode()
         self.submit(PersonAdd(SECRETS["the name"].decode(), username, Role.STUDENT, key))
-        person = machine.rows(PersonKeysRow, "sign_in", username)[0].person
+        person = machine.rows(PersonKeysRow, "list_keys_by_username", username)[0].person
         self.submit(PersonRename(person, "Former student 7", "former.7"), content=False)
         announcement = self.submit(
             AnnouncementPublish(None, Announcement("Swimming", SECRETS["the announcement"].decode()))

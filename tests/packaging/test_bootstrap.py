@@ -77,7 +77,7 @@ def project(tmp_path: Path) -> Path:
         "backend.py": BACKEND,
         "lms_desktop/__init__.py": "",
         "lms_desktop/__main__.py": MAIN,
-        "lms_desktop/system/qt_check.py": "def missing_packages(): return []",
+        "lms_desktop/system/qt_libraries.py": "def missing_packages(): return []",
         "lms_desktop/tutor/model_catalog.py": (ROOT / "lms_desktop/tutor/model_catalog.py").read_text(
             "utf-8"
         ),
@@ -190,7 +190,7 @@ def test_the_command_is_printed_when_packages_cannot_be_installed(
 
 @pytest.mark.parametrize("command", ["demo", "test"])
 def test_system_libraries_are_checked_before_any_download(project: Path, tools: Path, command: str) -> None:
-    (project / "lms_desktop/system/qt_check.py").write_text(
+    (project / "lms_desktop/system/qt_libraries.py").write_text(
         "def missing_packages(): return ['libegl1']", "utf-8"
     )
     (tools / "apt-get").unlink()

@@ -54,7 +54,7 @@ class FirstWeek(PopulatedSchool):
         world.accept(ADMIN, PersonSetRole(self.other_instructor, Role.ADMINISTRATOR))
         world.accept(ADMIN, PersonRename(self.ann, "Ann Lee-Moe", "ann.moe"))
         self.room = add_guest_room(world)
-        self.guest = world.add_machine(self.room, "Seat 1")
+        self.guest = world.add_machine(self.room, "PC 1")
         self.extension = world.accept(instructor, make_override(self.assignment, self.ann, START + 9 * DAY))
         self.exemption = world.accept(instructor, make_override(self.later, self.ann))
         world.accept(instructor, AssignmentClose(self.old, True))

@@ -31,7 +31,7 @@ def active(world: World) -> list[str]:
 def test_guests_never_become_storage_nodes(world: World) -> None:
     token = add_guest_room(world)
     for number in range(4):
-        world.accept(token, join(world, token, f"Seat {number}", f"seat {number}"))
+        world.accept(token, join(world, token, f"PC {number}", f"hardware {number}"))
     guests = [row for row in machines.list_machines(world.db) if row.is_guest]
     assert len(guests) == 4
     assert {(row.storage_node, row.room, row.token) for row in guests} == {(False, token, token)}
@@ -48,42 +48,42 @@ def test_guests_never_become_storage_nodes(world: World) -> None:
 def test_active_guests_per_token_are_limited(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(limits, "MAX_GUESTS", 2)
     token, other = add_guest_room(world), add_guest_room(world, "Room 2")
-    world.accept(token, join(world, token, "Seat 1", "seat 1"))
-    world.accept(token, join(world, token, "Seat 2", "seat 2"))
-    assert world.reject(token, join(world, token, "Seat 3", "seat 3")) is Outcome.TOKEN_EXHAUSTED
-    world.accept(token, join(world, token, "Seat 2 again", "seat 2"))
-    world.accept(other, join(world, other, "Seat 3", "seat 3"))
+    world.accept(token, join(world, token, "PC 1", "hardware 1"))
+    world.accept(token, join(world, token, "PC 2", "hardware 2"))
+    assert world.reject(token, join(world, token, "PC 3", "hardware 3")) is Outcome.TOKEN_EXHAUSTED
+    world.accept(token, join(world, token, "PC 2 again", "hardware 2"))
+    world.accept(other, join(world, other, "PC 3", "hardware 3"))
     world.now += DAY
-    world.accept(token, join(world, token, "Seat 4", "seat 4"))
+    world.accept(token, join(world, token, "PC 4", "hardware 4"))
 
 
 def test_reset_guest_replaces_its_previous_identity(world: World) -> None:
     token, other = add_guest_room(world), add_guest_room(world, "Room 2")
-    world.accept(token, join(world, token, "Seat 1", "seat 1"))
-    world.accept(other, join(world, other, "Elsewhere", "seat 1"))
-    applied = world.apply(token, join(world, token, "Seat 1 again", "seat 1"))
+    world.accept(token, join(world, token, "PC 1", "hardware 1"))
+    world.accept(other, join(world, other, "Elsewhere", "hardware 1"))
+    applied = world.apply(token, join(world, token, "PC 1 again", "hardware 1"))
     _, storage_node, retired = applied.result.effects
     assert storage_node is False
     assert retired == (machines.list_machines(world.db)[1].machine,)
-    assert active(world) == ["A", "Elsewhere", "Seat 1 again"]
+    assert active(world) == ["A", "Elsewhere", "PC 1 again"]
     replaced = machines.list_machines(world.db)[1]
     assert (replaced.is_guest, replaced.expires) == (True, None)
 
 
 def test_joining_retires_expired_guests(world: World) -> None:
     token, other = add_guest_room(world), add_guest_room(world, "Room 2")
-    world.accept(token, join(world, token, "Seat 1", "seat 1"))
-    world.accept(token, join(world, token, "Seat 2", "seat 2"))
+    world.accept(token, join(world, token, "PC 1", "hardware 1"))
+    world.accept(token, join(world, token, "PC 2", "hardware 2"))
     world.now += DAY - 120_000  # the first guest expires at the next command, the second a minute later
-    world.accept(other, join(world, other, "Seat 3", "seat 3"))
-    assert active(world) == ["A", "Seat 2", "Seat 3"]
-    world.accept(token, join(world, token, "Seat 4", "seat 4"))
-    assert active(world) == ["A", "Seat 3", "Seat 4"]
+    world.accept(other, join(world, other, "PC 3", "hardware 3"))
+    assert active(world) == ["A", "PC 2", "PC 3"]
+    world.accept(token, join(world, token, "PC 4", "hardware 4"))
+    assert active(world) == ["A", "PC 3", "PC 4"]
 
 
 def test_expired_guest_cannot_send_commands(world: World) -> None:
     token = add_guest_room(world)
-    guest = world.add_machine(token, "Seat 1")
+    guest = world.add_machine(token, "PC 1")
     world.accept(guest, MachineAddress("10.0.0.4", 5501, 5502, bytes(16)))
     world.now += DAY
     moved = MachineAddress("10.0.0.5", 5501, 5502, bytes(16))
@@ -94,7 +94,7 @@ def test_expired_guest_cannot_send_commands(world: World) -> None:
 def test_guest_can_be_renamed_or_retired_but_not_given_a_role(
     world: World, storage_node: bool | None, gpu_host: bool | None
 ) -> None:
-    guest = world.add_machine(add_guest_room(world), "Seat 1")
+    guest = world.add_machine(add_guest_room(world), "PC 1")
     assert (
         world.reject(ADMIN, MachineUpdate(guest, None, storage_node, gpu_host, False))
         is Outcome.GUEST_MACHINE

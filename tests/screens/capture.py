@@ -29,6 +29,7 @@ from lms_desktop.client.questions.tutor import TutorState
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import history as history_api
 from lms_desktop.client.submissions import submit as submit_api
+from lms_desktop.demo.launcher import DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import ItemState, QuorumShortfall
 from lms_desktop.protocol.trials import TrialQuestion
@@ -36,7 +37,6 @@ from lms_desktop.resources import resource
 from lms_desktop.school.discussions import ThreadState
 from lms_desktop.school.tutor import TutorMode, TutorPolicyRow
 from lms_desktop.views.courses.dialogs import AssignmentDialog, CourseDialog
-from lms_desktop.demo.launcher import DemoLauncherWindow
 from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
 from lms_desktop.views.people.invitations import InvitationsDialog
 from lms_desktop.views.people.people import AddPersonDialog, ImportRosterDialog

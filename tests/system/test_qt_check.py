@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from lms_desktop.system import qt_check
+from lms_desktop.system import qt_check, qt_libraries
 
 linux_only = pytest.mark.skipif(not sys.platform.startswith("linux"), reason="Linux only")
 
@@ -36,7 +36,7 @@ def test_unreachable_display_is_reported_without_aborting(monkeypatch: pytest.Mo
 def test_missing_library_is_reported_with_an_install_command(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setitem(qt_check._DEBIAN_PACKAGES, "libnowhere-at-all.so.9", "libnowhere9")
+    monkeypatch.setitem(qt_libraries._DEBIAN_PACKAGES, "libnowhere-at-all.so.9", "libnowhere9")
     problem = qt_check.find_problem(offscreen=True)
     assert problem is not None
     assert "apt-get install" in problem.hint

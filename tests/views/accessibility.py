@@ -180,7 +180,9 @@ def find_tab_order_problems(root: QWidget) -> list[str]:
         back = same_line and new.right() < old.left()
         if up or back:
             direction = "up" if up else "back"
-            problems.append(f"Tab goes {direction} from {current.objectName()!r} to {following.objectName()!r}")
+            problems.append(
+                f"Tab goes {direction} from {current.objectName()!r} to {following.objectName()!r}"
+            )
     return problems
 
 

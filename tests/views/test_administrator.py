@@ -51,7 +51,7 @@ def test_added_person_can_redeem_invitation_in_either_sign_in_form(
     assert len(code.split()) == INVITATION_WORDS
     ines.press("invitations.ok", settle=False)
     ines.choose_file(tmp_path / "invitations.pdf")
-    ines.wait_for_text("Saved: ")
+    ines.wait_for_text("Saved to ")
     assert (tmp_path / "invitations.pdf").exists()
     ines.press("invitations.cancel", settle=False)
     ines.wait_until_closed("invitations")
@@ -146,7 +146,7 @@ def test_unsaved_invitations_reappear_after_unlock(ines: Actor, tmp_path: Path) 
     ines.unlock("ines")
     assert invitation_codes(ines) == {"olga": "code of olga", "paul": "code of paul"}
     ines.dialog("invitations").save_to(tmp_path / "invitations.pdf")
-    ines.wait_for_text("Saved: ")
+    ines.wait_for_text("Saved to ")
     ines.lock()
     ines.unlock("ines")
     ines.wait_until_closed("invitations")

@@ -1,6 +1,7 @@
 """The app process: single-instance locking, the embedded node and crash reports."""
 
 import os
+import socket
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -9,6 +10,7 @@ from pathlib import Path
 import pytest
 from PySide6.QtWidgets import QFileDialog
 
+from lms_desktop import i18n
 from lms_desktop.app import EmbeddedNode, SingleInstance
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.system.subprocesses import subprocess_command
@@ -141,6 +143,29 @@ def test_node_startup_failure_reports_last_stderr_line(
     node.find_or_start()
     run.until(lambda: reasons)
     assert reasons == ["The port 47400 is in use."]
+
+
+def test_node_startup_failure_is_translated(
+    run: Runner, link: NodeClient, tmp_path: Path, monkeypatch
+) -> None:
+    node = EmbeddedNode(tmp_path, link)
+    reasons: list[str] = []
+    node.failed.connect(reasons.append)
+    with socket.create_server(("127.0.0.1", 0)) as occupied:
+        port = str(occupied.getsockname()[1])
+        options = ("--host", "127.0.0.1", "--port", port, "--files-port", "0")
+        monkeypatch.setattr(
+            "lms_desktop.app.subprocess_command", lambda *args: subprocess_command(*args, *options)
+        )
+        i18n.set_language("fr")
+        try:
+            node.find_or_start()
+            run.until(lambda: reasons)
+        finally:
+            i18n.set_language("en")
+            node.stop()
+    assert port in reasons[0]
+    assert "choisissez un autre port" in reasons[0]
 
 
 def test_embedded_node_stops_when_stdin_closes(run: Runner, tmp_path: Path, monkeypatch) -> None:

@@ -15,7 +15,7 @@ import pytest
 
 from lms_desktop.client import signin
 from lms_desktop.demo import school as demo
-from lms_desktop.demo.launcher import DemoLauncherWindow
+from lms_desktop.demo.launcher import SEED_TASK, DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
 from tests.views.runner import Runner, find
@@ -52,7 +52,7 @@ def test_users_can_sign_in_during_seeding(launcher: DemoLauncherWindow, run: Run
         )
     )
     session.sign_out()
-    assert launcher.tasks.is_running("fill"), "seeding finished before sign-in was possible"
+    assert launcher.tasks.is_running(SEED_TASK), "seeding finished before sign-in was possible"
     assert not find(launcher, "machine.A.power").isEnabled(), "power-off must be disabled during seeding"
 
 

@@ -136,7 +136,7 @@ def test_restricted_assignment_excludes_other_files(open_app, tmp_path: Path) ->
     zofia.window.shell.navigate(Route("assignment", row.assignment))
     zofia.settle()
     zofia.page.submit_panel.add_files([tmp_path / "notes.txt"])
-    zofia.wait_for_text("This file is not allowed for this assignment (notes.txt). Choose: loops.py.")
+    zofia.wait_for_text("This file is not allowed for this assignment (notes.txt). Allowed files: loops.py.")
     zofia.page.submit_panel.add_files([tmp_path])
     zofia.wait_for_text("All required files are included")
     assert [entry.file.name for entry in zofia.page.submit_panel._prepared.files] == [

@@ -286,7 +286,7 @@ def test_release_includes_recovered_drafts_and_reports_pending_sync(
     page = grader.page
     selected, other = submitted_rows(grader)
     select_student(grader, selected)
-    typed = {"content": GradeContent(900, ""), "seen": None}
+    typed = {"content": GradeContent(900, ""), "base_grade": None}
     grader.run(save_local_draft(page.session, assignment=page._assignment, student=other.student, **typed))
     page.refresh()
     grader.wait_until(lambda: any(row.has_local_draft for row in page.list.rows.rows))
@@ -665,7 +665,7 @@ def test_grades_round_trip_through_csv(grader: Actor, scenario: GradingScenario,
     trigger_with_file(grader, "import_csv", path)
     dialog: Any = grader.dialog("grade_import")
     grader.wait_until(lambda: dialog.table.rows.rows)
-    assert "1 grade will change; same: 1, not taken: 1." in dialog.summary.text()
+    assert "1 grade will change; unchanged: 1, invalid: 1." in dialog.summary.text()
     grader.press("grade_import.ok", settle=False)
     grader.wait_until_closed("grade_import")
     wait_for_commit(grader, scenario, lambda students: 750 in points(students))

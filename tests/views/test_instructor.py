@@ -223,7 +223,7 @@ def test_grade_release_and_correct_by_keyboard(omar: Actor, open_app) -> None:
     omar.press_keys("G")
     assert form.points.hasFocus()
     QTest.keyClicks(form.points, "99")
-    assert "more than the 25 possible" in form.error_banner.text()
+    assert "exceeds the maximum of 25 points" in form.error_banner.text()
     form.points.selectAll()
     QTest.keyClicks(form.points, "21.5")
     assert not form.error_banner.text()

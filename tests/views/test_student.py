@@ -73,7 +73,9 @@ def test_ui_uses_cluster_time_when_local_clock_is_wrong(mia: Actor) -> None:
 
 
 def test_focus_stays_on_row_after_reload(mia: Actor) -> None:
-    rows = [row for row in mia.page.findChildren(QPushButton) if row.objectName().startswith("dashboard.due.")]
+    rows = [
+        row for row in mia.page.findChildren(QPushButton) if row.objectName().startswith("dashboard.due.")
+    ]
     name = rows[-1].objectName()
     rows[-1].setFocus()
     mia.page.needs_render = lambda *_data: True

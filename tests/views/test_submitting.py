@@ -139,7 +139,9 @@ def test_unrenderable_pdf_form_warns_before_submission(zofia: Actor, tmp_path: P
     panel = zofia.page.submit_panel
     panel.drop_zone.dropped.emit(pdfs.dynamic_form(tmp_path))
     zofia.wait_until(lambda: panel.submit_button.isVisible())
-    assert any("Print it to a new PDF from Adobe Reader" in text.text() for text in panel.findChildren(QLabel))
+    assert any(
+        "Print it to a new PDF from Adobe Reader" in text.text() for text in panel.findChildren(QLabel)
+    )
     assert zofia.window.focusWidget().objectName() == "submission.start_over", "Enter must not submit"
 
 

@@ -68,7 +68,11 @@ async def send_edit(
 async def find_conflicts(session: Session, sent: Sequence[WriteResult]) -> dict[int, EditConflictRow]:
     """Return those of the `sent` edits that committed but lost to a concurrent edit, by revision id."""
     committed = {edit.record_id for edit in sent if not edit.is_pending}
-    rows = await session.query(EditConflictRow, "list_edit_conflicts", session.person.number, 0) if committed else []
+    rows = (
+        await session.query(EditConflictRow, "list_edit_conflicts", session.person.number, 0)
+        if committed
+        else []
+    )
     return {row.losing_revision: row for row in rows if row.losing_revision in committed}
 
 

@@ -252,7 +252,9 @@ async def import_grades(
             on_progress(done, len(preview.changes))
 
     await run_concurrently(preview.changes, write, limit=MAX_CONCURRENT_WRITES)
-    current_grades = {row.grade for row in await session.query(GradeRow, "list_assignment_grades", assignment)}
+    current_grades = {
+        row.grade for row in await session.query(GradeRow, "list_assignment_grades", assignment)
+    }
     reason = _("Someone else has just graded this student. Select the student to choose which grade to keep.")
     return (*failed, *((name, reason) for grade, name in committed.items() if grade not in current_grades))
 

@@ -75,7 +75,9 @@ async def load_gradebook(session: Session, *, course: int, previous: Gradebook |
     """
     title, viewer = (await get_course(session, course)).content.title, session.person.number
     student_allowances = await load_accommodations(session)
-    columns = [row for row in await session.query(AssignmentRow, "list_assignments", course) if not row.archived]
+    columns = [
+        row for row in await session.query(AssignmentRow, "list_assignments", course) if not row.archived
+    ]
     cached = previous.grade_cache if previous is not None else {}
     decrypted: dict[GradeCacheKey, GradeContent] = {}
     statuses: dict[int, list[SubmissionStatusRow]] = {}
@@ -102,7 +104,9 @@ async def load_gradebook(session: Session, *, course: int, previous: Gradebook |
     files = {submission: missing for (submission, _required), missing in missing_files.items()}
     grades = {grade: content for (grade, _ciphertext), content in decrypted.items()}
     lines = []
-    for progress in await session.query(ProgressRow, "list_course_progress", course, viewer, student_allowances):
+    for progress in await session.query(
+        ProgressRow, "list_course_progress", course, viewer, student_allowances
+    ):
         own = statuses.get(progress.student, [])
         if len(own) < len(columns):
             continue  # Enrolled during the load; the change event triggers a reload.

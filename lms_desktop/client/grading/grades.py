@@ -200,7 +200,9 @@ async def load_grading_roster(
         SubmissionRow, "list_assignment_submissions", assignment, student_allowances
     ):
         versions.setdefault(version.student, []).append(version)
-    grades = {grade.grade: grade for grade in await session.query(GradeRow, "list_assignment_grades", assignment)}
+    grades = {
+        grade.grade: grade for grade in await session.query(GradeRow, "list_assignment_grades", assignment)
+    }
     decrypted = await session.decryptor.decrypt_all_as_staff(list(grades.values()), GradeContent)
     errors = {
         key: str(result)

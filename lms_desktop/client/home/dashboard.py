@@ -80,7 +80,9 @@ async def load_student_overview(session: Session) -> StudentOverview:
     announcements, rewraps = await list_recent_announcements(session), await list_pending_rewraps(session)
     accommodations = await load_accommodations(session)  # Last, because it may wait for key derivation.
     return StudentOverview(
-        await session.query(SubmissionStatusRow, "list_outstanding_assignments", user_id, now, accommodations),
+        await session.query(
+            SubmissionStatusRow, "list_outstanding_assignments", user_id, now, accommodations
+        ),
         await session.query(SubmissionStatusRow, "list_graded_assignments", user_id, accommodations),
         materials,
         replies,
@@ -100,7 +102,9 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
         to_grade=await session.query(GradingSummaryRow, "list_grading_summaries", user_id, accommodations),
         unanswered=await list_unanswered_threads(session, limit=MAX_UNANSWERED),
         unanswered_count=unanswered_count,
-        missing=await session.query(SubmissionStatusRow, "list_missing_submissions", user_id, now, accommodations),
+        missing=await session.query(
+            SubmissionStatusRow, "list_missing_submissions", user_id, now, accommodations
+        ),
         unread_materials=materials,
         announcements=announcements,
     )

@@ -205,7 +205,9 @@ async def _question_items(session: Session) -> list[InboxItem]:
 async def _late_submission_items(session: Session, accommodations: Accommodations) -> list[InboxItem]:
     """Return an item per assignment that has ungraded late submissions."""
     late: dict[int, list[SubmissionStatusRow]] = {}
-    for row in await session.query(SubmissionStatusRow, "list_late_submissions", session.person.number, accommodations):
+    for row in await session.query(
+        SubmissionStatusRow, "list_late_submissions", session.person.number, accommodations
+    ):
         late.setdefault(row.assignment, []).append(row)
     items = []
     for assignment, rows in late.items():
@@ -235,7 +237,9 @@ async def _claim_items(session: Session, accommodations: Accommodations) -> list
             row.assignment,
             row.course,
         )
-        for row in await session.query(PendingClaimsRow, "list_pending_claims", session.person.number, accommodations)
+        for row in await session.query(
+            PendingClaimsRow, "list_pending_claims", session.person.number, accommodations
+        )
     ]
 
 

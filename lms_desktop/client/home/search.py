@@ -198,7 +198,9 @@ async def _discussion_entries(session: Session, course: CourseRow) -> list[Searc
     """Return a course's shared answers and, for its staff, the students' questions."""
     entries = [
         _entry(SearchKind.ANSWER, row.answer, course, row.title, row.text)
-        for row in await session.query(ClassAnswerRow, "list_class_answers", course.course, session.person.number)
+        for row in await session.query(
+            ClassAnswerRow, "list_class_answers", course.course, session.person.number
+        )
     ]
     if course.teaches:
         rows = await session.query(ThreadRow, "list_threads", course.course, session.person.number)

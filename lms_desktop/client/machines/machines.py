@@ -130,7 +130,9 @@ async def create_provisioning_file(
         CommandRejectedError: The cluster rejected the token.
         NodeRequestError: There is no quorum to commit the token.
     """
-    machines = [row for row in await session.query(MachineRow, "list_machines") if row.active and not row.is_guest]
+    machines = [
+        row for row in await session.query(MachineRow, "list_machines") if row.active and not row.is_guest
+    ]
     seeds = sorted(machines, key=lambda row: (not row.storage_node, row.machine))[:MAX_SEEDS]
     if not 1 <= uses <= limits.MAX_TOKEN_USES or days < 1:
         raise InvalidInputError(

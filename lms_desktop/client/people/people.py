@@ -250,7 +250,9 @@ async def rename(session: Session, *, person: int, name: str, username: str) -> 
 
 async def _check_username_available(session: Session, username: str, person: int = 0) -> None:
     """Raise `InvalidInputError` if anyone other than `person` has the username."""
-    if any(row.person != person for row in await session.query(PersonKeysRow, "list_keys_by_username", username)):
+    if any(
+        row.person != person for row in await session.query(PersonKeysRow, "list_keys_by_username", username)
+    ):
         raise InvalidInputError(_(USERNAME_TAKEN), location=_("Username"))
 
 

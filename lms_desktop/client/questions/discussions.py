@@ -12,8 +12,7 @@ from dataclasses import dataclass
 from msgspec.structs import asdict
 
 from lms_desktop.client.courses.course import get_course, list_courses
-from lms_desktop.client.courses.sources import Source, build_source, to_citation
-from lms_desktop.client.courses.sources import list_documents
+from lms_desktop.client.courses.sources import Source, build_source, list_documents, to_citation
 from lms_desktop.client.encryption import (
     POST,
     QUESTION,
@@ -32,6 +31,7 @@ from lms_desktop.i18n import _, format_integer
 from lms_desktop.school import deadlines, limits
 from lms_desktop.school.discussions import (
     Citation,
+    ClassAnswer,
     ClassAnswerRow,
     ClassAnswerWithdraw,
     DiscussionCountsRow,
@@ -43,7 +43,6 @@ from lms_desktop.school.discussions import (
     ThreadRow,
     UnansweredRow,
 )
-from lms_desktop.school.discussions import ClassAnswer
 from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.tutor import DocumentRow
 
@@ -175,7 +174,9 @@ async def list_class_answers(session: Session, *, course: int | None = None) -> 
     answers = []
     for course_id in course_ids:
         documents_by_id = await _load_documents(session, course_id)
-        for row in await session.query(ClassAnswerRow, "list_class_answers", course_id, session.person.number):
+        for row in await session.query(
+            ClassAnswerRow, "list_class_answers", course_id, session.person.number
+        ):
             answers.append(
                 PublishedAnswer(**asdict(row), sources=_resolve_citations(documents_by_id, row.pages))
             )
@@ -312,7 +313,9 @@ async def _build_transcript(session: Session, question: int) -> printouts.Transc
 async def _query_threads(session: Session, taught: Sequence[int]) -> list[ThreadRow]:
     """Return the courses' threads: unanswered ones by longest wait, then the rest, newest first."""
     person = session.person.number
-    rows = [row for course in taught for row in await session.query(ThreadRow, "list_threads", course, person)]
+    rows = [
+        row for course in taught for row in await session.query(ThreadRow, "list_threads", course, person)
+    ]
     return sorted(rows, key=lambda row: (row.waiting is None, row.waiting or -row.last_timestamp))
 
 

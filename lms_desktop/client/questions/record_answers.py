@@ -184,7 +184,9 @@ async def _answer_for_course(
             target, empty_text = LinkTarget.GRADES, _("You have no grades in this course yet.")
             statuses = await session.query(SubmissionStatusRow, "list_graded_assignments", student, overrides)
         else:
-            statuses = await session.query(SubmissionStatusRow, "list_outstanding_assignments", student, now, overrides)
+            statuses = await session.query(
+                SubmissionStatusRow, "list_outstanding_assignments", student, now, overrides
+            )
             statuses = sorted(statuses, key=lambda status: has_passed(status.due, now))  # upcoming first
         assignments = [status.assignment for status in statuses if status.course == course]
     lines = []
@@ -200,7 +202,10 @@ async def _submitted_assignments(session: Session, course: int, now: int) -> lis
     pending = [item for item in await session.pending() if item.kind == Submission.KIND]
     in_flight = {await get_outbox_assignment(session, item) for item in pending}
     statuses = await session.query(
-        SubmissionStatusRow, "list_student_statuses", session.person.number, await load_accommodations(session)
+        SubmissionStatusRow,
+        "list_student_statuses",
+        session.person.number,
+        await load_accommodations(session),
     )
     submitted = [
         status
@@ -282,7 +287,7 @@ def _describe_requirements(row: AssignmentRow) -> list[str]:
             format_hints(content.required_files),
         ]
     else:
-        lines = [_("You can submit one or more files of any type, or a whole folder.")]
+        lines = [_("Submit one or more files of any type, or a whole folder.")]
     limits = _("The limit is {count} files and {size} MB in total.")
     lines += [
         limits.format(count=MAX_SUBMISSION_FILES, size=f"{content.max_bytes / 1e6:.0f}"),

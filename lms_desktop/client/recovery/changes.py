@@ -167,7 +167,9 @@ def walk_values(value: object) -> Iterator[object]:
 async def _check_student(session: Session, change: LostChange) -> str:
     for member in getattr(change.command, "students", ()):
         if member < change.details.first_new_person:
-            change.students += tuple(row.name for row in await session.query(PersonKeysRow, "get_person_keys", member))
+            change.students += tuple(
+                row.name for row in await session.query(PersonKeysRow, "get_person_keys", member)
+            )
     student = getattr(
         change.plaintext if isinstance(change.command, Override) else change.command, "student", None
     )

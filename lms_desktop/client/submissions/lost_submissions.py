@@ -167,7 +167,9 @@ class LostSubmissionMonitor:
             for saved in saved_receipts.values()
             if _is_still_in_log(saved.receipt, epoch_starts)
         }
-        rows = await self._session.query(SubmissionRow, "list_student_submissions", self._session.person.number, ())
+        rows = await self._session.query(
+            SubmissionRow, "list_student_submissions", self._session.person.number, ()
+        )
         for row in rows[:MAX_SAVED_RECEIPTS]:
             if (
                 row.position in saved_indexes

@@ -84,7 +84,9 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
         raise InvalidInputError(
             _("You are not enrolled in this assignment's course."), location=row.content.title
         )
-    versions = await session.query(SubmissionRow, "list_submission_versions", assignment, student, override_set.accommodations)
+    versions = await session.query(
+        SubmissionRow, "list_submission_versions", assignment, student, override_set.accommodations
+    )
     conflicting = find_conflicting_version(versions)
     override = override_set.effective.get((assignment, student))
     committed_ids = {(version.author, version.client_session, version.seq) for version in versions}
@@ -135,7 +137,9 @@ async def load_released_grade(session: Session, status: SubmissionStatusRow) -> 
     """
     if status.released is None:
         return None
-    history = await session.query(GradeRow, "list_released_grade_history", status.assignment, session.person.number)
+    history = await session.query(
+        GradeRow, "list_released_grade_history", status.assignment, session.person.number
+    )
     for position, row in enumerate(history):
         if row.grade == status.released:
             has_earlier_grade = any(grade.submission == row.submission for grade in history[position + 1 :])

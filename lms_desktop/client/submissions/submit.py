@@ -567,12 +567,16 @@ def _outbox_label(title: str) -> str:
 
 
 async def _last_version(session: Session, assignment: int) -> SubmissionRow | None:
-    rows = await session.query(SubmissionRow, "list_submission_versions", assignment, session.person.number, ())
+    rows = await session.query(
+        SubmissionRow, "list_submission_versions", assignment, session.person.number, ()
+    )
     return next((row for row in rows if not row.conflicting), None)
 
 
 async def _has_submitted_since(session: Session, assignment: int, queued_ms: int) -> bool:
-    rows = await session.query(SubmissionRow, "list_submission_versions", assignment, session.person.number, ())
+    rows = await session.query(
+        SubmissionRow, "list_submission_versions", assignment, session.person.number, ()
+    )
     return any(row.queued_at >= queued_ms for row in rows)
 
 

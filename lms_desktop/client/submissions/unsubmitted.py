@@ -140,5 +140,7 @@ async def _assignments_with_drafts(session: Session, prefix: str) -> set[int]:
 
 
 async def _latest_version(session: Session, assignment: int) -> int:
-    rows = await session.query(SubmissionRow, "list_submission_versions", assignment, session.person.number, ())
+    rows = await session.query(
+        SubmissionRow, "list_submission_versions", assignment, session.person.number, ()
+    )
     return max((row.number for row in rows), default=0)

@@ -136,7 +136,7 @@ def reject_network_path(path: Path, partitions: Iterable[Partition]) -> None:
 
 
 def reject_roaming_path(path: Path, roaming_dir: str | None) -> None:
-    """Raise `RoamingProfileError` for a path under Windows' APPDATA, which would copy keys between machines."""
+    """Raise `RoamingProfileError` for a path under Windows' APPDATA, which is synced between machines."""
     if roaming_dir and path.is_relative_to(Path(roaming_dir).resolve()):
         raise RoamingProfileError(
             translatable("The data folder is in a roaming profile, which Windows copies to other computers"),

@@ -7,6 +7,7 @@ from typing import cast
 
 import zmq
 
+from lms_desktop.errors import translatable
 from lms_desktop.node.errors import PeerError, PortInUseError
 from lms_desktop.protocol.rpc import MAX_ENCRYPTED_BYTES
 from lms_desktop.system.zmq_loop import SocketReader
@@ -52,9 +53,13 @@ def bind_router(
     except zmq.ZMQError as error:
         socket.close(linger=0)
         raise PortInUseError(
-            f"Cannot listen for connections: {zmq.strerror(error.errno or 0).lower()}",
+            translatable(
+                "Cannot listen for connections: {reason}", reason=zmq.strerror(error.errno or 0).lower()
+            ),
             location=address,
-            hint=("Stop the program that is using the port, or choose another port (--port, --files-port)."),
+            hint=translatable(
+                "Stop the program that is using the port, or choose another port (--port, --files-port)."
+            ),
         ) from error
     return socket
 

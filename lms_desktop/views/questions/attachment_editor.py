@@ -43,7 +43,9 @@ class AttachmentEditor(QWidget):
         self.draft = TextAutosave(self.text, page.context)
         self._length_warning = label("", "small", tone="danger", wrap=True)
         self._length_warning.hide()
-        choose = button(_("Choose a &file ..."), "ask.attachment.choose", icon_name="file", on_click=self._choose)
+        choose = button(
+            _("Choose a &file ..."), "ask.attachment.choose", icon_name="file", on_click=self._choose
+        )
         remove = icon_button("close", "ask.attachment.close", _("Remove attachment"), self.reset)
         self.setLayout(vbox(self.text, hbox(choose, self._length_warning, None, remove), gap=4))
         self.hide()

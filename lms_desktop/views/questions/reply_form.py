@@ -88,7 +88,9 @@ class ReplyForm(Card):
             QRadioButton(_("To the whole class")), f"{name_prefix}.to_class", _("To the whole class")
         )
         self.to_class.toggled.connect(lambda _: self._on_audience())
-        self.public_question = named(QLineEdit(), f"{name_prefix}.public_question", _("Question shown to the class"))
+        self.public_question = named(
+            QLineEdit(), f"{name_prefix}.public_question", _("Question shown to the class")
+        )
         self.public_question.setMaxLength(limits.MAX_TITLE_LENGTH)
         self.public_question.setPlaceholderText(_("Restate the question without personal details"))
         self._public_question_label = label(_("Question shown to the class (anonymous)"), "small")

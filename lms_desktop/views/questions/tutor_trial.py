@@ -40,7 +40,9 @@ class TutorTrialDialog(Dialog):
         settings: Sequence[TutorSettingRow],
     ) -> None:
         """`settings` supplies the scopes that can be tested: the course and each of its assignments."""
-        super().__init__(parent, "tutor_trial", _("Test the tutor"), _("&Run test"), context.messages, width=820)
+        super().__init__(
+            parent, "tutor_trial", _("Test the tutor"), _("&Run test"), context.messages, width=820
+        )
         relabel(self.cancel_button, _("Close"))
         self._session = context.session
         self._course = course
@@ -51,7 +53,9 @@ class TutorTrialDialog(Dialog):
         self.scope = DropDown("tutor_trial.scope", _("Topic"))
         for setting in settings:
             self.scope.addItem(setting.title or _("Whole course"), setting.assignment or None)
-        self._open = button(_("&Open CSV ..."), "tutor_trial.open", icon_name="upload", on_click=self._choose_file)
+        self._open = button(
+            _("&Open CSV ..."), "tutor_trial.open", icon_name="upload", on_click=self._choose_file
+        )
         self._save = button(
             _("Export C&SV ..."), "tutor_trial.save", icon_name="download", on_click=self._choose_destination
         )

@@ -69,7 +69,13 @@ class LostChangesDialog(Dialog):
 
     def __init__(self, parent: QWidget, session: Session, messages: Notifier) -> None:
         super().__init__(
-            parent, "lost_changes", _("Restore your changes"), _("Restore"), messages, risk="visible", width=900
+            parent,
+            "lost_changes",
+            _("Restore your changes"),
+            _("Restore"),
+            messages,
+            risk="visible",
+            width=900,
         )
         self._session = session
         self._changes: list[LostChange] = []

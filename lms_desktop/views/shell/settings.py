@@ -130,10 +130,7 @@ class SettingsPage(Page):
                         label(_("Notifications"), "section"),
                         self.notifications,
                         label(
-                            _(
-                                "Shown while the app is in the background. They never reveal grades or "
-                                "feedback."
-                            ),
+                            _("Notifications never reveal grades or feedback."),
                             "small",
                             wrap=True,
                         ),
@@ -142,12 +139,12 @@ class SettingsPage(Page):
                     Card(label(_("Keyboard"), "section"), hbox(keys, None), gap=12),
                     Card(
                         label(_("This computer"), "section"),
-                        hbox(check, None),
                         label(
                             _("Checks the disk, network, clock, versions and backups, and suggests fixes."),
                             "small",
                             wrap=True,
                         ),
+                        hbox(check, None),
                         gap=8,
                     ),
                     Card(

@@ -90,7 +90,9 @@ class FileView(QWidget):
         external_button = None
         if on_open_externally is not None:
             text = _("Open in another program")
-            external_button = button(text, f"{area}.open_externally", icon_name="open", on_click=on_open_externally)
+            external_button = button(
+                text, f"{area}.open_externally", icon_name="open", on_click=on_open_externally
+            )
         self.reader = PdfViewer(area, tools=(self._pdf_tools_slot,), external_button=external_button)
         self.view: QWidget = self.reader.view  # receives the keyboard focus
         self._back_button = button("", f"{area}.up", kind="link", icon_name="back", on_click=self.go_up)

@@ -143,7 +143,9 @@ class PdfViewer(QWidget):
         self._fit_button = icon_button(
             "fit-width", f"{area}.fit_width", _("Fit to width (Ctrl+0)"), self.reset_zoom
         )
-        self._rotate_button = icon_button("turn", f"{area}.rotate", _("Rotate page (Ctrl+R)"), self.rotate_page)
+        self._rotate_button = icon_button(
+            "turn", f"{area}.rotate", _("Rotate page (Ctrl+R)"), self.rotate_page
+        )
         self._find_button = icon_button(
             "search", f"{area}.find", _("Find in this document (Ctrl+F)"), self.search
         )

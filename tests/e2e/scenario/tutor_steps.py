@@ -158,7 +158,9 @@ async def ask(
     streamed = [update.text for update in before if isinstance(update, TextDelta)]
     exchange = end.exchange
     if exchange is None or (isinstance(end, TutorFailed) and end.code != "cancelled"):
-        raise ScenarioError(f"“{text}” was not answered: {end.words if isinstance(end, TutorFailed) else ''}")
+        raise ScenarioError(
+            f"“{text}” was not answered: {end.message if isinstance(end, TutorFailed) else ''}"
+        )
     gates = [update for update in before if isinstance(update, tutor.TutorRelevance)]
     expect(len(gates) == 1, "The relevance check is not shown once.")
     if streamed:
@@ -212,7 +214,7 @@ async def _citation(scenario: ScenarioState, session: Session, source: sources.S
             "",
         )
     verbatim = _plain(source.quote) in _plain(text)
-    expect(verbatim, f"“{source.quote}” does not appear in {source.place}.")
+    expect(verbatim, f"“{source.quote}” does not appear in {source.location}.")
     return {"document": source.title, "page": source.page, "verbatim": verbatim}
 
 

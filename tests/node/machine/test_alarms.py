@@ -58,7 +58,7 @@ def test_clearing_an_alarm_lifts_its_restrictions() -> None:
 
 def test_alarm_is_translated_by_the_receiver() -> None:
     alarm = decode(ActiveAlarm, encode(make_alarm(Alarm.STATE_DIVERGED, index=96)))
-    assert "at entry 96" in alarm.message
+    assert "at log entry 96" in alarm.message
     try:
         set_language("fr")
         assert "à l’entrée 96" in alarm.message

@@ -28,7 +28,7 @@ def test_only_listed_transitions_are_allowed(before: MachineState) -> None:
         else:
             with pytest.raises(InvalidMachineStateError) as caught:
                 lifecycle.transition_to(after)
-            assert caught.value.message == before.message, "the error must describe the current state"
+            assert caught.value.message == str(before.message), "the error must describe the current state"
             assert lifecycle.state is before
 
 

@@ -82,15 +82,16 @@ def test_running_guest_takes_a_new_identity_before_expiry(tmp_path: Path) -> Non
             )
         )
 
-        def sighting(by: int, machine: int) -> PeerObservation | None:
-            sightings = first.call(ListPeersSeenBy(by))
+        def observation(by: int, machine: int) -> PeerObservation | None:
+            """Return the observation once it includes gossip, which carries the version and the time."""
+            observations = first.call(ListPeersSeenBy(by))
             return next(
-                (entry for entry in sightings if entry.machine == machine and entry.silent_ms is not None),
+                (entry for entry in observations if entry.machine == machine and entry.version),
                 None,
             )
 
-        until(lambda: sighting(before, 2))
-        assert until(lambda: sighting(2, before)).ahead_ms > 23 * HOUR_MS, "its clock is ahead"
+        until(lambda: observation(before, 2))
+        assert until(lambda: observation(2, before)).ahead_ms > 23 * HOUR_MS, "its clock is ahead"
         marker = json.loads((guest_node.data / guest.GUEST_FILE).read_text())
         (guest_node.data / guest.GUEST_FILE).write_text(json.dumps({**marker, "joined_ms": 0}))
 
@@ -102,5 +103,5 @@ def test_running_guest_takes_a_new_identity_before_expiry(tmp_path: Path) -> Non
         assert guest_node.running
         cluster.wait_for_convergence()
         assert before not in {entry.machine for entry in first.call(ListMachines()).machines}
-        rows = {row.machine: row for row in first.rows(MachineRow, "machines")}
+        rows = {row.machine: row for row in first.rows(MachineRow, "list_machines")}
         assert not rows[before].active, "the old identity must be retired"

@@ -167,7 +167,9 @@ def test_migration_survives_a_crash_while_archiving(
     def crash(*_args: object) -> None:
         raise KeyboardInterrupt
 
-    target: tuple[Any, str] = (filesystem, "replace") if where == "before a move" else (cluster_file, "save")
+    target: tuple[Any, str] = (
+        (filesystem, "replace") if where == "before a move" else (cluster_file, "save_cluster_info")
+    )
     with monkeypatch.context() as patched:
         patched.setattr(*target, crash)
         with pytest.raises(KeyboardInterrupt):

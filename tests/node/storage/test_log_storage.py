@@ -272,7 +272,7 @@ def test_corrupt_configuration_fails_boot_and_is_then_quarantined(tmp_path: Path
     storage = LogStorage.open(tmp_path)
     storage.write(STATE, None, [replace(entry(1), type=2, payload=b"no configuration")])
     storage.commit()
-    with pytest.raises(NodeError, match="Entry 1"):
+    with pytest.raises(NodeError, match="Log entry 1"):
         storage.load_raft_state(lambda entry: decode_configuration(entry.payload)[0])
     assert crash_and_reopen(storage).quarantined_path is not None
 

@@ -97,7 +97,7 @@ def test_version_mismatch_is_reported_on_both_sides(caplog: pytest.LogCaptureFix
             with pytest.raises(PeerError, match="Update LMS Desktop on this computer") as failure:
                 await old.transport.request(2, Echo(5), WAIT_S)
             assert failure.value.code == "no_common_protocol"
-            with pytest.raises(PeerError, match="Update LMS Desktop on machine 1"):
+            with pytest.raises(PeerError, match="Update LMS Desktop on computer 1"):
                 await newer.transport.request(1, Echo(5), WAIT_S)
             assert not old.send_number(2, 7)
         finally:

@@ -138,7 +138,7 @@ def test_hourly_limit_is_per_course() -> None:
         harness.dispatcher.cancel(harness.ask(), WORKSTATION)
     for _ in range(2):
         harness.dispatcher.cancel(harness.ask(course=other), WORKSTATION)
-    with pytest.raises(PeerError, match="2 questions an hour"):
+    with pytest.raises(PeerError, match="2 questions per hour"):
         harness.ask(course=other)
     harness.ask()
 

@@ -220,7 +220,9 @@ def test_unreadable_pages_are_counted(
         pdfs.with_text(tmp_path / "notes.pdf", [["One."], ["The second page has words too."]]), cache
     )
     assert list(result.pages.values()) == ["PDFium read this."]
-    assert str(result.problem_message).startswith("1 of 2 pages could not be read. The PDF could not be processed")
+    assert str(result.problem_message).startswith(
+        "1 of 2 pages could not be read. The PDF could not be processed"
+    )
 
 
 @pytest.mark.parametrize(
@@ -242,7 +244,9 @@ def test_subprocess_exceeding_limit_is_killed(
     while job.result is None:
         job.poll(0.001)
     assert job.result.problem == problem
-    assert str(job.result.problem_message).startswith(("The PDF took too long", "The PDF needs too much memory"))
+    assert str(job.result.problem_message).startswith(
+        ("The PDF took too long", "The PDF needs too much memory")
+    )
 
 
 @pytest.mark.parametrize(
