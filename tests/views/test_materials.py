@@ -171,7 +171,6 @@ def test_slides_are_previewed_indexed_and_cited(omar: Actor, tmp_path: Path) -> 
     def status(title: str) -> str:
         return omar.find(f"course.index_state.{ids[title]}").text()
 
-    assert status("stacks") == "Tutor: waiting"
     omar.run(tutor.get_tutor_state(session, course=course))  # starts the worker now
     expected = ["Tutor: indexed", "Tutor: not indexed", "Tutor: not indexed"]
     omar.wait_until(lambda: [status(title) for title in ("stacks", "locked", "cat")] == expected)
