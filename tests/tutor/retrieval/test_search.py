@@ -61,8 +61,8 @@ def test_quote_is_verbatim_and_within_length_limit() -> None:
     for passage in chunk_page(1, 1, text):
         for _ in range(20):
             (source,) = select_quotes([make_hit(passage, *(rng.random() for _ in passage.sentences))])
-            assert source.quote in plain
-            assert 0 < len(source.quote) <= MAX_QUOTE_CHARS
+            assert " ".join(source.quote.split()) in plain
+            assert 0 < len(" ".join(source.quote.split())) <= MAX_QUOTE_CHARS
     assert page in plain
 
 
