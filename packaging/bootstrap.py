@@ -1,6 +1,7 @@
 """Set up LMS Desktop from a source folder, then run the demo or the tests.
 
     python3 packaging/bootstrap.py demo [ARGS]        start a school on this computer
+    python3 packaging/bootstrap.py demo --model gpt2  also generate answers (or smollm2, smollm3)
     python3 packaging/bootstrap.py test [ARGS]        run lint, type checks and the default test tier
     python3 packaging/bootstrap.py test --all         add fault campaigns, installers, Wine and LLMs
     python3 packaging/bootstrap.py explore [ARGS]     run `test` with a random seed, in random order
@@ -37,10 +38,11 @@ ENCODER_MARKER = VENV / "encoder.txt"
 LOG = VENV / "install.log"
 CONSTRAINTS = ROOT / "packaging" / "constraints.txt"
 MIN_PYTHON, MAX_PYTHON = (3, 11), (3, 13)
+TORCH_CPU_WHEELS = "https://download.pytorch.org/whl/cpu/torch/"
 MEGABYTE = 1_000_000
 # Approximate sizes by extra; "" is the application. On Linux, PyPI's torch includes CUDA.
-DOWNLOAD_MB = {"": 290, "dev": 30, "gpu": 3_000, "served": 10}
-DISK_MB = {"": 1_700, "dev": 200, "gpu": 6_000, "served": 50}
+DOWNLOAD_MB = {"": 290, "dev": 30, "tutor": 50, "gpu": 3_000, "served": 10}
+DISK_MB = {"": 1_700, "dev": 200, "tutor": 150, "gpu": 6_000, "served": 50}
 FULL_TIER_PACKAGES = {
     # Real windows on a virtual display
     "xvfb": "/usr/bin/Xvfb",
@@ -204,7 +206,18 @@ def install(extras: frozenset[str]) -> None:
     """Install the project and `extras` at the pinned versions. Raises SetupError."""
     project = f"{ROOT}[{','.join(sorted(extras))}]" if extras else str(ROOT)
     LOG.unlink(missing_ok=True)
-    pip_install("-c", str(CONSTRAINTS), "-e", project)
+    pip_install("-c", str(CONSTRAINTS), *(torch_options() if "gpu" in extras else ()), "-e", project)
+
+
+def torch_options() -> tuple[str, ...]:
+    """Return pip options that prefer torch's CPU build on Linux without an NVIDIA GPU.
+
+    PyPI's Linux build includes gigabytes of CUDA libraries. "2.0+cpu" satisfies the pin "==2.0" and sorts
+    above it, and pip falls back to PyPI if the page is unreachable.
+    """
+    from lms_desktop.system.gpu import gpu_memory
+
+    return ("--find-links", TORCH_CPU_WHEELS) if sys.platform == "linux" and not gpu_memory() else ()
 
 
 def get_encoder() -> bool:
@@ -318,8 +331,16 @@ def set_up(extras: frozenset[str], *, full_tier: bool = False) -> None:
     INSTALL_MARKER.write_text(json.dumps({"fingerprint": fingerprint(), "extras": sorted(wanted)}), "utf-8")
 
 
+def demo_extras(arguments: list[str]) -> frozenset[str]:
+    """Return the extras that the demo's --model needs: llama.cpp for GGUF, and otherwise transformers."""
+    parser = argparse.ArgumentParser(prog="bootstrap.py demo", add_help=False)
+    parser.add_argument("--model", default="")
+    model = parser.parse_known_args(arguments)[0].model
+    return frozenset({"tutor" if "gguf" in model.lower() else "gpu"} if model else ())
+
+
 def demo(arguments: list[str]) -> int:
-    set_up(frozenset())
+    set_up(demo_extras(arguments))
     if not get_encoder():
         print(
             "Starting without the tutor. To add it later, run this command again when huggingface.co is "

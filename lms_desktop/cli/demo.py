@@ -11,8 +11,11 @@ from pathlib import Path
 from types import FrameType
 from typing import NoReturn
 
+import platformdirs
+
 from lms_desktop.client.errors import ClientError
 from lms_desktop.client.timeouts import INTERACTIVE
+from lms_desktop.config import APP_NAME
 from lms_desktop.demo.console import report
 from lms_desktop.demo.course import DemoCourse, SingleCourseSchool, folder_course, sample_course
 from lms_desktop.demo.nodes import DemoError
@@ -50,14 +53,44 @@ def main(arguments: Sequence[str], run_gui: GuiRunner = _run_gui) -> int:
                 content = folder_course(options.materials, options.question, exclude=options.output)
             elif headless or options.question:
                 content = sample_course(options.question)
+            model = _prepare_model(options.model) if options.model else None
             if headless:
                 assert content is not None
-                _run_headless(folder, content, _new_run_folder(options.output))
+                _run_headless(folder, content, _new_run_folder(options.output), model)
                 return 0
-            return _run_windowed(folder, content, run_gui)
+            return _run_windowed(folder, content, run_gui, model)
     except (ClientError, OSError) as error:
         print(_("The demo failed. {error}").format(error=error), file=sys.stderr)
         return 1
+
+
+def _prepare_model(source: str) -> Path:
+    """Download or import a model into the user's cache, unless it is there, and return its folder."""
+    from lms_desktop.cli.tutor import get_model
+    from lms_desktop.tutor.llm import model_setup, model_store
+
+    if not has_encoder():
+        raise DemoError(encoder_advice())
+    cache = platformdirs.user_cache_path(APP_NAME, appauthor=False) / "demo"
+    report(_("The demo keeps its language models in {folder}").format(folder=cache))
+    try:
+        if Path(source).exists():
+            info = model_store.add_model(Path(source), cache)
+        else:
+            info = get_model(source, cache)
+        model_setup.check_runnable(info)
+    except model_store.ModelError as error:
+        raise DemoError(str(error)) from error
+    return model_store.models_folder(cache) / info.name
+
+
+def _share_model(school: DemoSchool, model: Path | None) -> None:
+    """Give every node the model, because the choice of GPU host depends on the elections."""
+    if model is not None:
+        from lms_desktop.demo.language_model import share_model
+
+        for node in school.nodes:
+            share_model(model, node.data)
 
 
 def _is_headless(options: argparse.Namespace) -> bool:
@@ -75,22 +108,24 @@ def _is_headless(options: argparse.Namespace) -> bool:
     return True
 
 
-def _run_windowed(folder: Path, content: DemoCourse | None, run_gui: GuiRunner) -> int:
+def _run_windowed(folder: Path, content: DemoCourse | None, run_gui: GuiRunner, model: Path | None) -> int:
     if not has_encoder():
         report(encoder_advice())
     school = (
         DemoSchool(folder, timeouts=INTERACTIVE) if content is None else SingleCourseSchool(folder, content)
     )
     try:
+        _share_model(school, model)
         school.nodes[0].start()  # starts up while Qt is being imported
         return run_gui(school)
     finally:
         school.close()
 
 
-def _run_headless(folder: Path, content: DemoCourse, output: Path) -> None:
+def _run_headless(folder: Path, content: DemoCourse, output: Path, model: Path | None) -> None:
     report(_("Running the end-to-end scenario without a display. Press Ctrl+C to stop."))
     with defer_signals() as signals, contextlib.closing(DemoSchool(folder)) as school:
+        _share_model(school, model)
         load_qt()
         from lms_desktop.demo.scenario import DemoScenario
         from lms_desktop.views.shell.offscreen import run_offscreen
@@ -177,6 +212,11 @@ def _build_parser() -> argparse.ArgumentParser:
     mode.add_argument("--windowed", action="store_true", help=_("open the app; never run the scenario"))
     parser.add_argument(
         "--materials", type=Path, metavar="FOLDER", help=_("build the course from your own files")
+    )
+    parser.add_argument(
+        "--model",
+        metavar="MODEL",
+        help=_("generate answers with gpt2, smollm2, smollm3, a Hugging Face repository or a GGUF file"),
     )
     parser.add_argument("--question", type=_parse_question, metavar="TEXT", help=_("what to ask the tutor"))
     parser.add_argument(

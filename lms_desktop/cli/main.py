@@ -109,6 +109,10 @@ def _dispatch_internal(arguments: list[str]) -> int | None:
             from lms_desktop.tutor.llm import llama_server
 
             return llama_server.main(model, int(context_length), int(slots), int(threads))
+        case ["tutor", "job", folder, action, source]:
+            from lms_desktop.tutor.llm import model_setup
+
+            return model_setup.run_job(folder, action, source)
         case ["pdfcheck"]:
             from lms_desktop.documents import pdf_check
 

@@ -1,6 +1,8 @@
 """`lms-desktop tutor`: manage this machine's language models and try the tutor on local documents."""
 
 import argparse
+import contextlib
+import os
 import shutil
 import sys
 import textwrap
@@ -17,12 +19,11 @@ from lms_desktop.formats.csv_table import CsvFormatError
 from lms_desktop.i18n import N_, _, format_decimal, format_integer
 from lms_desktop.protocol.trials import VERDICT_LABELS, read_questions
 from lms_desktop.system import filesystem
-from lms_desktop.tutor.llm import model_store
-from lms_desktop.tutor.llm.download import discard_download, download_and_install, download_files
+from lms_desktop.tutor.llm import download, model_setup, model_store
 from lms_desktop.tutor.llm.loader import missing_requirement
 from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo
 from lms_desktop.tutor.llm.remote import activate_endpoint, probe_endpoint, read_endpoint_config
-from lms_desktop.tutor.model_catalog import MINILM, MINILM_FOLDER, MODEL_CATALOG
+from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, MINILM, MINILM_FOLDER, PinnedModel
 from lms_desktop.tutor.retrieval.encoder import EncoderError, install_encoder, is_encoder_installed
 from lms_desktop.tutor.trial import Trial, TrialError, TrialResult, load_trial_course
 
@@ -60,6 +61,8 @@ def main(arguments: Sequence[str], *, data: Path) -> int:
         )
         print(message, file=sys.stderr)
         return 130
+    finally:
+        _restore_ownership(options.data)
     return 0
 
 
@@ -91,32 +94,54 @@ def _run_subcommand(options: argparse.Namespace, tutor_dir: Path) -> None:
             print(message)
         case "remove":
             model_store.remove_model(tutor_dir, options.name)
-            discard_download(tutor_dir, options.name)
             print(_("Removed {name} from this computer.").format(name=options.name))
         case "get" if options.name == MINILM.name and is_encoder_installed(MINILM_FOLDER):
             print(_("The sentence encoder is installed in {folder}.").format(folder=MINILM_FOLDER))
+        case "get" if options.name == MINILM.name:
+            progress = _announce_download(MINILM, options.mirror)
+            staging_dir = MINILM_FOLDER.with_name(f"{MINILM.name}.part")
+            download.download_files(MINILM, staging_dir, mirror=options.mirror, progress=progress)
+            progress.finish()
+            install_encoder(staging_dir, MINILM_FOLDER)
+            filesystem.remove_folder(staging_dir)
+            print(_("The sentence encoder is installed in {folder}.").format(folder=MINILM_FOLDER))
         case "get":
-            published = MODEL_CATALOG[options.name]
-            address = options.address or published.base_url
-            print(
-                _("{name}, {size:.0f} MB, from {address}").format(
-                    name=published.name, size=published.size / 1e6, address=address
-                )
-            )
-            progress = _ProgressLine(_("Downloading {name}").format(name=published.name))
-            if published is MINILM:
-                staging_dir = MINILM_FOLDER.with_name(f"{published.name}.part")
-                download_files(published, staging_dir, address=address, progress=progress)
-                install_encoder(staging_dir, MINILM_FOLDER)
-                filesystem.remove_folder(staging_dir)
-                progress.finish()
-                print(_("The sentence encoder is installed in {folder}.").format(folder=MINILM_FOLDER))
-            else:
-                info = download_and_install(published, tutor_dir, address=address, progress=progress)
-                progress.finish()
-                _print_added(info)
+            _print_added(get_model(options.name, tutor_dir, options.mirror))
         case "try":
             _run_trial(options, tutor_dir)
+
+
+def get_model(source: str, tutor_dir: Path, mirror: str = "") -> ModelInfo:
+    """Activate a model, first downloading it with progress output if necessary. Raises `ModelError`."""
+    if info := model_setup.activate_if_intact(source, tutor_dir):
+        return info
+    model = model_setup.resolve(source, mirror)
+    progress = _announce_download(model, mirror)
+    try:
+        return model_setup.install(model, tutor_dir, mirror=mirror, progress=progress)
+    finally:
+        progress.finish()
+
+
+def _announce_download(model: PinnedModel, mirror: str) -> "_ProgressLine":
+    address = f"{download.hub_url(mirror)}/{model.repository}"
+    message = _("{name}, {size:.0f} MB, from {address}")
+    print(message.format(name=model.name, size=model.size / 1e6, address=address), flush=True)
+    return _ProgressLine(_("Downloading {name}").format(name=model.name))
+
+
+def _restore_ownership(data: Path) -> None:
+    """Give the files that root created to the service's account, so that the app can manage them.
+
+    Dropping privileges instead would prevent importing a model from a home folder or a USB drive.
+    """
+    if sys.platform != "win32" and os.geteuid() == 0:
+        with contextlib.suppress(OSError):
+            owner = data.stat()
+            for _path, _folders, names, descriptor in os.fwalk(data / "tutor") if owner.st_uid else ():
+                for name in (".", *names):
+                    with contextlib.suppress(FileNotFoundError):
+                        os.chown(name, owner.st_uid, owner.st_gid, dir_fd=descriptor, follow_symlinks=False)
 
 
 def _run_trial(options: argparse.Namespace, tutor_dir: Path) -> None:
@@ -217,6 +242,13 @@ def _list_models(tutor_dir: Path) -> None:
         except ModelError as error:
             description = _("{name}: cannot be used. {error}").format(name=name, error=error)
         print(f"{'*' if path == active else ' '} {description}")
+    inventory = model_setup.take_inventory(tutor_dir)
+    print("\n" + _("Available with “lms-desktop tutor get NAME”:"))
+    for model in inventory.models:
+        if not model.installed:
+            size = _("{size} GB").format(size=format_decimal(model.size / 1e9))
+            mark = f" [{_('Recommended')}]" if model.name == inventory.recommended else ""
+            print(f"  {model.name} ({size}){mark}: {model.problem or model.description}")
 
 
 def _describe_model(info: ModelInfo) -> str:
@@ -287,13 +319,13 @@ def _build_parser(data: Path) -> argparse.ArgumentParser:
     def add_subcommand(name: str, help_text: str) -> argparse.ArgumentParser:
         return subparsers.add_parser(name, help=help_text, description=help_text, parents=[common])
 
-    add_subcommand("models", _("list installed models; * marks the active one"))
-    add = add_subcommand("add-model", _("validate, install and activate a model from a folder"))
+    add_subcommand("models", _("list installed and recommended models; * marks the active one"))
+    add = add_subcommand("add-model", _("validate, install and activate a model from this computer"))
     add.add_argument(
         "source",
         type=Path,
-        metavar="DIR",
-        help=_("a Hugging Face causal language model in safetensors format"),
+        metavar="PATH",
+        help=_("a GGUF file, or a Hugging Face model folder in safetensors format"),
     )
     use = add_subcommand(
         "use",
@@ -308,9 +340,15 @@ def _build_parser(data: Path) -> argparse.ArgumentParser:
     remove = add_subcommand("remove", _("delete an installed model"))
     remove.add_argument("name", metavar="NAME")
     fetch = add_subcommand("get", _("download and verify a language model or the sentence encoder"))
-    fetch.add_argument("name", choices=sorted(MODEL_CATALOG))
     fetch.add_argument(
-        "--from", dest="address", default="", metavar="URL", help=_("download from this mirror")
+        "name",
+        metavar="NAME",
+        help=_("{names}, or a Hugging Face repository: OWNER/NAME[:QUANTIZATION]").format(
+            names=", ".join((*LANGUAGE_MODELS, MINILM.name))
+        ),
+    )
+    fetch.add_argument(
+        "--from", dest="mirror", default="", metavar="URL", help=_("download from this mirror")
     )
     trial = add_subcommand("try", _("try the tutor on a folder of course documents"))
     trial.add_argument(

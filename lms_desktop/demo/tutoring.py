@@ -93,7 +93,14 @@ async def _ask(student: Session, course: int, question: str, *, confirmed: bool)
     updates = tutor.ask(
         student, course=course, conversation=tutor.new_conversation_id(), text=question, confirmed=confirmed
     )
-    result = [update async for update in updates][-1]
+    result, started, is_streaming = None, time.monotonic(), False
+    async for result in updates:
+        if isinstance(result, tutor.TextDelta) and result.text.strip():
+            if not is_streaming:
+                report(_("Streaming from the language model:"), indent=1)
+            is_streaming = True
+            text = f"({time.monotonic() - started:.1f} s) {result.text.strip()}"
+            report(textwrap.fill(text, LINE_WIDTH), indent=2)
     if isinstance(result, tutor.TutorAnswered):
         return result.exchange
     raise DemoError(result.message if isinstance(result, tutor.TutorFailed) else _("The tutor is busy."))
@@ -110,7 +117,7 @@ def _print_answer(exchange: Exchange) -> None:
     elif exchange.reason:
         report(textwrap.fill(exchange.reason, LINE_WIDTH), indent=1)
     if exchange.sources:
-        report(_("Answer, quoted from the course:"), indent=1)
+        report(_("Answer, quoted from the course:") if exchange.is_extractive else _("Sources:"), indent=1)
     for number, source in enumerate(exchange.sources, start=1):
         report(f"[{number}] {source.location}", indent=1)
         report(textwrap.fill(source.quote, LINE_WIDTH), indent=2)

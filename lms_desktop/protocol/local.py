@@ -25,6 +25,7 @@ from msgspec import Meta
 from lms_desktop.errors import Text, translatable
 from lms_desktop.i18n import _
 from lms_desktop.protocol.alarms import PEER_COMPARISON_ALARMS, Alarm
+from lms_desktop.protocol.models import ModelAction, ModelInventory, ModelSource
 from lms_desktop.protocol.peers import MAX_LABEL_LENGTH, OrphanPage, PeerObservation, RejectedConnection
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES, MAX_WAIT_MS, CommandRequest, Reply, Request
 from lms_desktop.protocol.tutor import AnswerUpdate, DocumentStatuses, MessageText, QuestionId
@@ -671,6 +672,38 @@ class GetIndexStatus(Request[DocumentStatuses]):
 
 class ListTutors(Request[Annotated[tuple[TutorState, ...], Meta(max_length=MAX_ARRAY_ITEMS)]]):
     """List the tutor status of every GPU host."""
+
+
+class ModelState(Extensible):
+    """This machine's language models, and its running or latest model job.
+
+    Attributes:
+        inventory: As of the latest successful job, or None before the first.
+        done: The bytes downloaded, out of `total`.
+    """
+
+    inventory: ModelInventory | None = None
+    action: ModelAction = ModelAction.LIST
+    model: str = ""
+    running: bool = False
+    done: int = 0
+    total: int = 0
+    error: Text = ""
+
+
+class GetModelState(Request[ModelState]):
+    """Get the state of this machine's latest model job."""
+
+
+class StartModelJob(AdminRequest):
+    """Start listing, looking up, downloading, activating or removing language models."""
+
+    action: ModelAction
+    model: ModelSource
+
+
+class CancelModelJob(AdminRequest):
+    """Cancel the running model job. A partial download is kept for resuming."""
 
 
 class AskTutor(Request[None]):

@@ -1,13 +1,10 @@
-"""The downloadable models, each pinned to a Hugging Face revision and file hashes."""
+"""The recommended models. Safetensors models are pinned to a Hugging Face revision and file hashes."""
 
 import hashlib
-import os
 import sys
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
-
-HUB_URL: Final = "https://huggingface.co"
 
 
 def file_sha256(path: Path) -> str:
@@ -18,7 +15,7 @@ def file_sha256(path: Path) -> str:
 
 @dataclass(frozen=True, slots=True)
 class PinnedFile:
-    """The expected size in bytes and hex SHA-256 of one model file."""
+    """The expected size in bytes and hex SHA-256 of one model file. The hash is "" if unknown."""
 
     name: str
     size: int
@@ -33,16 +30,24 @@ class PinnedModel:
     repository: str
     revision: str
     files: tuple[PinnedFile, ...]
+    parameters: int = 0
 
     @property
     def size(self) -> int:
         return sum(file.size for file in self.files)
 
     @property
-    def base_url(self) -> str:
-        """Base URL of its files. `HF_ENDPOINT` selects a mirror, as in Hugging Face's own tools."""
-        hub = os.environ.get("HF_ENDPOINT") or HUB_URL
-        return f"{hub.rstrip('/')}/{self.repository}/resolve/{self.revision}"
+    def is_gguf(self) -> bool:
+        return self.files[0].name.endswith(".gguf")
+
+
+@dataclass(frozen=True, slots=True)
+class GgufRelease:
+    """A quantized model whose revision and hash are looked up on the Hub. `size` is an estimate in bytes."""
+
+    name: str
+    source: str
+    size: int
 
 
 GPT2: Final = PinnedModel(
@@ -70,6 +75,7 @@ GPT2: Final = PinnedModel(
             "248dfc3911869ec493c76e65bf2fcf7f615828b0254c12b473182f0f81d3a707",
         ),
     ),
+    parameters=124_000_000,
 )
 """GPT-2 small, 124 million parameters (Radford et al. 2019; MIT licence)."""
 MINILM: Final = PinnedModel(
@@ -130,6 +136,7 @@ SMOLLM2: Final = PinnedModel(
             "f55217be716b6a997b97b9d8d7eb6fad02e00858f5010ec24f64603c3a98a0e8",
         ),
     ),
+    parameters=1_710_000_000,
 )
 """SmolLM2, 1.7 billion parameters (Allal et al. 2025; Apache 2 licence). English only."""
 SMOLLM2_SMALL: Final = PinnedModel(
@@ -145,8 +152,60 @@ SMOLLM2_SMALL: Final = PinnedModel(
             "e6bffe7435d7ddc10fd3b9a9efd429dafbacb1cb17015fb5562664e7532bf86e",
         ),
     ),
+    parameters=362_000_000,
 )
 """SmolLM2, 360 million parameters."""
-MODEL_CATALOG: Final = {model.name: model for model in (SMOLLM2, SMOLLM2_SMALL, GPT2, MINILM)}
+SMOLLM3: Final = PinnedModel(
+    "smollm3",
+    "HuggingFaceTB/SmolLM3-3B",
+    "fcdab600285a1a9288ed2b08a38e2499bb9cca79",
+    (
+        PinnedFile(
+            "chat_template.jinja", 5_572, "a67c8ce5792ac7cabbdd2c00d55bcea8e5f634408502ac27473e5a02366cab39"
+        ),
+        PinnedFile("config.json", 1_915, "c72b1031274ff4626e434d0019e88e95a767460135db9ee492eb80652b786af1"),
+        PinnedFile(
+            "generation_config.json", 182, "3458d62b3f9654f4bbe285223b0f4e5a1e67cae61c92bb6aeaadf04468bf9e01"
+        ),
+        PinnedFile(
+            "model.safetensors.index.json",
+            26_899,
+            "e3a7254c086c4a78f95ad5864f435d165ffed1ed8998326ce5107b4423c15b76",
+        ),
+        PinnedFile(
+            "special_tokens_map.json", 289, "12403efb970f069ba62ddf3b66166a27254be4a198166b61ad1ee604bd3a4515"
+        ),
+        PinnedFile(
+            "tokenizer.json", 17_208_819, "7b6a500b662a34eb3f0374db856ba4ad7de4c81040571d78dc0d357238930005"
+        ),
+        PinnedFile(
+            "tokenizer_config.json",
+            50_387,
+            "59a64b39f05ee0acf7479bbccf99a44d9e481c1a4a494eb03838ae3c35eb29be",
+        ),
+        PinnedFile(
+            "model-00001-of-00002.safetensors",
+            4_966_315_264,
+            "e5eed4113a925264c33e3cdf76cd9f547c06a207ef2270914a7274a2bf685ffd",
+        ),
+        PinnedFile(
+            "model-00002-of-00002.safetensors",
+            1_183_919_744,
+            "6c3ad90646457295723e4da5ee8afac47006e20407b122df5174693dd8d68a43",
+        ),
+    ),
+    parameters=3_075_000_000,
+)
+"""SmolLM3, 3 billion parameters (Bakouch et al. 2025; Apache 2 licence)."""
+_LANGUAGE_MODELS: Final[tuple[PinnedModel | GgufRelease, ...]] = (
+    GgufRelease("smollm3-gguf", "ggml-org/SmolLM3-3B-GGUF:Q4_K_M", 1_900_000_000),
+    GgufRelease("smollm2-gguf", "HuggingFaceTB/SmolLM2-1.7B-Instruct-GGUF:Q4_K_M", 1_100_000_000),
+    GgufRelease("smollm2-360m-gguf", "HuggingFaceTB/SmolLM2-360M-Instruct-GGUF:Q8_0", 390_000_000),
+    SMOLLM3,
+    SMOLLM2,
+    SMOLLM2_SMALL,
+    GPT2,
+)
+LANGUAGE_MODELS: Final = {model.name: model for model in _LANGUAGE_MODELS}
 MINILM_FOLDER: Final = Path(sys.prefix, "share", "lms-desktop", MINILM.name)
 """The encoder's directory, shared by all users of this installation. Frozen builds bundle it there."""

@@ -139,6 +139,20 @@ def test_unsupported_python_is_rejected_with_an_alternative(
         bootstrap.check_python(version, "python3", lambda name: None)
 
 
+def test_demo_installs_the_backend_of_its_model(bootstrap: ModuleType) -> None:
+    assert bootstrap.demo_extras(["--materials", "gguf"]) == set()
+    assert bootstrap.demo_extras(["--headless", "--model", "gpt2"]) == {"gpu"}
+    assert bootstrap.demo_extras(["--model=owner/Model-GGUF"]) == {"tutor"}
+
+
+@pytest.mark.parametrize("gpu_bytes", [0, 8 << 30])
+def test_torch_cpu_build_is_preferred_without_a_gpu(
+    bootstrap: ModuleType, monkeypatch: pytest.MonkeyPatch, gpu_bytes: int
+) -> None:
+    monkeypatch.setattr("lms_desktop.system.gpu.gpu_memory", lambda: gpu_bytes)
+    assert bool(bootstrap.torch_options()) == (sys.platform == "linux" and not gpu_bytes)
+
+
 def test_low_disk_space_is_reported_with_both_sizes(bootstrap: ModuleType, tmp_path: Path) -> None:
     bootstrap.check_folder(tmp_path, 1_000_000_000, 1_000_000_000)
     with pytest.raises(bootstrap.SetupError, match="400 MB free on its disk; 1000 MB are needed"):

@@ -1,6 +1,8 @@
 """The effects, output and exit status of `lms-desktop tutor`."""
 
 import importlib.util
+import os
+import sys
 from pathlib import Path
 
 import pytest
@@ -36,6 +38,15 @@ def test_add_model_without_addon_prints_install_hint(
     llama = write_model(tmp_path / "llama", architectures=["LlamaForCausalLM"])
     assert main(["add-model", str(llama)], data=tmp_path / "data") == 0
     assert 'pip install ".[tutor]"' in capsys.readouterr().out
+
+
+@pytest.mark.skipif(sys.platform == "win32" or os.geteuid() != 0, reason="needs root")
+def test_model_added_by_root_belongs_to_the_service(tmp_path: Path) -> None:
+    data = tmp_path / "data"
+    data.mkdir()
+    os.chown(data, 12345, 12345)
+    assert main(["add-model", str(write_model(tmp_path / "mini"))], data=data) == 0
+    assert {path.stat().st_uid for path in data.rglob("*")} == {12345}
 
 
 def test_data_option_overrides_data_folder(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""Copies language models between GPU hosts, so that only one has to download or convert a model.
+"""Copies language models between GPU hosts, so that only one has to download a model.
 
 A host with no selected model downloads another host's, verifies each file's hash, and imports it with `tutor
 add-model` like any other. Interrupted transfers resume.
@@ -96,7 +96,11 @@ class ModelSync:
                 model = await self._transport.request(host, GetModel(), REQUEST_TIMEOUT_S)
                 if model:
                     await self._fetch(host, model)
-                    await self._import_model(self._downloads / model.name)
+                    if self.active is None:
+                        await self._import_model(self._downloads / model.name)
+                    else:  # an administrator chose a model in the meantime
+                        self.status_message = ""
+                        await asyncio.to_thread(filesystem.remove_folder, self._downloads, ignore_errors=True)
                     return
             except (DiskFullError, PeerError, OSError) as error:
                 self.status_message = error.message_text if isinstance(error, DiskFullError) else ""

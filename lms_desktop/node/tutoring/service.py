@@ -26,6 +26,7 @@ from lms_desktop.node.tutoring.authorisation import QuestionAuthoriser
 from lms_desktop.node.tutoring.dispatcher import MAX_OPEN_QUESTIONS, QuestionDispatcher
 from lms_desktop.node.tutoring.index_sync import IndexSync
 from lms_desktop.node.tutoring.library import CourseLibrary
+from lms_desktop.node.tutoring.model_jobs import ModelJobs
 from lms_desktop.node.tutoring.model_sync import ModelSync
 from lms_desktop.node.tutoring.relay import QuestionRelay
 from lms_desktop.node.tutoring.safety import SafetyChecks
@@ -100,6 +101,7 @@ class TutorService:
         self.relay = QuestionRelay(machine, transport, self.candidates)
         self.safety = SafetyChecks(transport, self._supervisor, lambda: self.candidates(machine))
         self._model_sync = ModelSync(folder, transport, self._online_hosts)
+        self._model_jobs = ModelJobs(folder, server, self._watch_model)
         self._hosts: tuple[int, ...] = ()
         self._last_seen: dict[int, float] = {}
         self._loads: dict[int, int] = {}
@@ -140,6 +142,7 @@ class TutorService:
             await asyncio.gather(self._tick_task, return_exceptions=True)
         await cancel_and_wait(self._balance_task)
         await self._model_sync.close()
+        await self._model_jobs.cancel()
         await self._index_sync.close()
         await self.relay.close()
         await self._supervisor.close()

@@ -1,204 +1,216 @@
-"""Resumable model downloads, verified against pinned SHA-256 hashes.
+"""Looks up and downloads models with huggingface_hub, only ever on an explicit command.
 
-Downloads start only on an explicit command. Files come from huggingface.co at a pinned revision, or from a
-school's mirror. Interrupted transfers resume with range requests (RFC 9110, section 14).
+Files are fetched with the library's `http_get`, because `hf_hub_download` discards an interrupted file and
+schools may have unreliable connections. `HF_ENDPOINT` selects a mirror, and `HF_TOKEN` unlocks gated models.
 """
 
+import contextlib
 import errno
-import http.client
-import time
-import urllib.error
-import urllib.request
-from collections.abc import Callable
-from dataclasses import dataclass
-from pathlib import Path
-from typing import IO, Any, Final
+import os
+import re
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path, PurePosixPath
+from types import SimpleNamespace
+from typing import Any, Final
 
-from lms_desktop.i18n import _
+from lms_desktop.errors import translatable
 from lms_desktop.system import filesystem
 from lms_desktop.tutor.llm import model_store
-from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo, ProgressCallback
+from lms_desktop.tutor.llm.model_store import ModelError, ProgressCallback
 from lms_desktop.tutor.model_catalog import PinnedFile, PinnedModel, file_sha256
 
+HUB_URL: Final = "https://huggingface.co"
 TIMEOUT_S: Final = 30.0
-MAX_ATTEMPTS: Final = 5  # consecutive attempts at one file without progress
-MAX_CONNECT_ATTEMPTS: Final = 2
-_INITIAL_BACKOFF_S: Final = 1.0
-_CHUNK_BYTES: Final = 1 << 18
+PREFERRED_QUANTIZATIONS: Final = ("Q4_K_M", "Q4_0", "Q8_0")
+_SOURCE: Final = re.compile(r"(\w[\w.-]*/\w[\w.-]*)(?::([\w.-]+))?", re.ASCII)
+_SAFETENSORS: Final = re.compile(r"model(-\d+-of-\d+)?\.safetensors")
+_SINGLE_GGUF: Final = re.compile(r"(?!.*(mmproj|-\d+-of-\d+))\w[\w.-]*\.gguf", re.ASCII)
 
 
-def download_and_install(
-    published: PinnedModel,
-    tutor_dir: Path,
-    *,
-    address: str = "",
-    progress: ProgressCallback | None = None,
-    sleep: Callable[[float], None] = time.sleep,
-) -> ModelInfo:
-    """Download, validate and activate a language model.
+def hub_url(mirror: str = "") -> str:
+    """Return the URL of the Hub or its mirror. Raises `ModelError` unless it is HTTP or HTTPS."""
+    base = (mirror or os.environ.get("HF_ENDPOINT") or HUB_URL).rstrip("/")
+    if not base.startswith(("https://", "http://")):
+        raise ModelError(
+            translatable("{base} is not a valid URL. It must start with https:// or http://.", base=base)
+        )
+    return base
+
+
+def look_up(source: str, mirror: str = "") -> PinnedModel:
+    """Pin a repository's current revision and select its model files, without downloading any.
 
     Args:
-        published: The model to download.
-        tutor_dir: The tutor's data directory.
-        address: Base URL of a mirror to use instead of the Hugging Face Hub.
-        progress: Called with the downloaded and total bytes.
-        sleep: Waits between retries.
+        source: "owner/repository" or its URL. ":Q8_0" or ":file.gguf" after it selects a GGUF file.
+        mirror: The URL of a mirror of the Hub.
 
     Raises:
-        ModelError: The download failed (see `download_files`) or the model is invalid.
+        ModelError: The Hub is unreachable, or the repository is missing or has no usable model.
     """
-    folder = model_store.staging_folder(tutor_dir, published.name)
-    download_files(published, folder, address=address, progress=progress, sleep=sleep)
-    return model_store.install_staged(folder, published.name, tutor_dir)
+    match = _SOURCE.fullmatch(source.removeprefix(f"{HUB_URL}/").rstrip("/"))
+    if match is None:
+        raise ModelError(
+            translatable(
+                "“{name}” is not a known model. Enter a Hugging Face repository as owner/name.", name=source
+            )
+        )
+    repository, variant = match.groups("")
+    with _hub(repository, mirror) as api:
+        info = api.model_info(repository, timeout=TIMEOUT_S)
+        names = _select_files(repository, [file.rfilename for file in info.siblings or ()], variant)
+        owner, name = repository.split("/")
+        if names[0].endswith(".gguf"):
+            name = PurePosixPath(names[0]).stem
+        elif info.config:
+            model_store.validate_architecture(repository, info.config)
+        files = tuple(_pin_file(api, repository, info.sha, file) for file in names)
+    parameters = info.safetensors.total if info.safetensors else sum(file.size for file in files) // 2
+    name = f"{owner}--{name}"[-model_store.MAX_NAME_LENGTH :].lstrip("._-")
+    return PinnedModel(name, repository, info.sha, files, parameters)
 
 
 def download_files(
-    published: PinnedModel,
-    folder: Path,
-    *,
-    address: str = "",
-    progress: ProgressCallback | None = None,
-    sleep: Callable[[float], None] = time.sleep,
+    model: PinnedModel, folder: Path, *, mirror: str = "", progress: ProgressCallback | None = None
 ) -> None:
-    """Download a model's files into `folder` and verify their hashes.
-
-    Partial files are kept for resuming. The keyword arguments are those of `download_and_install`.
+    """Download a model's files into `folder` and verify them, resuming any partial files.
 
     Raises:
         ModelError: The server is unreachable, a file does not match its hash, or the disk is full.
     """
-    base = (address or published.base_url).rstrip("/")
-    if not base.startswith(("https://", "http://")):
-        raise ModelError(
-            _("{base} is not a valid URL. It must start with https:// or http://.").format(base=base)
-        )
     folder.mkdir(parents=True, exist_ok=True)
-    missing = published.size - sum(_file_size(folder / file.name) for file in published.files)
-    model_store.check_disk_space(folder, published.name, missing)
-    done = 0
-    for file in published.files:
-        path = folder / file.name
+    paths = {file: folder / (model_store.GGUF_FILE if model.is_gguf else file.name) for file in model.files}
+    for stale in set(folder.iterdir()) - {path for file, path in paths.items() if file.sha256}:
+        if stale.is_file():  # it may belong to another revision, and no hash would reveal that
+            filesystem.remove(stale)
+    model_store.check_disk_space(folder, model.name, model.size - sum(map(_file_size, paths.values())))
+
+    def report() -> None:
+        if progress is not None:
+            progress(sum(map(_file_size, paths.values())), model.size)
+
+    for file, path in paths.items():
         path.parent.mkdir(exist_ok=True)
-        transfer = _FileDownload(f"{base}/{file.name}", file, path, sleep)
-        transfer.run(None if progress is None else _offset_progress(progress, done, published.size))
-        done += file.size
-
-
-def _offset_progress(progress: ProgressCallback, done: int, total: int) -> Callable[[int], None]:
-    return lambda received: progress(done + received, total)
-
-
-@dataclass(frozen=True, slots=True)
-class _FileDownload:
-    """The download of one file, with retries and exponential backoff."""
-
-    url: str
-    file: PinnedFile
-    path: Path
-    sleep: Callable[[float], None]
-
-    def run(self, progress: Callable[[int], None] | None) -> None:
-        failures = 0
-        while (offset := _file_size(self.path)) < self.file.size:
-            try:
-                self._receive(offset, progress)
-            except ModelError:
-                raise
-            except (OSError, http.client.HTTPException) as error:
-                if getattr(error, "errno", None) == errno.ENOSPC:
-                    raise ModelError(
-                        _(
-                            "Not enough disk space for {path}. Free up space and run the command again to "
-                            "resume."
-                        ).format(path=self.path)
-                    ) from error
-                failures = 1 if _file_size(self.path) > offset else failures + 1
-                # Give up sooner: behind a firewall, every attempt blocks the installer for the full timeout.
-                never_connected = type(error) is urllib.error.URLError and not _file_size(self.path)
-                if failures >= (
-                    MAX_CONNECT_ATTEMPTS if never_connected else MAX_ATTEMPTS
-                ) or _is_permanent_error(error):
-                    raise ModelError(
-                        _(
-                            "Could not download {url}: {reason}. Check your connection and run the command "
-                            "again to resume."
-                        ).format(url=self.url, reason=_describe_error(error))
-                    ) from error
-                self.sleep(_INITIAL_BACKOFF_S * 2 ** (failures - 1))
-        digest = file_sha256(self.path)
-        if digest != self.file.sha256 or _file_size(self.path) != self.file.size:
-            filesystem.remove(self.path)
+        path.touch()
+        if _file_size(path) < file.size:
+            with _hub(model.repository, mirror) as api:
+                _download_file(api, model, file, path, report)
+        report()
+        if _file_size(path) != file.size or (file.sha256 and file_sha256(path) != file.sha256):
+            filesystem.remove(path)
             raise ModelError(
-                _(
-                    "Checksum mismatch for {url} (SHA-256 is {digest}). The file was deleted. Try again, "
-                    "and contact the mirror's administrator if the problem persists."
-                ).format(url=self.url, digest=digest)
+                translatable("Checksum mismatch for {name}. The file was deleted. Try again.", name=file.name)
             )
 
-    def _receive(self, offset: int, progress: Callable[[int], None] | None) -> None:
-        """Download from `offset` onwards. The server may ignore the range and send the whole file."""
-        headers = {"User-Agent": "lms-desktop", "Accept-Encoding": "identity"}
-        if offset:
-            headers["Range"] = f"bytes={offset}-"
-        request = urllib.request.Request(self.url, headers=headers)
-        with _OPENER.open(request, timeout=TIMEOUT_S) as response:
-            is_resumed = response.status == 206 and response.headers.get("Content-Range", "").startswith(
-                f"bytes {offset}-"
+
+def _download_file(
+    api: Any, model: PinnedModel, file: PinnedFile, path: Path, report: Callable[[], None]
+) -> None:
+    from huggingface_hub import hf_hub_url
+    from huggingface_hub.file_download import http_get
+    from huggingface_hub.utils import build_hf_headers
+
+    url = hf_hub_url(model.repository, file.name, revision=model.revision, endpoint=api.endpoint)
+    api.get_hf_file_metadata(url=url, timeout=TIMEOUT_S)  # fails at once if offline; `http_get` would retry
+    with path.open("ab") as output:
+
+        def before_write(length: int) -> None:
+            if output.tell() + length > file.size:
+                raise ModelError(translatable("{url} is larger than expected and was rejected.", url=url))
+            report()
+
+        http_get(
+            url,
+            output,
+            resume_size=output.tell(),
+            headers={**build_hf_headers(token=api.token), "Accept-Encoding": "identity"},
+            expected_size=file.size,
+            tqdm_class=lambda **_options: contextlib.nullcontext(SimpleNamespace(update=before_write)),
+        )
+
+
+def _select_files(repository: str, names: Sequence[str], variant: str) -> list[str]:
+    """Return the files of a safetensors model, or one GGUF file. Never selects code or pickles."""
+    weights = list(filter(_SAFETENSORS.fullmatch, names))
+    if weights and not variant and {"config.json", "tokenizer.json"} <= set(names):
+        return [*sorted(model_store.METADATA_FILES.intersection(names)), *weights]
+    candidates = sorted(filter(_SINGLE_GGUF.fullmatch, names), key=len)
+    if not candidates:
+        raise ModelError(
+            translatable(
+                "{name} has no complete safetensors model or single-file GGUF model. Choose another model.",
+                name=repository,
             )
-            if offset and response.status == 206 and not is_resumed:
-                raise ModelError(_("{url} returned the wrong byte range.").format(url=self.url))
-            with self.path.open("ab" if is_resumed else "wb") as output:
-                self._copy(response, output, offset if is_resumed else 0, progress)
-
-    def _copy(
-        self, response: Any, output: IO[bytes], done: int, progress: Callable[[int], None] | None
-    ) -> None:
-        while chunk := response.read(_CHUNK_BYTES):
-            done += len(chunk)
-            if done > self.file.size:
-                raise ModelError(_("{url} is larger than expected and was rejected.").format(url=self.url))
-            output.write(chunk)
-            if progress is not None:
-                progress(done)
-        if done < self.file.size:
-            raise ConnectionError(_("the connection closed unexpectedly"))
+        )
+    if len(candidates) == 1 and not variant:
+        return candidates
+    for wanted in (variant,) if variant else PREFERRED_QUANTIZATIONS:
+        for name in candidates:
+            if name.lower().endswith(wanted.lower().removesuffix(".gguf") + ".gguf"):
+                return [name]
+    raise ModelError(
+        translatable(
+            "Choose a file by entering {name}:FILE. Available files: {files}.",
+            name=repository,
+            files=", ".join(candidates[:30]),
+        )
+    )
 
 
-class _NoDowngradeRedirectHandler(urllib.request.HTTPRedirectHandler):
-    """Follows redirects (the Hub redirects to its CDN), but never from HTTPS to HTTP."""
+def _pin_file(api: Any, repository: str, revision: str, name: str) -> PinnedFile:
+    """Return a file's size and hash. The Hub publishes a SHA-256, as the ETag, only for large files."""
+    from huggingface_hub import hf_hub_url
 
-    def redirect_request(
-        self, req: urllib.request.Request, fp: Any, code: int, msg: str, headers: Any, newurl: str
-    ) -> urllib.request.Request | None:
-        if req.full_url.startswith("https://") and not newurl.startswith("https://"):
-            raise ModelError(
-                _("{full_url} redirects to an insecure URL. The download was cancelled.").format(
-                    full_url=req.full_url
-                )
+    url = hf_hub_url(repository, name, revision=revision, endpoint=api.endpoint)
+    metadata = api.get_hf_file_metadata(url=url, timeout=TIMEOUT_S)
+    digest = metadata.etag if re.fullmatch(r"[0-9a-f]{64}", metadata.etag or "") else ""
+    return PinnedFile(name, int(metadata.size), digest)
+
+
+@contextlib.contextmanager
+def _hub(repository: str, mirror: str) -> Iterator[Any]:
+    """Yield an `HfApi` without telemetry, and convert its errors to `ModelError`."""
+    import httpx2
+    from huggingface_hub import HfApi, constants, errors, get_session
+
+    base = hub_url(mirror)
+    constants.HF_HUB_DISABLE_TELEMETRY = True
+    was_offline, constants.HF_HUB_OFFLINE = constants.HF_HUB_OFFLINE, False  # loading a model sets it
+    try:
+        get_session().event_hooks["response"] = [_reject_downgrade]
+        yield HfApi(base, token=(not mirror and os.environ.get("HF_TOKEN")) or False)
+    except (httpx2.HTTPError, httpx2.InvalidURL, OSError, ValueError, KeyError, TypeError) as error:
+        status = error.response.status_code if isinstance(error, errors.HfHubHTTPError) else None
+        if getattr(error, "errno", None) == errno.ENOSPC:
+            message = translatable("The disk is full. Free up space and try again to resume the download.")
+        elif status in (401, 403, 404):
+            message = translatable(
+                "{name} is not available from {url} (status {status}). Check the name. A private or gated "
+                "model needs an access token in HF_TOKEN.",
+                name=repository,
+                url=base,
+                status=status,
             )
-        return super().redirect_request(req, fp, code, msg, headers, newurl)
+        else:
+            message = translatable(
+                "Could not download {name} from {url} ({reason}). Check the connection and try again to "
+                "resume.",
+                name=repository,
+                url=base,
+                reason=f"HTTP {status}" if status else str(error).partition("\n")[0][:200],
+            )
+        raise ModelError(message) from error
+    finally:
+        constants.HF_HUB_OFFLINE = was_offline
 
 
-_OPENER: Final = urllib.request.build_opener(_NoDowngradeRedirectHandler)
-
-
-def _is_permanent_error(error: Exception) -> bool:
-    return isinstance(error, urllib.error.HTTPError) and error.code < 500 and error.code != 429
-
-
-def _describe_error(error: Exception) -> str:
-    reason = getattr(error, "reason", None) or error
-    status = _("status {code}, ").format(code=error.code) if isinstance(error, urllib.error.HTTPError) else ""
-    return f"{status}{reason}"
+def _reject_downgrade(response: Any) -> None:
+    if response.url.scheme == "https" and response.headers.get("Location", "").lower().startswith("http:"):
+        raise ModelError(
+            translatable(
+                "{full_url} redirects to an insecure URL. The download was cancelled.", full_url=response.url
+            )
+        )
 
 
 def _file_size(path: Path) -> int:
-    try:
-        return path.stat().st_size
-    except FileNotFoundError:
-        return 0
-
-
-def discard_download(tutor_dir: Path, name: str) -> None:
-    """Delete the partially downloaded files of a model."""
-    filesystem.remove_folder(model_store.staging_folder(tutor_dir, name), ignore_errors=True)
+    return path.stat().st_size if path.exists() else 0

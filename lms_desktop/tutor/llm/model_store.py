@@ -22,6 +22,7 @@ from safetensors import SafetensorError, safe_open
 from lms_desktop.errors import translatable
 from lms_desktop.i18n import _, format_decimal
 from lms_desktop.system import filesystem
+from lms_desktop.system.gpu import gpu_memory
 from lms_desktop.tutor.llm.gguf_header import read_gguf_header
 from lms_desktop.tutor.model_catalog import file_sha256
 
@@ -31,12 +32,14 @@ GGUF_FILE: Final = "model.gguf"
 ACTIVE_FILE: Final = "active"
 ENDPOINT_FILE: Final = "endpoint.json"
 """Used in place of a model name to select a model server (see `remote.EndpointConfig`)."""
+MAX_NAME_LENGTH: Final = 64
 MIN_CONTEXT_TOKENS: Final = 256  # one passage, a question and an answer
 MAX_JSON_BYTES: Final = 64 << 20  # the largest common tokenizers are 35 MB
 MAX_HEADER_BYTES: Final = 16 << 20  # 100,000 tensors; parsing takes ten times as much memory
 MAX_CONFIG_VALUE: Final = 1 << 32  # for layer, head and token counts
 MIN_FREE_DISK_BYTES: Final = 500 << 20
 RUNTIME_OVERHEAD_BYTES: Final = 600 << 20  # PyTorch, transformers and activations
+GPU_OVERHEAD_BYTES: Final = 1 << 30  # CUDA, activations and the smallest KV cache
 GGUF_OVERHEAD_BYTES: Final = 300 << 20  # llama.cpp and its compute buffers
 KV_CACHE_FRACTION: Final = 0.5  # of the memory that remains after loading the model
 MIN_KV_CACHE_TOKENS: Final = 2048
@@ -60,7 +63,7 @@ ARCHITECTURES: Final = frozenset(
 )
 """Causal language models that are built into transformers and use standard attention with a KV cache."""
 
-_ALLOWED_FILES: Final = frozenset(
+METADATA_FILES: Final = frozenset(
     {
         "config.json",
         "generation_config.json",
@@ -72,7 +75,6 @@ _ALLOWED_FILES: Final = frozenset(
         "merges.txt",
         "chat_template.jinja",
         "model.safetensors.index.json",
-        CHECKSUM_FILE,
     }
 )
 _GGUF_FIELDS: Final = {
@@ -118,7 +120,7 @@ class ModelInfo:
     memory_bytes: int
 
 
-def validate_model(folder: Path) -> ModelInfo:
+def validate_model(folder: Path, *, checksums: bool = True) -> ModelInfo:
     """Validate a model directory or a GGUF file without loading or executing anything in it.
 
     Raises:
@@ -132,7 +134,7 @@ def validate_model(folder: Path) -> ModelInfo:
         info = _inspect_gguf(folder / GGUF_FILE, folder.name)
     else:
         info = _inspect_safetensors(folder, sizes)
-    if CHECKSUM_FILE in sizes:
+    if checksums and CHECKSUM_FILE in sizes:
         _verify_checksums(folder, sizes)
     return info
 
@@ -161,16 +163,8 @@ def _inspect_gguf(path: Path, name: str) -> ModelInfo:
 
 def _inspect_safetensors(folder: Path, sizes: dict[str, int]) -> ModelInfo:
     config = _read_json(folder / "config.json")
-    if _contains_key(config, "auto_map") or _contains_key(
-        _read_json(folder / "tokenizer_config.json", {}), "auto_map"
-    ):
-        raise ModelError(
-            translatable(
-                "{name} requires custom code (auto_map), which is not allowed. Choose another model.",
-                name=folder.name,
-            )
-        )
-    architecture = _validate_architecture(folder, config)
+    tokenizer_config = _read_json(folder / "tokenizer_config.json", {})
+    architecture = validate_architecture(folder.name, config, tokenizer_config)
     context = _validate_context_length(folder.name, config)
     if "tokenizer.json" not in sizes:
         raise ModelError(
@@ -184,16 +178,26 @@ def _inspect_safetensors(folder: Path, sizes: dict[str, int]) -> ModelInfo:
     return ModelInfo(folder.name, architecture, parameters, sum(sizes.values()), context, False, memory)
 
 
+def fits_gpu(info: ModelInfo, gpu_bytes: int) -> bool:
+    """Return whether transformers can run the model in 16 bits in this much GPU memory."""
+    return not info.is_gguf and 2 * info.parameters + GPU_OVERHEAD_BYTES < gpu_bytes
+
+
+def required_memory(info: ModelInfo) -> int:
+    """Return the main memory needed on this machine, in bytes. Weights for a GPU are loaded in 16 bits."""
+    return info.memory_bytes - (2 * info.parameters if fits_gpu(info, gpu_memory()) else 0)
+
+
 def check_memory(info: ModelInfo, available: int | None = None) -> None:
     """Raise `ModelError` if the model needs more than `available` bytes (default: the free memory)."""
     free = psutil.virtual_memory().available if available is None else available
-    if info.memory_bytes > free:
+    if (needed := required_memory(info)) > free:
         raise ModelError(
             translatable(
                 "{name} needs about {needed} of memory, but only {free} is available. Close other programs "
                 "or choose a smaller model.",
                 name=info.name,
-                needed=_format_size(info.memory_bytes),
+                needed=_format_size(needed),
                 free=_format_size(free),
             )
         )
@@ -245,8 +249,13 @@ def add_model(
 
 
 def staging_folder(tutor_dir: Path, name: str) -> Path:
-    """Create and return the directory that a model is downloaded into. It survives interruptions."""
+    """Create and return the directory that a model is downloaded into.
+
+    It survives interruptions, until another model is downloaded.
+    """
     folder = models_folder(tutor_dir) / f".getting-{_validate_name(name)}"
+    for abandoned in set(folder.parent.glob(".getting-*")) - {folder}:
+        filesystem.remove_folder(abandoned, ignore_errors=True)
     folder.mkdir(exist_ok=True)
     return folder
 
@@ -383,7 +392,7 @@ def _list_files(folder: Path) -> dict[str, int]:
                 )
             )
         is_weights = entry.suffix == ".safetensors" or entry.name == GGUF_FILE
-        if not entry.is_file() or not (is_weights or entry.name in _ALLOWED_FILES):
+        if not entry.is_file() or not (is_weights or entry.name in (*METADATA_FILES, CHECKSUM_FILE)):
             raise ModelError(
                 translatable("{path} is not a recognised model file. Remove it and try again.", path=entry)
             )
@@ -436,23 +445,34 @@ def _contains_key(value: object, key: str) -> bool:
     return False
 
 
-def _validate_architecture(folder: Path, config: dict[str, Any]) -> str:
-    architectures = config.get("architectures")
-    name = architectures[0] if isinstance(architectures, list) and len(architectures) == 1 else None
-    if not isinstance(name, str) or name not in ARCHITECTURES:
+def validate_architecture(name: str, config: dict[str, Any], tokenizer_config: object = None) -> str:
+    """Return a model's architecture. Raises `ModelError` if it is unsupported or needs custom code."""
+    if _contains_key([config, tokenizer_config], "auto_map"):
         raise ModelError(
-            _(
-                "{name} has the unsupported architecture {kind!r:.60}. Supported architectures: {supported}."
-            ).format(name=folder.name, kind=name, supported=", ".join(sorted(ARCHITECTURES)))
+            translatable(
+                "{name} requires custom code (auto_map), which is not allowed. Choose another model.",
+                name=name,
+            )
+        )
+    architectures = config.get("architectures")
+    kind = architectures[0] if isinstance(architectures, list) and len(architectures) == 1 else None
+    if not isinstance(kind, str) or kind not in ARCHITECTURES:
+        raise ModelError(
+            translatable(
+                "{name} has the unsupported architecture {kind}. Use a GGUF version of it, or one of: "
+                "{supported}.",
+                name=name,
+                kind=str(kind)[:60],
+                supported=", ".join(sorted(ARCHITECTURES)),
+            )
         )
     if config.get("quantization_config"):
         raise ModelError(
             translatable(
-                "{name} uses an unsupported quantization format. Download the original weights.",
-                name=folder.name,
+                "{name} uses an unsupported quantization format. Download the original weights.", name=name
             )
         )
-    return name
+    return kind
 
 
 def _validate_context_length(name: str, config: dict[str, Any]) -> int:

@@ -21,6 +21,7 @@ from lms_desktop.views.machines.machine_dialogs import (
     ProvisioningFilesDialog,
     RenameMachineDialog,
 )
+from lms_desktop.views.machines.models import ModelsDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.widgets.common import Banner, ScrollPage, button, hbox, label, relabel, vbox
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
@@ -324,7 +325,9 @@ class MachinesPage(Page):
         )
         self.table.set_rows(overview.machines)
         self.table.fit_to_rows(12)
-        self._tutors.show_tutors(overview.tutors)
+        self._tutors.show_tutors(
+            overview.tutors, next((item.machine for item in overview.machines if item.is_local), None)
+        )
         self.attempts.set_rows(overview.attempts)
         self.attempts.fit_to_rows(6)
         self.attempts.setVisible(bool(overview.attempts))
@@ -557,14 +560,30 @@ class TutorHostsPanel(QWidget):
         self._ask = button(
             _("Ask a sample &question ..."), "machines.sample", icon_name="tutor", on_click=self._ask_sample
         )
-        self.setLayout(vbox(hbox(label(_("Tutors"), "section"), None, self._ask), self.table, gap=8))
+        self._local: TutorState | None = None
+        self._models = button(
+            _("Language mod&els ..."), "machines.models", icon_name="download", on_click=self._show_models
+        )
+        self._hint = label(
+            _("To change a GPU host's language model, sign in on that computer."), "small", wrap=True
+        )
+        head = hbox(label(_("Tutors"), "section"), None, self._models, self._ask)
+        self.setLayout(vbox(head, self.table, self._hint, gap=8))
         self.hide()
 
-    def show_tutors(self, tutors: Sequence[TutorState]) -> None:
+    def show_tutors(self, tutors: Sequence[TutorState], local_machine: int | None) -> None:
         """Update the table, and hide the panel if it is empty."""
+        self._local = next((tutor for tutor in tutors if tutor.number == local_machine), None)
+        is_administrator = self._context.session.person.role == Role.ADMINISTRATOR
+        self._models.setVisible(is_administrator and self._local is not None)
+        self._hint.setVisible(is_administrator and self._local is None)
         self.table.set_rows(tutors)
         self.table.fit_to_rows(6)
         self.setVisible(bool(tutors))
+
+    def _show_models(self) -> None:
+        context, tutor = self._context, self._local
+        ModelsDialog(self, context, lambda parent: SampleQuestionDialog(parent, context, tutor).open()).open()
 
     def _ask_sample(self) -> None:
         tutor = self.table.selected_row() or self.table.rows.row_at(0)
@@ -581,7 +600,8 @@ class SampleQuestionDialog(Dialog):
         self._machine = tutor.number or 0
         self.answer = label("", wrap=True)
         self._timing = label("", "small", wrap=True)
-        self.add(label(_(api.SAMPLE_QUESTION), "strong", wrap=True), self.answer, self._timing)
+        self._model = label("", "small", wrap=True)
+        self.add(label(_(api.SAMPLE_QUESTION), "strong", wrap=True), self.answer, self._timing, self._model)
         self.cancel_button.setText(_("Close"))
         self.submit_button.clicked.disconnect()
         self.submit_button.clicked.connect(self._start)
@@ -598,3 +618,8 @@ class SampleQuestionDialog(Dialog):
                 first=format_decimal(sample.first_token_s), total=format_decimal(sample.total_s)
             )
         )
+        overview = await api.load_overview(self._session)
+        for tutor in overview.tutors:
+            if tutor.number == self._machine:  # a model that failed to load still answers, with quotes
+                self._model.setText(_("Model: {name}").format(name=format_model(tutor)))
+                self.error_banner.set_message(str(tutor.message), "warning")

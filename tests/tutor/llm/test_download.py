@@ -4,97 +4,38 @@ import errno
 import hashlib
 import re
 import shutil
-import threading
-import urllib.request
 from collections.abc import Iterator
 from dataclasses import replace
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import IO, Any
+from types import SimpleNamespace
 
+import httpx2
 import pytest
+from filelock import FileLock
+from huggingface_hub import constants
 from safetensors import safe_open
 
 from lms_desktop.cli import tutor
-from lms_desktop.tutor.llm import download, model_store
-from lms_desktop.tutor.llm.download import download_and_install
+from lms_desktop.tutor.llm import download, loader, model_setup, model_store
+from lms_desktop.tutor.llm.model_setup import install
 from lms_desktop.tutor.llm.model_store import ModelError
-from lms_desktop.tutor.model_catalog import GPT2, MODEL_CATALOG, PinnedFile, PinnedModel
+from lms_desktop.tutor.model_catalog import GPT2, LANGUAGE_MODELS, PinnedFile, PinnedModel
+from tests.tutor.hub import REPOSITORY, Mirror, serve
 from tests.tutor.model_folders import write_model, write_safetensors
 
-
-class Mirror(ThreadingHTTPServer):
-    """Serves a folder. The next `drops_left` responses are cut off after `drop_after` bytes."""
-
-    daemon_threads = True
-
-    def __init__(self, folder: Path) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.folder = folder
-        self.supports_ranges = True
-        self.drop_after = 0
-        self.drops_left = 0
-        self.status = 200
-        self.location = ""
-        self.requests: list[tuple[str, str]] = []
-
-    @property
-    def address(self) -> str:
-        return f"http://127.0.0.1:{self.server_port}/models"
-
-
-class Handler(BaseHTTPRequestHandler):
-    server: Mirror
-    protocol_version = "HTTP/1.1"
-
-    def do_GET(self) -> None:
-        mirror, name = self.server, self.path.rsplit("/", 1)[1]
-        range_header = self.headers.get("Range", "")
-        mirror.requests.append((name, range_header))
-        if mirror.status != 200:
-            self.send_error(mirror.status)
-            return
-        if mirror.location and name.endswith(".safetensors") and not self.path.startswith("/storage"):
-            self.send_response(302)
-            self.send_header("Location", mirror.location + "/" + name)
-            self.send_header("Content-Length", "0")
-            self.end_headers()
-            return
-        body = (mirror.folder / name).read_bytes()
-        start = 0
-        if range_header and mirror.supports_ranges:
-            match = re.fullmatch(r"bytes=(\d+)-", range_header)
-            assert match is not None
-            start = int(match[1])
-            self.send_response(206)
-            self.send_header("Content-Range", f"bytes {start}-{len(body) - 1}/{len(body)}")
-        else:
-            self.send_response(200)
-        self.send_header("Content-Length", str(len(body) - start))
-        self.end_headers()
-        rest = body[start:]
-        if mirror.drops_left and len(rest) > mirror.drop_after:
-            mirror.drops_left -= 1
-            self.wfile.write(rest[: mirror.drop_after])
-            self.close_connection = True
-            return
-        self.wfile.write(rest)
-
-    def log_message(self, *_: Any) -> None:
-        """Suppress request logging."""
+CHUNK = constants.DOWNLOAD_CHUNK_SIZE
+GB = 10**9
 
 
 @pytest.fixture
 def mirror(tmp_path: Path) -> Iterator[Mirror]:
-    folder = write_model(tmp_path / "served")
-    write_safetensors(folder / "model.safetensors", {"wte.weight": (4096, 64)})
-    server = Mirror(folder)
-    thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
-    thread.start()
-    yield server
-    server.shutdown()
-    server.server_close()
-    thread.join()
+    with serve(write_model(tmp_path / "served")) as server:
+        yield server
+
+
+def enlarge(mirror: Mirror) -> None:
+    """Make the weights span three of the chunks in which the library writes."""
+    write_safetensors(mirror.folder / "model.safetensors", {"wte.weight": (CHUNK // 2,)})
 
 
 def pin_model(mirror: Mirror) -> PinnedModel:
@@ -106,16 +47,10 @@ def pin_model(mirror: Mirror) -> PinnedModel:
     return PinnedModel("small", "school/small", "0" * 40, tuple(files))
 
 
-def no_sleep(_seconds: float) -> None:
-    """Skip the delay between retries."""
-
-
 def test_model_is_downloaded_verified_and_activated(mirror: Mirror, tmp_path: Path) -> None:
     progress_calls: list[tuple[int, int]] = []
     model, tutor = pin_model(mirror), tmp_path / "tutor"
-    info = download_and_install(
-        model, tutor, address=mirror.address, progress=lambda *both: progress_calls.append(both)
-    )
+    info = install(model, tutor, mirror=mirror.address, progress=lambda *both: progress_calls.append(both))
     assert model_store.active_model_path(tutor) == tutor / "models" / "small"
     assert info.name == "small"
     assert progress_calls[-1] == (model.size, model.size)
@@ -133,9 +68,10 @@ def test_encoder_is_installed_in_float16_with_subfolders(
 ) -> None:
     small = pin_model(mirror)
     config = next(file for file in small.files if file.name == "config.json")
-    encoder = replace(small, files=(*small.files, replace(config, name="1_Pooling/config.json")))
+    encoder = replace(
+        small, name="minilm", files=(*small.files, replace(config, name="1_Pooling/config.json"))
+    )
     monkeypatch.setattr(tutor, "MINILM", encoder)
-    monkeypatch.setitem(MODEL_CATALOG, "minilm", encoder)
     monkeypatch.setattr(tutor, "MINILM_FOLDER", tmp_path / "share" / "minilm")
     assert tutor.main(["get", "minilm", "--from", mirror.address], data=tmp_path / "data") == 0
     assert str(tmp_path / "share" / "minilm") in capsys.readouterr().out
@@ -151,32 +87,34 @@ def test_encoder_is_installed_in_float16_with_subfolders(
 
 
 def test_download_resumes_after_disconnect(mirror: Mirror, tmp_path: Path) -> None:
-    mirror.drop_after, mirror.drops_left = 300_000, 3
-    download_and_install(pin_model(mirror), tmp_path / "tutor", address=mirror.address, sleep=no_sleep)
+    enlarge(mirror)
+    mirror.drop_after, mirror.drops_left = CHUNK, 2
+    install(pin_model(mirror), tmp_path / "tutor", mirror=mirror.address)
     ranges = [range_header for name, range_header in mirror.requests if name == "model.safetensors"]
     assert ranges[0] == ""
-    assert [int(range_header[6:-1]) for range_header in ranges[1:]] == [300_000, 600_000, 900_000]
+    assert [int(range_header[6:-1]) for range_header in ranges[1:]] == [CHUNK, 2 * CHUNK]
 
 
 def test_download_resumes_across_runs(mirror: Mirror, tmp_path: Path) -> None:
     model, tutor = pin_model(mirror), tmp_path / "tutor"
-    mirror.drop_after, mirror.drops_left = 0, 10**6
-    with pytest.raises(ModelError, match="run the command again"):
-        download_and_install(model, tutor, address=mirror.address, sleep=no_sleep)
+    mirror.status = 503
+    with pytest.raises(ModelError, match="try again to resume"):
+        install(model, tutor, mirror=mirror.address)
     staging_dir = model_store.staging_folder(tutor, "small")
     whole = (mirror.folder / "model.safetensors").read_bytes()
-    (staging_dir / "model.safetensors").write_bytes(whole[:77_777])
+    (staging_dir / "model.safetensors").write_bytes(whole[:7_777])
     for name in ("config.json", "tokenizer.json", "tokenizer_config.json"):
         shutil.copy(mirror.folder / name, staging_dir / name)
-    mirror.drops_left, mirror.requests = 0, []
-    download_and_install(model, tutor, address=mirror.address)
-    assert mirror.requests == [("model.safetensors", "bytes=77777-")]
+    mirror.status, mirror.requests = 200, []
+    install(model, tutor, mirror=mirror.address)
+    assert mirror.requests == [("model.safetensors", "bytes=7777-")]
 
 
 def test_download_restarts_without_range_support(mirror: Mirror, tmp_path: Path) -> None:
-    mirror.supports_ranges, mirror.drop_after, mirror.drops_left = False, 500_000, 1
-    info = download_and_install(pin_model(mirror), tmp_path / "tutor", address=mirror.address, sleep=no_sleep)
-    assert info.parameters == 4096 * 64
+    enlarge(mirror)
+    mirror.supports_ranges, mirror.drop_after, mirror.drops_left = False, CHUNK, 1
+    info = install(pin_model(mirror), tmp_path / "tutor", mirror=mirror.address)
+    assert info.parameters == CHUNK // 2
 
 
 def test_file_with_wrong_checksum_is_deleted(mirror: Mirror, tmp_path: Path) -> None:
@@ -185,10 +123,10 @@ def test_file_with_wrong_checksum_is_deleted(mirror: Mirror, tmp_path: Path) -> 
     original = path.read_bytes()
     path.write_bytes(original[:-1] + bytes([original[-1] ^ 1]))
     with pytest.raises(ModelError, match="Checksum mismatch"):
-        download_and_install(model, tutor, address=mirror.address)
+        install(model, tutor, mirror=mirror.address)
     assert model_store.active_model_path(tutor) is None
     path.write_bytes(original)
-    download_and_install(model, tutor, address=mirror.address)
+    install(model, tutor, mirror=mirror.address)
     assert model_store.active_model_path(tutor) is not None
 
 
@@ -197,49 +135,35 @@ def test_oversized_file_is_rejected(mirror: Mirror, tmp_path: Path) -> None:
     with (mirror.folder / "model.safetensors").open("ab") as file:
         file.write(b"more")
     with pytest.raises(ModelError, match="larger than expected"):
-        download_and_install(model, tmp_path / "tutor", address=mirror.address)
+        install(model, tmp_path / "tutor", mirror=mirror.address)
 
 
-def test_an_unreachable_hub_is_retried_only_once(
-    mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("HF_ENDPOINT", "http://127.0.0.1:9/")
-    pauses: list[float] = []
-    with pytest.raises(ModelError, match=r"Could not download http://127\.0\.0\.1:9/\w"):
-        download_and_install(pin_model(mirror), tmp_path / "tutor", sleep=pauses.append)
-    assert len(pauses) == 1
-
-
-@pytest.mark.parametrize(("status", "attempts"), [(404, 1), (403, 1), (503, download.MAX_ATTEMPTS)])
-def test_server_errors_are_retried_but_client_errors_are_not(
-    mirror: Mirror, tmp_path: Path, status: int, attempts: int
-) -> None:
+@pytest.mark.parametrize(("status", "advice"), [(404, "the name"), (403, "HF_TOKEN"), (503, "try again")])
+def test_http_errors_are_explained(mirror: Mirror, tmp_path: Path, status: int, advice: str) -> None:
     mirror.status = status
-    with pytest.raises(ModelError, match=str(status)):
-        download_and_install(pin_model(mirror), tmp_path / "tutor", address=mirror.address, sleep=no_sleep)
-    assert len(mirror.requests) == attempts
+    with pytest.raises(ModelError, match=f"{status}.*{advice}"):
+        install(pin_model(mirror), tmp_path / "tutor", mirror=mirror.address)
+    assert len(mirror.seen) == 1
 
 
 def test_redirect_preserves_range_header(mirror: Mirror, tmp_path: Path) -> None:
-    mirror.location = mirror.address.replace("/models", "/storage")
-    mirror.drop_after, mirror.drops_left = 1_000, 1
-    download_and_install(pin_model(mirror), tmp_path / "tutor", address=mirror.address, sleep=no_sleep)
-    assert model_store.active_model_path(tmp_path / "tutor") is not None
+    mirror.redirects = True
+    (model_store.staging_folder(tmp_path, "small") / "config.json").write_bytes(b"{")
+    install(pin_model(mirror), tmp_path, mirror=mirror.address)
+    assert ("config.json", "bytes=1-") in mirror.requests
 
 
 def test_redirect_to_http_is_rejected() -> None:
-    request = urllib.request.Request("https://huggingface.co/x")
+    request = httpx2.Request("GET", "https://huggingface.co/x")
     with pytest.raises(ModelError, match="insecure URL"):
-        download._NoDowngradeRedirectHandler().redirect_request(
-            request, None, 302, "", {}, "http://elsewhere/x"
-        )
+        download._reject_downgrade(httpx2.Response(302, headers={"Location": "http://x/"}, request=request))
 
 
 def test_unreachable_or_invalid_url_is_reported(tmp_path: Path) -> None:
     with pytest.raises(ModelError, match="Could not download"):
-        download_and_install(GPT2, tmp_path / "tutor", address="http://127.0.0.1:1", sleep=no_sleep)
+        install(GPT2, tmp_path / "tutor", mirror="http://127.0.0.1:1")
     with pytest.raises(ModelError, match="not a valid URL"):
-        download_and_install(GPT2, tmp_path / "tutor", address="file:///etc")
+        install(GPT2, tmp_path / "tutor", mirror="file:///etc")
 
 
 def test_disk_space_is_checked_before_downloading(
@@ -247,35 +171,116 @@ def test_disk_space_is_checked_before_downloading(
 ) -> None:
     monkeypatch.setattr(model_store, "MIN_FREE_DISK_BYTES", shutil.disk_usage(tmp_path).total)
     with pytest.raises(ModelError, match="Free up space"):
-        download_and_install(pin_model(mirror), tmp_path / "tutor", address=mirror.address)
+        install(pin_model(mirror), tmp_path / "tutor", mirror=mirror.address)
     assert mirror.requests == []
 
 
-def test_download_resumes_after_disk_full(
-    mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    model, tutor = pin_model(mirror), tmp_path / "tutor"
-    copy = download._FileDownload._copy
+def test_download_resumes_after_disk_full(mirror: Mirror, tmp_path: Path) -> None:
+    enlarge(mirror)
+    model = pin_model(mirror)
 
-    def copy_until_full(self: Any, response: Any, output: IO[bytes], done: int, progress: Any) -> None:
-        if self.file.name == "model.safetensors":
-            output.write(response.read(100_000))
+    def fill_disk(done: int, _total: int) -> None:
+        if done >= CHUNK:
             raise OSError(errno.ENOSPC, "No space left on device")
-        copy(self, response, output, done, progress)
 
-    with monkeypatch.context() as patch:
-        patch.setattr(download._FileDownload, "_copy", copy_until_full)
-        with pytest.raises(ModelError, match="Not enough disk space for"):
-            download_and_install(model, tutor, address=mirror.address)
+    with pytest.raises(ModelError, match="The disk is full"):
+        install(model, tmp_path, mirror=mirror.address, progress=fill_disk)
     mirror.requests.clear()
-    download_and_install(model, tutor, address=mirror.address)
-    assert ("model.safetensors", "bytes=100000-") in mirror.requests
+    install(model, tmp_path, mirror=mirror.address)
+    assert ("model.safetensors", f"bytes={CHUNK}-") in mirror.requests
     assert "config.json" not in dict(mirror.requests)
 
 
-def test_all_gpt2_files_are_pinned() -> None:
-    assert {file.name for file in GPT2.files} >= {"config.json", "tokenizer.json", "model.safetensors"}
-    assert all(len(file.sha256) == 64 and file.size > 0 for file in GPT2.files)
-    assert GPT2.base_url == (
-        "https://huggingface.co/openai-community/gpt2/resolve/607a30d783dfa663caf39e06633721c8d4cfcd7e"
+def test_all_files_of_recommended_safetensors_models_are_pinned() -> None:
+    for model in LANGUAGE_MODELS.values():
+        if isinstance(model, PinnedModel):
+            assert {file.name for file in model.files} > {"config.json", "tokenizer.json"}
+            assert all(len(file.sha256) == 64 and file.size > 0 for file in model.files)
+            assert len(model.revision) == 40
+
+
+def test_any_repository_is_downloaded_without_its_code_or_pickles(mirror: Mirror, tmp_path: Path) -> None:
+    wanted = {path.name for path in mirror.folder.iterdir()}
+    for name in ("pytorch_model.bin", "modeling.py", "consolidated.safetensors"):
+        (mirror.folder / name).write_bytes(b"x")
+    model = download.look_up(f"https://huggingface.co/{REPOSITORY}", mirror.address)
+    assert [file.name for file in model.files if file.sha256] == ["model.safetensors"]
+    assert install(model, tmp_path, mirror=mirror.address).name == "school--small"
+    assert dict(mirror.requests).keys() == wanted
+
+
+def test_repository_with_only_pickles_is_rejected(mirror: Mirror) -> None:
+    (mirror.folder / "model.safetensors").rename(mirror.folder / "pytorch_model.bin")
+    with pytest.raises(ModelError, match="no complete safetensors"):
+        download.look_up(REPOSITORY, mirror.address)
+
+
+def test_repository_with_remote_code_is_rejected(mirror: Mirror, tmp_path: Path) -> None:
+    mirror.folder = write_model(tmp_path / "custom", auto_map={})
+    with pytest.raises(ModelError, match="custom code"):
+        download.look_up(REPOSITORY, mirror.address)
+
+
+@pytest.mark.parametrize("source", ["", "../x", "a/b/c", "/etc/passwd", "http://x/a", "a/b:../c"])
+def test_paths_and_other_sites_are_not_looked_up(mirror: Mirror, source: str) -> None:
+    with pytest.raises(ModelError, match="not a known model"):
+        download.look_up(source, mirror.address)
+
+
+def test_one_gguf_file_is_selected(mirror: Mirror) -> None:
+    (mirror.folder / "model.safetensors").unlink()
+    for name in ("m-q4_k_m", "m-BF16", "m-F16", "mmproj-Q8_0", "m-Q8_0-00001-of-00002"):
+        (mirror.folder / f"{name}.gguf").write_bytes(b"x")
+    for variant, name in {"": "m-q4_k_m", ":f16": "m-F16", ":m-BF16.gguf": "m-BF16"}.items():
+        assert download.look_up(REPOSITORY + variant, mirror.address).name == f"school--{name}"
+    with pytest.raises(ModelError, match=r"Available files: m-F16\.gguf"):
+        download.look_up(f"{REPOSITORY}:Q8_0", mirror.address)
+
+
+def test_mirror_receives_no_token_or_telemetry(
+    mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HF_TOKEN", "secret")
+    install(download.look_up(REPOSITORY, mirror.address), tmp_path, mirror=mirror.address)
+    assert not re.search("secret|torch/|agent/", "".join(mirror.seen))
+
+
+@pytest.mark.parametrize("name", ["smollm3", "smollm3-gguf"])
+@pytest.mark.parametrize(("missing", "message"), [("no backend", "no backend"), ("", "needs about")])
+def test_backend_and_memory_are_checked_before_any_request(
+    mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, missing: str, message: str
+) -> None:
+    monkeypatch.setattr(loader, "missing_requirement", lambda info: missing)
+    monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(total=2 * GB))
+    with pytest.raises(ModelError, match=message):
+        tutor.get_model(name, tmp_path, mirror.address)
+    assert not mirror.seen
+
+
+def test_installed_model_is_downloaded_again_only_if_corrupt(mirror: Mirror, tmp_path: Path) -> None:
+    model = pin_model(mirror)
+    for _ in range(2):
+        install(model, tmp_path, mirror=mirror.address)
+    assert len(mirror.requests) == len(model.files)
+    (tmp_path / "models" / "small" / "tokenizer.json").write_bytes(b"[]")
+    assert install(model, tmp_path, mirror=mirror.address) == model_store.validate_model(
+        tmp_path / "models" / "small"
     )
+
+
+def test_only_one_partial_download_exists_at_a_time(mirror: Mirror, tmp_path: Path) -> None:
+    other = model_store.staging_folder(tmp_path, "other")
+    with FileLock(other.with_name(".download.lock")), pytest.raises(ModelError, match="Another model"):
+        install(pin_model(mirror), tmp_path, mirror=mirror.address)
+    assert other.exists()
+    install(pin_model(mirror), tmp_path, mirror=mirror.address)
+    assert not other.exists()
+
+
+@pytest.mark.parametrize(
+    ("memory", "gpu", "expected"),
+    [(16, 12, "smollm3"), (16, 6, "smollm2"), (8, 0, "smollm3-gguf"), (4, 2, "smollm2-gguf"), (1, 0, "")],
+)
+def test_recommendation_fits_the_hardware(memory: int, gpu: int, expected: str) -> None:
+    assert model_setup.recommend(list(LANGUAGE_MODELS), memory * GB, gpu * GB) == expected
+    assert model_setup.recommend(["gpt2"], memory * GB, gpu * GB) == ""
