@@ -13,8 +13,8 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
 ROOT = Path(__file__).resolve().parents[1]
-UNUSED_DEPENDENCIES = frozenset({"huggingface-hub", "openvino-telemetry"})
-"""Declared by tokenizers (downloads) and OpenVINO (telemetry), but never imported by this app."""
+UNUSED_DEPENDENCIES = frozenset({"fsspec", "hf-xet"})
+"""Declared by huggingface_hub, but not needed for downloads over HTTP."""
 
 STANDARD_LIBRARY_UNUSED = (
     "curses",

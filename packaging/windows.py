@@ -46,7 +46,6 @@ TOOLS = (
     "pytest-timeout",
     "pytest-xdist",
     "hypothesis",
-    "filelock",
     "msgpack",
 )
 """Needed to freeze and test the app under Wine."""

@@ -5,6 +5,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+from PySide6.QtCore import Qt
+from PySide6.QtTest import QTest
 
 from lms_desktop.client.errors import ClientError
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
@@ -52,7 +54,6 @@ def test_administrator_downloads_resumes_switches_and_removes_a_model(
     ines = open_app("A").sign_in("ines")
 
     def press(button: str) -> None:
-        ines.wait_until(ines.find(button).isEnabled)
         ines.press(button, settle=False)
 
     def wait_for_job() -> None:
@@ -65,13 +66,12 @@ def test_administrator_downloads_resumes_switches_and_removes_a_model(
     assert dialog.submit_button.text().startswith("&Download"), "the recommended model is selected"
     assert not hub.seen, "opening the dialog must not use the internet"
     assert not find_label_problems(dialog)
-    dialog.grab().save("/tmp/m_a.png")  # SHOT
 
     ines.type("models.source", "school/missing")
     press("models.look_up")
     ines.wait_until(lambda: "Check the name" in dialog.error_banner.text())
     ines.type("models.source", REPOSITORY)
-    ines.press_keys("Return")
+    QTest.keyClick(ines.find("models.source"), Qt.Key.Key_Return)
     ines.wait_until(lambda: "Download 27" in dialog.submit_button.text())
     assert not hub.requests, "the size is stated before downloading"
 
@@ -82,7 +82,6 @@ def test_administrator_downloads_resumes_switches_and_removes_a_model(
     press("machines.models")
     dialog = ines.dialog("models")
     ines.wait_until(lambda: dialog.bar.value() > 0)
-    dialog.grab().save("/tmp/m_b.png")  # SHOT
     press("models.stop")
     wait_for_job()
     assert model_store.list_models(tutor_dir) == ()

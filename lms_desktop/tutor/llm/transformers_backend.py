@@ -27,14 +27,13 @@ from lms_desktop.tutor.llm.backend import (
     PromptTooLongError,
     answer_budget,
 )
-from lms_desktop.tutor.llm.model_store import ModelInfo
+from lms_desktop.tutor.llm.model_store import ModelInfo, fits_gpu
 from lms_desktop.tutor.retrieval.encoder import disable_hub_access
 
 MAX_SLOTS: Final = {"cuda": 32, "cpu": 4}
 BATCH_TOKENS: Final = {"cuda": 1_024, "cpu": 256}
 PAGE_TOKENS: Final = 64
 KV_CACHE_FRACTION: Final = 0.4  # of the memory that is free after loading; attention needs some too
-GPU_OVERHEAD_BYTES: Final = 1 << 30
 POLL_INTERVAL_S: Final = 0.5
 EMPTY_REASONING: Final = "<think>\n\n</think>\n\n"
 """Prefilled so that a reasoning model answers immediately."""
@@ -172,7 +171,7 @@ def _load_weights(folder: Path, info: ModelInfo) -> Any:
     from transformers import AutoModelForCausalLM
 
     device, dtype = "cpu", torch.float32
-    if torch.cuda.is_available() and 2 * info.parameters + GPU_OVERHEAD_BYTES < torch.cuda.mem_get_info()[0]:
+    if torch.cuda.is_available() and fits_gpu(info, torch.cuda.mem_get_info()[0]):
         has_bfloat16 = torch.cuda.is_bf16_supported(including_emulation=False)
         device, dtype = "cuda", torch.bfloat16 if has_bfloat16 else torch.float16
     model, report = AutoModelForCausalLM.from_pretrained(

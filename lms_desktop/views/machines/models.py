@@ -153,7 +153,7 @@ class ModelsDialog(Dialog):
         )
         quotes = ModelOption("", _("Quotes the course materials without writing an answer."), 0, 0, True, "")
         self.table.set_rows((quotes, *inventory.models))
-        self.table.fit_to_rows(8)
+        self.table.fit_to_rows(5)
         self.table.select(inventory.active or inventory.recommended)
 
     def _badge(self, model: ModelOption) -> tuple[str, str]:
