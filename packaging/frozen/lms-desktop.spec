@@ -13,7 +13,7 @@ sys.path.insert(0, str(pathlib.Path(SPECPATH).parent))
 import contents
 import elf
 from PyInstaller.depend.bindepend import get_imports
-from PyInstaller.utils.hooks import collect_submodules
+from PyInstaller.utils.hooks import collect_submodules, copy_metadata
 
 sys.path.insert(0, str(contents.ROOT))
 from lms_desktop import __version__ as version
@@ -27,7 +27,12 @@ def is_supported_here(module):
 analysis = Analysis(
     [str(contents.ROOT / "lms_desktop" / "__main__.py")],
     pathex=[str(contents.ROOT)],
-    datas=[*contents.resources(), (str(MINILM_FOLDER), str(MINILM_FOLDER.relative_to(sys.prefix)))],
+    datas=[
+        *contents.resources(),
+        (str(MINILM_FOLDER), str(MINILM_FOLDER.relative_to(sys.prefix))),
+        *copy_metadata("httpx2"),  # both read their own version on import
+        *copy_metadata("httpcore2"),
+    ],
     hiddenimports=collect_submodules("lms_desktop", is_supported_here),  # pages are imported lazily
     excludes=contents.excluded_modules(),
     runtime_hooks=[str(pathlib.Path(SPECPATH, name)) for name in ("archive.py", "environment.py")],
