@@ -51,6 +51,8 @@ EXCLUDED_QT_FILES = (
     "plugins/qmltooling/*",
     "plugins/tls/*certonly*",
 )
+ONNX_RUNTIME_C_API = ("onnxruntime/capi/libonnxruntime.*", "onnxruntime/capi/onnxruntime.dll")
+"""A second copy of the runtime. The Python extension is linked statically."""
 QT_TRANSLATIONS = ("PySide6/Qt/translations", "PySide6/translations")
 BABEL_LOCALES = "babel/locale-data"
 LIBRARY_FOLDERS = frozenset({".", "PySide6/Qt/lib", "PySide6"})
@@ -128,7 +130,7 @@ def is_wanted(destination: str) -> bool:
         return module in ("qt", "qtbase") and language in languages()
     if path.parent.as_posix() == BABEL_LOCALES and path.suffix == ".dat":
         return path.stem in languages() | {"root"}  # every locale inherits from root
-    return not any(path.match(pattern) for pattern in EXCLUDED_QT_FILES)
+    return not any(path.match(pattern) for pattern in (*EXCLUDED_QT_FILES, *ONNX_RUNTIME_C_API))
 
 
 Entry = tuple[str, str, str]

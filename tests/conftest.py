@@ -25,6 +25,7 @@ load_qt()
 for _variable in ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS"):
     os.environ.setdefault(_variable, "1")  # idle BLAS threads spin and starve the other test workers
 os.environ["LMS_DESKTOP_LIBREOFFICE"] = "none"  # results must not depend on whether it is installed
+os.environ.setdefault("LMS_DESKTOP_ENCODER", "onnx")  # the same backend whether or not torch is installed
 os.environ |= {"LANGUAGE": "en", "LC_ALL": "C.UTF-8"}  # tests assert on English text
 signal.signal(signal.SIGINT, signal.default_int_handler)  # background jobs inherit SIG_IGN
 if sys.platform == "win32":  # the default proactor loop cannot watch ZeroMQ sockets

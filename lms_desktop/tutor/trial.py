@@ -33,7 +33,7 @@ from lms_desktop.safety.phrases import contains_risk_phrase
 from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, AnswerStatus, QuotedPassage
 from lms_desktop.tutor.ingest.extraction import ExtractedText
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
-from lms_desktop.tutor.retrieval.encoder import has_gpu, load_encoder
+from lms_desktop.tutor.retrieval.encoder import load_encoder
 from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalThread
 
 MAX_FILES: Final = 1_000
@@ -194,7 +194,7 @@ class Trial:
         """
         self._course = course
         self._reports: queue.SimpleQueue[WorkerReport] = queue.SimpleQueue()
-        encoder = load_encoder(prefer_addon=has_gpu())
+        encoder = load_encoder(prefer_addon=True)
         self._safety = SafetyClassifier(encoder)
         self._generation = generation = None if model is None else GenerationThread(model, self._reports.put)
         self._indexer = IndexerThread(scratch, encoder, self._reports.put)

@@ -72,7 +72,7 @@ from lms_desktop.tutor.relevance.classifier import (
     classify_questions,
 )
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
-from lms_desktop.tutor.retrieval.encoder import Encoder, EncoderError, has_gpu, load_encoder
+from lms_desktop.tutor.retrieval.encoder import Encoder, EncoderError, load_encoder
 from lms_desktop.tutor.retrieval.index import (
     BuildProgress,
     CourseIndex,
@@ -112,7 +112,7 @@ class Worker:
         report = Reporter(context)
         self._process = psutil.Process()
         model = None if config.light else active_model_path(folder)
-        encoder = load_encoder(prefer_addon=not config.light and has_gpu())
+        encoder = load_encoder(prefer_addon=not config.light)
         self._generation = GenerationThread(model, report) if model is not None else None
         self._indexer = IndexerThread(folder, encoder, report, lambda: self._retrieval.on_snapshot())
         self._retrieval = RetrievalThread(self._indexer, self._generation, report)

@@ -5,6 +5,7 @@
 # `LMS Desktop.exe` without a console for the Start menu. macOS adds a bundle around it.
 # The macOS build is untested.
 
+import os
 import pathlib
 import re
 import sys
@@ -18,6 +19,8 @@ from PyInstaller.utils.hooks import collect_submodules, copy_metadata
 sys.path.insert(0, str(contents.ROOT))
 from lms_desktop import __version__ as version
 from lms_desktop.tutor.model_catalog import MINILM_FOLDER  # under `sys.prefix`, also when frozen
+
+os.environ["ORT_DISABLE_TELEMETRY"] = "1"  # PyInstaller imports the packages that it collects
 
 
 def is_supported_here(module):

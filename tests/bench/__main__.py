@@ -28,6 +28,7 @@ NAMES = (
     "cluster",
     "coldstart",
     "demo",
+    "encoder",
     "failover",
     "flood",
     "frozen",

@@ -236,6 +236,7 @@ def test_bundle_includes_x11_libraries_and_excludes_qml(bundle: Path) -> None:
         "*eglfs*",
         "*qvnc*",
         "torch*",
+        "libonnxruntime.*",
         "qtbase_de.qm",
         "de.dat",
         "*.po",
@@ -251,7 +252,7 @@ def test_every_component_has_a_licence(bundle: Path) -> None:
     model = "paraphrase-multilingual-minilm-l12-v2"
     for name in ("pyside6-essentials", "numpy", "pyzmq", "pynacl", model, "python"):
         assert re.search(rf"^{name} +\S+ +\S", listed, re.MULTILINE), name
-    for name in ("numpy", "pyzmq", "python", model):
+    for name in ("numpy", "onnxruntime", "pyzmq", "python", model):
         assert any((bundle / "licences" / name).iterdir()), name
 
 

@@ -23,11 +23,6 @@ class CachingEncoder:
 
 
 @pytest.fixture(scope="session")
-def numpy_encoder() -> Encoder:
-    """The real encoder, shared because it takes a second to load."""
-    return load_encoder(prefer_addon=False)
-
-
-@pytest.fixture(scope="session")
-def encoder(numpy_encoder: Encoder) -> Encoder:
-    return CachingEncoder(numpy_encoder)
+def encoder() -> Encoder:
+    """The real encoder, on the backend that `LMS_DESKTOP_ENCODER` selects."""
+    return CachingEncoder(load_encoder(prefer_addon=True))

@@ -30,15 +30,15 @@ from lms_desktop.resources import resource
 from lms_desktop.tutor.ingest.chunking import split_sentences
 from lms_desktop.tutor.relevance.intent import INTENTS, NUM_BUCKETS, Intent, hash_buckets
 from lms_desktop.tutor.retrieval.encoder import (
-    FIRST_LORA_LAYER,
     QUERY_ADAPTER_FILE,
     EncoderTokenizer,
-    NumpyEncoder,
+    OnnxEncoder,
     find_encoder_dir,
 )
 
 DEFAULT_TRAINING_S = 900.0
 LORA_RANK = 16
+FIRST_LORA_LAYER = 4
 ANSWERED, UNANSWERED, OTHERS = 64, 20, 44  # examples of each kind per batch
 SUBJECTS_PER_COURSE = 12  # sampled to simulate a course
 LOG_STEPS = 20
@@ -113,7 +113,7 @@ def load_examples() -> tuple[list[Example], list[str], list[int]]:
 
 
 def embed_passages(
-    encoder: NumpyEncoder, passages: Sequence[str], subjects: Sequence[int]
+    encoder: OnnxEncoder, passages: Sequence[str], subjects: Sequence[int]
 ) -> PassageEmbeddings:
     texts: list[str] = []
     owners: list[int] = []
@@ -177,7 +177,7 @@ def fit(seconds: float) -> dict[str, np.ndarray[Any, Any]]:
     random.seed(7)
     torch.manual_seed(7)
     examples, texts, subjects = load_examples()
-    passages = embed_passages(NumpyEncoder(find_encoder_dir()), texts, subjects)
+    passages = embed_passages(OnnxEncoder(find_encoder_dir()), texts, subjects)
     adaptation = resource("tutor", QUERY_ADAPTER_FILE)
     before = {name: torch.from_numpy(part).float() for name, part in load_file(adaptation).items()}
     model = TrainableEncoder(before)

@@ -28,7 +28,7 @@ from lms_desktop.system import filesystem
 
 POLL_INTERVAL_S = 0.2
 PING_INTERVAL_S = 1.0
-STARTUP_TIMEOUT_S = 60.0
+STARTUP_TIMEOUT_S = 180.0  # may include importing torch from a cold disk
 MAX_STEP_MS = 30_000
 MAX_CRASHES = 3
 CRASH_WINDOW_S = 300.0

@@ -347,7 +347,7 @@ def _nearest_sentence(vector: FloatArray, course: CourseIndex) -> QuotedPassage 
     )
 
 
-if __name__ == "__main__":  # uses the NumPy encoder, which every installation has
+if __name__ == "__main__":  # uses ONNX Runtime, which every installation has
     vectors = load_encoder(prefer_addon=False).encode_queries(read_resource_lines("background.txt"))
     save_file({"vectors": vectors}, _vectors_file(), _source_fingerprint())
     print(_vectors_file())

@@ -1,32 +1,26 @@
-"""Multilingual sentence embeddings, computed with NumPy or optionally with sentence-transformers.
+"""Multilingual sentence embeddings, computed with sentence-transformers or ONNX Runtime.
 
 The model is MiniLM, a 12-layer BERT with hidden size 384 (Wang et al., 2020), distilled so that translations
 of a sentence in 50 languages have similar embeddings (Reimers and Gurevych, 2020). Weights are stored in
-float16, half the published size. Most belong to the 250,000-token embedding table, whose rows are read from
-disk on demand.
-
-The NumPy forward pass follows Devlin et al. (2018) and does not need PyTorch. Texts are sorted by length and
-packed without padding so that every matrix multiplication is large. Attention is batched over texts of equal
-length.
+float16, half the published size. Both backends read the same files, and agree closely enough to share an
+index and the classifiers' thresholds.
 """
 
+import copy
 import ctypes
 import importlib.util
 import json
 import os
 import shutil
-import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+import sys
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
-from functools import partial
-from itertools import chain, groupby
 from pathlib import Path
-from typing import Final, Protocol
+from types import ModuleType
+from typing import Any, Final, Protocol, cast
 
 import numpy as np
 import safetensors
-import threadpoolctl
 from numpy.typing import NDArray
 from safetensors.numpy import load_file, save_file
 from sentencepiece import SentencePieceProcessor
@@ -39,22 +33,21 @@ FloatArray = NDArray[np.float32]
 EMBEDDING_DIM: Final = 384
 MAX_TOKENS: Final = 128  # texts are truncated to the sequence length used in training
 MODEL_SHA256: Final = "e2d61b22d3fbc119d5b1631021d80cecea55536721f59ecab6952c0bc5d166f4"
-"""Hash of the float16 weights that `install_encoder` writes."""
+"""Hash of the float16 weights that `install_encoder` writes. An index records it as its encoder."""
 
 WEIGHTS_FILE: Final = "model.safetensors"
 VOCABULARY_FILE: Final = "sentencepiece.bpe.model"
 _DOWNLOAD_HINT: Final = f"Download it with: lms-desktop tutor get {MINILM.name}"
 QUERY_ADAPTER_FILE: Final = "adaptation.safetensors"  # LoRA weights from `tests.tutor.fit_encoder`
-_NUM_LAYERS: Final = 12
-FIRST_LORA_LAYER: Final = 4
-_NUM_HEADS: Final = 12
-_LAYER_NORM_EPS: Final = np.float32(1e-12)
-_MAX_BATCH_TOKENS: Final = 512  # keeps the largest activation (3 MB) in the CPU cache
+GRAPH_FILE: Final = "encoder.onnx"  # has no weights; from `tests.tutor.export_encoder`
+BACKEND_VARIABLE: Final = "LMS_DESKTOP_ENCODER"
+_EMBEDDING_TABLE: Final = "embeddings.word_embeddings.weight"
+_MAX_WEIGHT: Final = 63  # 7 bits: the full int8 range saturates on x86 CPUs without VNNI
 _NUM_THREADS: Final = min(4, os.cpu_count() or 1)
 
 
 class EncoderError(Exception):
-    """The encoder's files are missing or corrupt. The message names the file and the fix."""
+    """The encoder's files or runtime are missing or corrupt. The message names the fix."""
 
 
 class Encoder(Protocol):
@@ -84,16 +77,19 @@ def load_encoder(prefer_addon: bool) -> Encoder:
     """Verify and load the sentence encoder.
 
     Args:
-        prefer_addon: Use sentence-transformers instead of NumPy if it is installed.
+        prefer_addon: Use sentence-transformers if it is installed, unless the environment variable
+            `LMS_DESKTOP_ENCODER` is `onnx`.
 
     Raises:
-        EncoderError: A model file is missing, or the weights do not match their hash.
+        EncoderError: A model file is missing, the weights do not match their hash, or ONNX Runtime
+            cannot be loaded.
     """
     model = find_encoder_dir()
     check_weights(model)
-    if prefer_addon and importlib.util.find_spec("sentence_transformers") is not None:
+    wants_addon = prefer_addon and os.environ.get(BACKEND_VARIABLE) != "onnx"
+    if wants_addon and importlib.util.find_spec("sentence_transformers") is not None:
         return SentenceTransformerEncoder(model)
-    return NumpyEncoder(model)
+    return OnnxEncoder(model)
 
 
 def install_encoder(source: Path, folder: Path) -> None:
@@ -149,49 +145,6 @@ def check_weights(model: Path) -> None:
         )
 
 
-class _SingleThreadedBlas:
-    """Context manager that limits BLAS to one thread for as long as any thread is inside it.
-
-    One thread per batch is 1.5 times as fast as multithreaded BLAS, which leaves the element-wise operations
-    on one core. A single batch, such as one question, still uses multithreaded BLAS.
-    """
-
-    def __init__(self) -> None:
-        self._lock = threading.Lock()
-        self._users = 0
-
-    def __enter__(self) -> None:
-        with self._lock:
-            if self._users == 0:
-                self._limit = threadpoolctl.threadpool_limits(1, "blas")
-            self._users += 1
-
-    def __exit__(self, *_: object) -> None:
-        with self._lock:
-            self._users -= 1
-            if self._users == 0:
-                self._limit.restore_original_limits()
-
-
-_single_threaded_blas = _SingleThreadedBlas()
-
-
-@dataclass(frozen=True, slots=True)
-class _LayerWeights:
-    """The weights of one transformer layer, with shape (inputs, outputs) for `hidden @ weight`."""
-
-    qkv: FloatArray  # (384, 1152); the query projection is pre-scaled by 1 / sqrt(head_dim)
-    qkv_bias: FloatArray
-    attention_out: FloatArray  # (384, 384)
-    attention_out_bias: FloatArray
-    attention_norm: tuple[FloatArray, FloatArray]  # scale and shift
-    ffn_up: FloatArray  # (384, 1536)
-    ffn_up_bias: FloatArray
-    ffn_down: FloatArray  # (1536, 384)
-    ffn_down_bias: FloatArray
-    ffn_norm: tuple[FloatArray, FloatArray]
-
-
 class EncoderTokenizer:
     """The XLM-R SentencePiece tokenizer (Kudo and Richardson, 2018).
 
@@ -216,69 +169,74 @@ class EncoderTokenizer:
         ]
 
 
-class NumpyEncoder:
-    """An `Encoder` that runs the BERT forward pass in NumPy."""
+class OnnxEncoder:
+    """An `Encoder` on ONNX Runtime, with int8 matrix multiplications.
+
+    Texts are not batched, because dynamic quantization would make an embedding depend on the rest of its
+    batch. The safety check relies on a segment always getting the same score.
+    """
 
     def __init__(self, model: Path) -> None:
+        weights = model / WEIGHTS_FILE
         self._tokenizer = EncoderTokenizer(model)
-        load = partial(_load_tensor, model / WEIGHTS_FILE)
-        self._token_embeddings = _DiskEmbeddingTable(
-            model / WEIGHTS_FILE, "embeddings.word_embeddings.weight"
-        )
-        self._position_embeddings = load("embeddings.position_embeddings.weight")[:MAX_TOKENS]
-        self._position_embeddings += load("embeddings.token_type_embeddings.weight")[0]
-        self._norm = load("embeddings.LayerNorm.weight"), load("embeddings.LayerNorm.bias")
-        self._layers = [_read_layer(load, f"encoder.layer.{number}.") for number in range(_NUM_LAYERS)]
-        load_adapted = partial(_load_with_lora, load, load_file(resource("tutor", QUERY_ADAPTER_FILE)))
-        lora_layers = range(FIRST_LORA_LAYER, _NUM_LAYERS)
-        self._query_layers = [
-            *self._layers[:FIRST_LORA_LAYER],
-            *(_read_layer(load_adapted, f"encoder.layer.{number}.") for number in lora_layers),
-        ]
+        self._token_embeddings = _DiskEmbeddingTable(weights, _EMBEDDING_TABLE)
+        with safetensors.safe_open(str(weights), framework="np") as file:
+            names = [name for name in file.keys() if not name.startswith((_EMBEDDING_TABLE, "pooler."))]  # noqa: SIM118
+        initializers = _to_initializers((name, _load_tensor(weights, name)) for name in names)
+        self._passages = _create_session(initializers)
+        self._queries = _create_session(initializers | _to_initializers(_adapted_weights(weights)))
 
     def encode(self, texts: Sequence[str]) -> FloatArray:
-        return self._encode(texts, self._layers)
+        return self._encode(self._passages, texts)
 
     def encode_queries(self, questions: Sequence[str]) -> FloatArray:
-        return self._encode(questions, self._query_layers)
+        return self._encode(self._queries, questions)
 
-    def _encode(self, texts: Sequence[str], layers: Sequence[_LayerWeights]) -> FloatArray:
-        vectors = np.empty((len(texts), EMBEDDING_DIM), np.float32)
-        ids = self._tokenizer.encode(texts)
-        batches = list(_batch_by_length([len(row) for row in ids]))
-        if len(batches) == 1:
-            vectors[batches[0]] = self._forward([ids[index] for index in batches[0]], layers)
-        elif batches:
-            with _single_threaded_blas, ThreadPoolExecutor(_NUM_THREADS, "encoder") as pool:
-                results = pool.map(
-                    lambda batch: self._forward([ids[index] for index in batch], layers), batches
-                )
-                for batch, rows in zip(batches, results, strict=True):
-                    vectors[batch] = rows
-        return vectors
+    def _encode(self, session: Any, texts: Sequence[str]) -> FloatArray:
+        def embed(token_ids: list[int]) -> Any:
+            return session.run(None, {"tokens": self._token_embeddings.lookup(token_ids)})[0]
 
-    def _forward(self, ids: list[list[int]], layers: Sequence[_LayerWeights]) -> FloatArray:
-        """Embed token sequences that are sorted by length. Returns shape (len(ids), 384)."""
-        lengths = [len(row) for row in ids]
-        hidden = self._token_embeddings.lookup(chain.from_iterable(ids))
-        hidden += np.concatenate([self._position_embeddings[:length] for length in lengths])
-        _layer_norm(hidden, *self._norm)
-        for layer in layers:
-            context = _attention(hidden @ layer.qkv + layer.qkv_bias, lengths)
-            context = context @ layer.attention_out
-            context += layer.attention_out_bias
-            hidden += context
-            _layer_norm(hidden, *layer.attention_norm)
-            intermediate = hidden @ layer.ffn_up
-            intermediate += layer.ffn_up_bias
-            output = _gelu(intermediate) @ layer.ffn_down
-            output += layer.ffn_down_bias
-            hidden += output
-            _layer_norm(hidden, *layer.ffn_norm)
-        starts = np.cumsum([0, *lengths[:-1]])
-        sums = np.add.reduceat(hidden, starts, axis=0)  # equals mean pooling after L2 normalisation
-        sums /= np.linalg.norm(sums, axis=1, keepdims=True)
-        return sums
+        # Unlike a shared pool, new threads inherit the caller's priority, so indexing yields to questions.
+        with ThreadPoolExecutor(_NUM_THREADS, "encoder") as pool:
+            vectors = list(pool.map(embed, self._tokenizer.encode(texts)))
+        return np.asarray(vectors, dtype=np.float32).reshape(len(texts), EMBEDDING_DIM)
+
+
+def _import_onnxruntime() -> ModuleType:
+    """Import ONNX Runtime with its telemetry off. Raises `EncoderError`."""
+    os.environ["ORT_DISABLE_TELEMETRY"] = "1"  # `disable_telemetry_events()` would come after the first event
+    if sys.platform == "win32" and (qt := importlib.util.find_spec("PySide6")) and qt.origin:
+        os.add_dll_directory(str(Path(qt.origin).parent))  # has the C++ runtime, which Windows may lack
+    try:
+        import onnxruntime
+    except ImportError as error:
+        raise EncoderError(f"Cannot load ONNX Runtime: {error}. Reinstall LMS Desktop.") from error
+    return cast(ModuleType, onnxruntime)
+
+
+def _create_session(initializers: Mapping[str, NDArray[Any]]) -> Any:
+    """Return a single-threaded `InferenceSession` of the bundled graph, with a copy of these weights."""
+    runtime = _import_onnxruntime()
+    options = runtime.SessionOptions()
+    options.intra_op_num_threads = 1
+    options.enable_mem_pattern = False  # would cache a plan for every input shape
+    values = [runtime.OrtValue.ortvalue_from_numpy(array) for array in initializers.values()]
+    options.add_external_initializers(list(initializers), values)
+    return runtime.InferenceSession(
+        resource("tutor", GRAPH_FILE), options, providers=["CPUExecutionProvider"]
+    )
+
+
+def _to_initializers(tensors: Iterable[tuple[str, FloatArray]]) -> dict[str, NDArray[Any]]:
+    """Convert linear layers to int8 of shape (inputs, outputs) with a scale per output, and keep the rest."""
+    initializers: dict[str, NDArray[Any]] = {}
+    for name, tensor in tensors:
+        if name.startswith("encoder.") and tensor.ndim == 2:
+            initializers[f"{name}.scales"] = scales = np.abs(tensor).max(axis=1) / _MAX_WEIGHT
+            initializers[name] = np.rint(tensor.T / scales).astype(np.int8, order="C")
+        else:
+            initializers[name] = tensor
+    return initializers
 
 
 def _load_tensor(weights: Path, name: str) -> FloatArray:
@@ -287,15 +245,12 @@ def _load_tensor(weights: Path, name: str) -> FloatArray:
         return np.asarray(tensors.get_tensor(name), dtype=np.float32)
 
 
-def _load_with_lora(
-    load: Callable[[str], FloatArray], adapter: Mapping[str, FloatArray], name: str
-) -> FloatArray:
-    """Load a tensor and merge its LoRA update into it, if it has one (Hu et al., 2021)."""
-    tensor, module = load(name), name.removesuffix(".weight")
-    if f"{module}.a" not in adapter or module == name:
-        return tensor
-    down, up = (adapter[f"{module}.{part}"].astype(np.float32) for part in "ab")
-    return tensor + (down @ up).T
+def _adapted_weights(weights: Path) -> Iterator[tuple[str, FloatArray]]:
+    """Yield each matrix that the query adapter changes, with its LoRA update merged (Hu et al., 2021)."""
+    adapter = load_file(resource("tutor", QUERY_ADAPTER_FILE))
+    for module in (key.removesuffix(".a") for key in adapter if key.endswith(".a")):
+        down, up = (adapter[f"{module}.{part}"].astype(np.float32) for part in "ab")
+        yield f"{module}.weight", _load_tensor(weights, f"{module}.weight") + up.T @ down.T
 
 
 class _DiskEmbeddingTable:
@@ -320,119 +275,36 @@ class _DiskEmbeddingTable:
         return np.frombuffer(data, "<f2").reshape(-1, EMBEDDING_DIM).astype(np.float32)
 
 
-def _read_layer(load: Callable[[str], FloatArray], prefix: str) -> _LayerWeights:
-    scale = np.float32((EMBEDDING_DIM / _NUM_HEADS) ** -0.5)
-    names = [f"{prefix}attention.self.{part}" for part in ("query", "key", "value")]
-    weights = [load(f"{name}.weight").T for name in names]
-    biases = [load(f"{name}.bias") for name in names]
-    weights[0], biases[0] = weights[0] * scale, biases[0] * scale
-
-    def dense(name: str) -> tuple[FloatArray, FloatArray]:
-        return np.ascontiguousarray(load(f"{prefix}{name}.weight").T), load(f"{prefix}{name}.bias")
-
-    def norm(name: str) -> tuple[FloatArray, FloatArray]:
-        return load(f"{prefix}{name}.weight"), load(f"{prefix}{name}.bias")
-
-    return _LayerWeights(
-        np.ascontiguousarray(np.concatenate(weights, axis=1)),
-        np.concatenate(biases),
-        *dense("attention.output.dense"),
-        norm("attention.output.LayerNorm"),
-        *dense("intermediate.dense"),
-        *dense("output.dense"),
-        norm("output.LayerNorm"),
-    )
-
-
-def _batch_by_length(lengths: Sequence[int]) -> Iterator[list[int]]:
-    """Yield batches of text indices, sorted by length and limited to `_MAX_BATCH_TOKENS` tokens."""
-    batch: list[int] = []
-    tokens = 0
-    for index in sorted(range(len(lengths)), key=lengths.__getitem__):
-        if batch and tokens + lengths[index] > _MAX_BATCH_TOKENS:
-            yield batch
-            batch, tokens = [], 0
-        batch.append(index)
-        tokens += lengths[index]
-    if batch:
-        yield batch
-
-
-def _attention(qkv: FloatArray, lengths: Sequence[int]) -> FloatArray:
-    """Apply multi-head self-attention within each packed text: (tokens, 1152) -> (tokens, 384)."""
-    context = np.empty((len(qkv), EMBEDDING_DIM), np.float32)
-    start = 0
-    for length, run in groupby(lengths):
-        batch_size = len(list(run))
-        end = start + batch_size * length
-        queries, keys, values = (
-            qkv[start:end]
-            .reshape(batch_size, length, 3, _NUM_HEADS, EMBEDDING_DIM // _NUM_HEADS)
-            .transpose(2, 0, 3, 1, 4)
-        )
-        weights = queries @ keys.swapaxes(-1, -2)
-        weights -= weights.max(axis=-1, keepdims=True)
-        np.exp(weights, out=weights)
-        attended = weights @ values
-        attended /= weights.sum(axis=-1, keepdims=True)
-        context[start:end].reshape(batch_size, length, _NUM_HEADS, -1)[:] = attended.transpose(0, 2, 1, 3)
-        start = end
-    return context
-
-
-def _layer_norm(hidden: FloatArray, scale: FloatArray, shift: FloatArray) -> None:
-    """Apply layer normalisation in place to an array of shape (tokens, 384)."""
-    hidden -= hidden.mean(axis=1, keepdims=True)
-    variance = np.einsum("ij,ij->i", hidden, hidden) / np.float32(EMBEDDING_DIM)
-    hidden *= (1 / np.sqrt(variance + _LAYER_NORM_EPS))[:, None]
-    hidden *= scale
-    hidden += shift
-
-
-# Approximates the normal CDF as 1 / (1 + exp(-x q(x^2))). The polynomial q keeps the GELU error below 3e-6.
-_GELU_COEFFICIENTS: Final = tuple(
-    np.float32(c) for c in (2.23820001e-6, -6.11625999e-5, -2.49720498e-4, 7.29375781e-2, 1.59565627)
-)
-_GELU_BLOCK_ROWS: Final = 32  # a 200 KB block stays in the CPU cache for all twelve passes
-
-
-def _gelu(values: FloatArray) -> FloatArray:
-    """Apply GELU, x Phi(x), in place (Hendrycks and Gimpel, 2016)."""
-    square, power = (np.empty((_GELU_BLOCK_ROWS, values.shape[1]), np.float32) for _ in range(2))
-    for start in range(0, len(values), _GELU_BLOCK_ROWS):
-        x = values[start : start + _GELU_BLOCK_ROWS]
-        u, p = square[: len(x)], power[: len(x)]
-        np.multiply(x, x, out=u)
-        np.multiply(u, -_GELU_COEFFICIENTS[0], out=p)
-        for coefficient in _GELU_COEFFICIENTS[1:]:
-            p -= coefficient
-            p *= u if coefficient is not _GELU_COEFFICIENTS[-1] else x
-        with np.errstate(over="ignore"):  # overflow to infinity correctly gives a CDF of 0
-            np.exp(p, out=p)
-        p += 1
-        x /= p
-    return values
-
-
 def disable_hub_access() -> None:
     """Put the Hugging Face libraries in offline mode. Must be called before they are imported."""
     os.environ |= {"HF_HUB_OFFLINE": "1", "TRANSFORMERS_OFFLINE": "1", "HF_HUB_DISABLE_TELEMETRY": "1"}
 
 
-class SentenceTransformerEncoder(NumpyEncoder):
-    """Embeds passages with sentence-transformers, on a GPU if available. Queries still use NumPy."""
+class SentenceTransformerEncoder:
+    """An `Encoder` on sentence-transformers, in float32 and on a GPU if there is one."""
 
     def __init__(self, model: Path) -> None:
-        super().__init__(model)
         disable_hub_access()
-        from sentence_transformers import SentenceTransformer  # imported lazily: uses 0.5 GB
+        import torch  # imported lazily: uses 0.5 GB
+        from sentence_transformers import SentenceTransformer
 
-        self._model = SentenceTransformer(
+        self._passages = SentenceTransformer(
             str(model), local_files_only=True, model_kwargs={"dtype": "float32"}
         )
-        self._lock = threading.Lock()
+        self.encode([""])  # the first call configures the tokenizer, which is not thread-safe
+        shared = (self._passages.tokenizer, *self._passages.parameters())
+        self._queries = copy.deepcopy(self._passages, {id(part): part for part in shared})
+        for name, matrix in _adapted_weights(model / WEIGHTS_FILE):
+            linear = self._queries[0].auto_model.get_submodule(name.removesuffix(".weight"))
+            linear.weight = torch.nn.Parameter(torch.from_numpy(matrix).to(self._passages.device))
 
     def encode(self, texts: Sequence[str]) -> FloatArray:
-        with self._lock:
-            vectors = self._model.encode(list(texts), normalize_embeddings=True, show_progress_bar=False)
+        return self._encode(self._passages, texts)
+
+    def encode_queries(self, questions: Sequence[str]) -> FloatArray:
+        return self._encode(self._queries, questions)
+
+    @staticmethod
+    def _encode(model: Any, texts: Sequence[str]) -> FloatArray:
+        vectors = model.encode(list(texts), normalize_embeddings=True, show_progress_bar=False)
         return np.asarray(vectors, dtype=np.float32).reshape(len(texts), EMBEDDING_DIM)

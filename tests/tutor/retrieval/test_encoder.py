@@ -1,6 +1,7 @@
-"""The NumPy encoder: parity with sentence-transformers, batching and model verification."""
+"""The encoder: parity of its backends, batching, privacy and model verification."""
 
 import json
+import os
 import random
 import shutil
 import subprocess
@@ -15,17 +16,24 @@ from pypdf import PdfReader
 from lms_desktop.resources import resource
 from lms_desktop.tutor.retrieval import encoder as under_test
 from lms_desktop.tutor.retrieval.encoder import (
+    BACKEND_VARIABLE,
     EncoderError,
-    NumpyEncoder,
+    OnnxEncoder,
     check_weights,
     find_encoder_dir,
     load_encoder,
 )
 
 
+def default_environment() -> dict[str, str]:
+    """Return the environment without the variables that select a backend or suppress telemetry."""
+    overrides = (BACKEND_VARIABLE, "ORT_DISABLE_TELEMETRY", "CI", "GITHUB_ACTIONS")
+    return {name: value for name, value in os.environ.items() if name not in overrides}
+
+
 @pytest.fixture(scope="module")
-def encoder(numpy_encoder: NumpyEncoder) -> NumpyEncoder:
-    return numpy_encoder
+def encoder() -> OnnxEncoder:
+    return OnnxEncoder(find_encoder_dir())
 
 
 @pytest.fixture(scope="module")
@@ -55,7 +63,7 @@ def texts() -> list[str]:
     ]
 
 
-def test_embedding_table_is_not_loaded_into_memory(encoder: NumpyEncoder) -> None:
+def test_embedding_table_is_not_loaded_into_memory(encoder: OnnxEncoder) -> None:
     """The table is 192 MB."""
     process = psutil.Process()
     before = process.memory_info().rss
@@ -65,29 +73,48 @@ def test_embedding_table_is_not_loaded_into_memory(encoder: NumpyEncoder) -> Non
 
 @pytest.mark.llm
 def test_matches_sentence_transformers_in_offline_mode(
-    encoder: NumpyEncoder, texts: list[str], tmp_path: Path
+    encoder: OnnxEncoder, texts: list[str], tmp_path: Path
 ) -> None:
     script = (
         "import json, sys, numpy as np\n"
         "from lms_desktop.tutor.retrieval.encoder import load_encoder\n"
         "encoder = load_encoder(prefer_addon=True)\n"
-        "np.save(sys.argv[1], encoder.encode(json.load(sys.stdin)))\n"
+        "from concurrent.futures import ThreadPoolExecutor\n"
+        "texts, methods = json.load(sys.stdin), (encoder.encode, encoder.encode_queries)\n"
+        "np.save(sys.argv[1], list(ThreadPoolExecutor().map(lambda encode: encode(texts), methods)))\n"
         "from huggingface_hub import constants\n"
         "print(type(encoder).__name__, constants.HF_HUB_OFFLINE, constants.HF_HUB_DISABLE_TELEMETRY, sep='|')"
     )
     reference = tmp_path / "theirs.npy"
     process = subprocess.run(
-        [sys.executable, "-c", script, reference], input=json.dumps(texts), capture_output=True, text=True
+        [sys.executable, "-c", script, reference],
+        input=json.dumps(texts),
+        env=default_environment(),
+        capture_output=True,
+        text=True,
     )
     name, *offline_flags = process.stdout.strip().split("|")
     assert name == "SentenceTransformerEncoder", process.stderr
     assert offline_flags == ["True", "True"]
-    cosines = np.sum(encoder.encode(texts) * np.load(reference), axis=1)
-    assert cosines.min() >= 0.9999, texts[int(cosines.argmin())]
+    for encode, expected in zip((encoder.encode, encoder.encode_queries), np.load(reference), strict=True):
+        cosines = np.sum(encode(texts) * expected, axis=1)
+        assert cosines.min() >= 0.99, texts[int(cosines.argmin())]
+        assert cosines.mean() >= 0.998
+
+
+@pytest.mark.llm
+def test_sentence_transformers_passes_the_safety_and_relevance_tests(tmp_path: Path) -> None:
+    process = subprocess.run(
+        [sys.executable, "-m", "pytest", "--basetemp", tmp_path, Path(__file__).parents[1] / "relevance"],
+        env=os.environ | {BACKEND_VARIABLE: "auto"},
+        capture_output=True,
+        text=True,
+    )
+    assert process.returncode == 0, process.stdout
 
 
 def test_embeddings_are_normalised_and_independent_of_batching(
-    encoder: NumpyEncoder, texts: list[str]
+    encoder: OnnxEncoder, texts: list[str]
 ) -> None:
     vectors = encoder.encode(texts[:40])
     assert vectors.shape == (40, 384)
@@ -97,11 +124,11 @@ def test_embeddings_are_normalised_and_independent_of_batching(
     np.testing.assert_allclose(alone, vectors[:10], atol=1e-5)
 
 
-def test_empty_input_gives_empty_array(encoder: NumpyEncoder) -> None:
+def test_empty_input_gives_empty_array(encoder: OnnxEncoder) -> None:
     assert encoder.encode([]).shape == (0, 384)
 
 
-def test_related_texts_have_higher_similarity(encoder: NumpyEncoder) -> None:
+def test_related_texts_have_higher_similarity(encoder: OnnxEncoder) -> None:
     sky, blue, bread = encoder.encode(
         [
             "Why is the sky blue?",
@@ -113,7 +140,7 @@ def test_related_texts_have_higher_similarity(encoder: NumpyEncoder) -> None:
     assert sky @ bread < 0.2
 
 
-def test_long_text_is_truncated(encoder: NumpyEncoder) -> None:
+def test_long_text_is_truncated(encoder: OnnxEncoder) -> None:
     text = "the cell divides " * 100
     ends = encoder.encode([text + "quietly", text + "and then some other things happen"])
     assert ends[0] @ ends[1] > 0.999999
@@ -137,7 +164,21 @@ def test_missing_file_error_includes_download_command(
         load_encoder(prefer_addon=False)
 
 
-def test_numpy_encoder_does_not_import_torch() -> None:
+def test_unloadable_runtime_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "onnxruntime", None)
+    with pytest.raises(EncoderError, match=r"Cannot load ONNX Runtime: .* Reinstall"):
+        load_encoder(prefer_addon=False)
+
+
+def test_onnx_runtime_records_no_telemetry(tmp_path: Path) -> None:
+    """By default it stores a device ID and a queue of events for upload in the user's cache folder."""
+    script = "from lms_desktop.tutor.retrieval.encoder import *; load_encoder(False).encode(['why?'])"
+    folders = dict.fromkeys(("HOME", "XDG_CACHE_HOME", "LOCALAPPDATA"), str(tmp_path))
+    subprocess.run([sys.executable, "-c", script], env=default_environment() | folders, check=True)
+    assert not list(tmp_path.rglob("Microsoft"))
+
+
+def test_onnx_encoder_does_not_import_torch() -> None:
     check = (
         "import sys; from lms_desktop.tutor.retrieval.encoder import load_encoder;"
         "load_encoder(False).encode(['why?']);"

@@ -1,0 +1,104 @@
+"""Export the encoder's ONNX graph, without weights: `python -m tests.tutor.export_encoder`.
+
+Needs the `gpu` extra and `pip install onnx`. Run it only when the architecture changes: `OnnxEncoder`
+supplies the weights and the query adapter when it loads the graph.
+"""
+
+import io
+
+import onnx
+import torch
+from onnx.helper import make_node
+from transformers import AutoModel
+
+from lms_desktop.resources import resource
+from lms_desktop.tutor.retrieval.encoder import EMBEDDING_DIM, GRAPH_FILE, find_encoder_dir
+
+
+class PooledBert(torch.nn.Module):  # type: ignore[misc]
+    """Maps one text's token embeddings, shape (tokens, 384), to its embedding, shape (1, 384)."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        bert = AutoModel.from_pretrained(find_encoder_dir(), dtype=torch.float32, attn_implementation="eager")
+        del bert.embeddings.word_embeddings
+        self.embeddings, self.encoder = bert.embeddings, bert.encoder
+
+    def forward(self, tokens: torch.Tensor) -> torch.Tensor:
+        positions = torch.arange(tokens.shape[0])[None]
+        hidden = self.embeddings(
+            inputs_embeds=tokens[None], position_ids=positions, token_type_ids=torch.zeros_like(positions)
+        )
+        return torch.nn.functional.normalize(self.encoder(hidden).last_hidden_state.mean(dim=1))
+
+
+def trace() -> onnx.ModelProto:
+    """Return the float32 graph. Its weights are inputs, named as in the published checkpoint."""
+    file = io.BytesIO()
+    torch.onnx.export(
+        PooledBert().eval(),
+        (torch.zeros(5, EMBEDDING_DIM),),
+        file,
+        input_names=["tokens"],
+        output_names=["vector"],
+        dynamic_axes={"tokens": {0: "length"}},
+        export_params=False,
+        do_constant_folding=False,
+        opset_version=17,
+        dynamo=False,
+    )
+    return onnx.load_from_string(file.getvalue())
+
+
+def quantized_matmul(source: str, weight: str, target: str) -> list[onnx.NodeProto]:
+    """Return the nodes for `target = source @ weight` in int8.
+
+    ONNX Runtime quantizes all activations with one scale, which BERT's outliers dominate. Scaling each token
+    first avoids that (token-wise quantization; Yao et al., 2022).
+    """
+    absolute, peak, scaled, product = (f"{target}.{step}" for step in ("abs", "peak", "scaled", "product"))
+    return [
+        make_node("Abs", [source], [absolute]),
+        make_node("ReduceMax", [absolute], [peak], axes=[-1]),
+        make_node("Div", [source, peak], [scaled]),
+        make_node(
+            "DynamicQuantizeMatMul", [scaled, weight, f"{weight}.scales"], [product], domain="com.microsoft"
+        ),
+        make_node("Mul", [product, peak], [target]),
+    ]
+
+
+def prepare_for_runtime(model: onnx.ModelProto) -> None:
+    """Replace linear layers with int8 ones, and weight inputs with external initializers."""
+    graph = model.graph
+    shapes = {
+        weight.name: [axis.dim_value for axis in weight.type.tensor_type.shape.dim]
+        for weight in graph.input[1:]
+    }
+    del graph.input[1:]
+    matrices = {}
+    nodes = []
+    for node in graph.node:
+        if node.op_type == "Transpose" and node.input[0] in shapes:
+            matrices[node.output[0]] = node.input[0]
+        elif node.op_type == "MatMul" and (name := matrices.get(node.input[1])):
+            outputs, inputs = shapes[name]
+            shapes |= {name: [inputs, outputs], f"{name}.scales": [outputs]}
+            nodes += quantized_matmul(node.input[0], name, node.output[0])
+        else:
+            nodes.append(node)
+    del graph.node[:]
+    graph.node.extend(nodes)
+    model.opset_import.add(domain="com.microsoft", version=1)
+    for name, shape in shapes.items():
+        dtype = onnx.TensorProto.INT8 if name in matrices.values() else onnx.TensorProto.FLOAT
+        tensor = graph.initializer.add(
+            name=name, dims=shape, data_type=dtype, data_location=onnx.TensorProto.EXTERNAL
+        )
+        tensor.external_data.add(key="location", value="supplied-at-load")
+
+
+if __name__ == "__main__":
+    exported = trace()
+    prepare_for_runtime(exported)
+    resource("tutor", GRAPH_FILE).write_bytes(exported.SerializeToString())
