@@ -273,6 +273,9 @@ class RelevanceReason(StrEnum):
     FOLLOW_UP = "follow_up"
     TASK = "task"  # about a task in the selected assignment
     CONFIRMED = "confirmed"  # borderline, and the student confirmed that it is about the course
+    WEAK_MATCH = "weak_match"  # answered, but the materials may not cover it
+    REPHRASE = "rephrase"  # asks for a simpler explanation or an example of the previous topic
+    TRACEBACK = "traceback"  # contains a program's error message, which the student's app explains
 
     # The student's app answers these from school records (`RECORD_LOOKUP_REASONS`).
     DUE = "due"
@@ -331,9 +334,10 @@ class SourcesRetrieved(TutorMessage):
 
 
 class TextDelta(TutorMessage):
-    """The next sentences of the generated text."""
+    """The next sentences of the generated text. `unsupported` has the flagged spans of all text so far."""
 
     text: str
+    unsupported: Annotated[tuple[tuple[int, int], ...], Meta(max_length=MAX_ARRAY_ITEMS)] = ()
 
 
 class AnswerFinished(TutorMessage):

@@ -27,11 +27,15 @@ from lms_desktop.tutor.retrieval.search import (
     select_quotes,
     truncate_quote,
 )
+from lms_desktop.tutor.retrieval.text_analysis import content_words, detect_language
 
 HINT_LEVELS: Final = (RelevanceReason.HINT, RelevanceReason.BIGGER_HINT, RelevanceReason.WORKED_EXAMPLE)
 
-_SEARCH_DEPTH: Final = 16  # passages searched for a worked example
+_SEARCH_DEPTH: Final = 5  # lower-ranked passages tend to be about other tasks
+_EXAMPLE_RATIO: Final = 0.7  # a worked example needs this fraction of the top passage's similarity
 _TASK_MATCH_THRESHOLD: Final = 0.35  # cosine between the question and a sentence of the task
+_TASK_SWITCH_THRESHOLD: Final = 0.55  # the same, to leave the task that the conversation is about
+_MAX_REFERENCE_WORDS: Final = 2  # content words in "i dont get 4"
 _EXAMPLE_WORD: Final = (
     r"(?:examples?|beispiele?|exemples?|ejemplos?|exemplos?|esempio?|voorbeeld|eksempel|exempel|esimerkki|exemplu"
     r"|przykład|příklad|príklad|példa|örnek|приклад|пример|مثال|例|예)"
@@ -49,6 +53,8 @@ TOPICALITY_REASONS: Final = frozenset(
         RelevanceReason.ON_TOPIC,
         RelevanceReason.FOLLOW_UP,
         RelevanceReason.CONFIRMED,
+        RelevanceReason.WEAK_MATCH,
+        RelevanceReason.REPHRASE,
         RelevanceReason.UNSURE,
         RelevanceReason.OFF_TOPIC,
         RelevanceReason.NOT_IN_MATERIAL,
@@ -69,10 +75,39 @@ def apply_assignment_context(
     decision = classification.decision
     if decision.nearest is not None and decision.nearest.document in request.solutions:
         decision = replace(decision, nearest=None)
-    if decision.reason in TOPICALITY_REASONS and find_referenced_task(request.text, tasks) is not None:
+    # A number in a message about something else ("have you seen shrek 2") is not a task's number.
+    has_own_topic = len(content_words(request.text, detect_language(request.text))) > _MAX_REFERENCE_WORDS
+    explicit = decision.verdict is AnswerStatus.DECLINED and has_own_topic
+    if decision.reason in TOPICALITY_REASONS and find_referenced_task(request.text, tasks, explicit=explicit):
         score = max(decision.score, decision.threshold)
         decision = replace(decision, verdict=AnswerStatus.ANSWERED, score=score, reason=RelevanceReason.TASK)
     return classification._replace(decision=decision)
+
+
+def identify_task(
+    course: CourseIndex, question: str, vector: FloatArray, tasks: Sequence[Task], current: Task | None = None
+) -> Task | None:
+    """Return the task that a question names or describes ("the one with the ruler").
+
+    Defaults to `current`, which the conversation has been about, and then to the first of `tasks`.
+    """
+    if not tasks:
+        return None
+    if named := find_referenced_task(question, tasks):
+        return named
+    default = current or tasks[0]
+    cosines = course.sentence_vectors @ vector
+    for index in np.argsort(-cosines):
+        if cosines[index] < (_TASK_SWITCH_THRESHOLD if current else _TASK_MATCH_THRESHOLD):
+            break
+        row = int(course.sentence_rows[index])
+        passage = course.passages[row]
+        if passage.document == default.document:
+            start, end = passage.sentences[index - course.sentence_slice(row).start]
+            tail = passage.text[(start + end) // 2 : end]  # the first half may belong to the previous task
+            described = next((task for task in tasks if tail in task.text), default)
+            return default if described.number == default.number else described
+    return default
 
 
 class TaskHelp:
@@ -85,41 +120,22 @@ class TaskHelp:
         request: AuthorisedQuestion,
         classification: Classification,
         assignments: Mapping[int, Sequence[Task]],
+        task: Task | None,
     ) -> None:
-        """Identify the task and retrieve passages for it.
+        """Retrieve passages for `task`, or for the question if it is about no particular task.
 
         `assignments` maps each of the course's assignments to its tasks; all of them are excluded from
-        retrieval. A request to solve the whole assignment is treated as being about its first task.
+        retrieval.
         """
         decision, query, vector, _ = classification
         self._tasks = assignments.get(request.assignment, ())
-        self.task = find_referenced_task(request.text, self._tasks) or self._most_similar_task(
-            course, request.assignment, vector
-        )
-        wants_solution = decision.reason == RelevanceReason.HINT
-        if self.task is None and wants_solution:
-            self.task = next(iter(self._tasks), None)
-        if self.task is not None:
-            query = self.task.text if wants_solution else f"{request.text} {self.task.text}"
+        self.task = task
+        if task is not None:
+            query = task.text if decision.reason == RelevanceReason.HINT else f"{request.text} {task.text}"
             (vector,) = encoder.encode_queries([query])
         self._hits = retrieve(
             course, query, vector, _SEARCH_DEPTH, {*request.closed, *request.solutions, *assignments}
         )
-
-    def _most_similar_task(self, course: CourseIndex, assignment: int, vector: FloatArray) -> Task | None:
-        """Match a question that describes a task without naming it: "the one with the ruler"."""
-        cosines = course.sentence_vectors @ vector
-        for index in np.argsort(-cosines):
-            if cosines[index] < _TASK_MATCH_THRESHOLD:
-                break
-            row = int(course.sentence_rows[index])
-            passage = course.passages[row]
-            if passage.document == assignment:
-                start, end = passage.sentences[index - course.sentence_slice(row).start]
-                # the first half may belong to the previous task
-                tail = passage.text[(start + end) // 2 : end]
-                return next((task for task in self._tasks if tail in task.text), None)
-        return None
 
     def explain(self) -> tuple[QuotedPassage, ...]:
         """Return a quote of the task, followed by the passages that explain it."""
@@ -134,7 +150,7 @@ class TaskHelp:
         Falls back to a lower level if the course has nothing suitable.
         """
         level = min(hints_given + 1, max_level)
-        example = self._find_worked_example() if level == len(HINT_LEVELS) else None
+        example = find_worked_example(self._hits) if level == len(HINT_LEVELS) else None
         if example is not None:
             return RelevanceReason.WORKED_EXAMPLE, (example,)
         passages = select_quotes(self._hits, 1)
@@ -153,19 +169,22 @@ class TaskHelp:
         parts = (candidate for candidate in self._tasks if candidate.number == task.number and candidate.part)
         return (quote_task(task if task.part else next(parts, task)),)
 
-    def _find_worked_example(self) -> QuotedPassage | None:
-        """Quote the highest-ranked passage with an example or a calculation, from where that starts."""
-        for hit in self._hits:
-            text, sentences = hit.passage.text, hit.passage.sentences
-            introductions = (start for start, end in sentences if _EXAMPLE.match(text[start:end]))
-            steps = [step.start() for step in _EQUATION.finditer(text)]
-            if len(steps) >= _MIN_EQUATIONS:
-                before = [start for start, _ in sentences if start <= steps[0]]
-                # include the sentence that sets up the problem
-                return _quote_from(hit, next(introductions, before[-2:][0]))
-            if (start := next(introductions, None)) is not None:
-                return _quote_from(hit, start)
-        return None
+
+def find_worked_example(hits: Sequence[Hit]) -> QuotedPassage | None:
+    """Quote the highest-ranked passage with an example or a calculation, from where that starts."""
+    for hit in hits[:_SEARCH_DEPTH]:
+        if hit.score < _EXAMPLE_RATIO * hits[0].score:
+            continue
+        text, sentences = hit.passage.text, hit.passage.sentences
+        introductions = (start for start, end in sentences if _EXAMPLE.match(text[start:end]))
+        steps = [step.start() for step in _EQUATION.finditer(text)]
+        if len(steps) >= _MIN_EQUATIONS:
+            before = [start for start, _ in sentences if start <= steps[0]]
+            # include the sentence that sets up the problem
+            return _quote_from(hit, next(introductions, before[-2:][0]))
+        if (start := next(introductions, None)) is not None:
+            return _quote_from(hit, start)
+    return None
 
 
 def quote_task(task: Task) -> QuotedPassage:

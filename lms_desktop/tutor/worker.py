@@ -24,6 +24,7 @@ from types import TracebackType
 from typing import Final
 
 import msgspec
+import numpy as np
 import psutil
 import zmq
 from msgspec.structs import replace
@@ -60,10 +61,11 @@ from lms_desktop.system.subprocesses import exit_with_parent
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.trust.wire import decode, encode
 from lms_desktop.tutor.ingest.assignment_tasks import Task, parse_tasks
+from lms_desktop.tutor.ingest.chunking import split_sentences
 from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.llm import loader
 from lms_desktop.tutor.llm.generation import AnswerGenerator
-from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.llm.grounding import GroundingChecker, SolutionGuard
 from lms_desktop.tutor.llm.model_store import ModelError, active_model_path
 from lms_desktop.tutor.relevance.classifier import (
     BackgroundSet,
@@ -81,17 +83,19 @@ from lms_desktop.tutor.retrieval.index import (
     IndexUnavailableError,
 )
 from lms_desktop.tutor.retrieval.search import (
+    MAX_QUOTES,
     extractive_answer,
     follow_up_prior,
     retrieve,
     select_quotes,
     source_sentence_vectors,
 )
+from lms_desktop.tutor.routing import TASK_REASONS, QuestionRouter, RoutedQuestion
 from lms_desktop.tutor.task_hints import (
     HINT_LEVELS,
     TOPICALITY_REASONS,
     TaskHelp,
-    apply_assignment_context,
+    find_worked_example,
     quote_task,
 )
 from lms_desktop.tutor.work_review import find_unaddressed_tasks, most_relevant_line
@@ -234,6 +238,10 @@ class IndexedCourse:
     is_text_indexed: bool
     is_complete: bool
     tasks: Mapping[int, tuple[Task, ...]]
+
+    def route(self, request: AuthorisedQuestion, classification: Classification) -> RoutedQuestion:
+        """Put a classified question into the context of its conversation and assignment."""
+        return QuestionRouter(self.index, self.classifier, self.tasks).route(request, classification)
 
     @property
     def nbytes(self) -> int:
@@ -433,6 +441,8 @@ def _lower_thread_priority() -> None:
 # --- retrieval ---
 
 RETRIEVAL_DEPTH = 8
+PASTED_TASK_THRESHOLD = 0.85
+"""The cosine at which a sentence of a question counts as a copy of a sentence of an assignment."""
 INDEX_WAIT_S = 30.0
 """How long a question waits for its course to be indexed."""
 POLL_INTERVAL_S = 0.5
@@ -564,12 +574,8 @@ class RetrievalThread(threading.Thread):
     ) -> None:
         """Retrieve sources for a classified question, then answer it or pass it to the language model."""
         request = pending.request
-        classification = apply_assignment_context(
-            request, course.tasks.get(request.assignment, ()), classification
-        )
-        if request.attached_text and classification.decision.verdict is not AnswerStatus.ANSWERED:
-            classification = _classify_by_student_work(request, course, classification)
-        decision = classification.decision
+        routed = course.route(request, classification)
+        decision = routed.classification.decision
         is_answered = decision.verdict is AnswerStatus.ANSWERED
         if not is_answered and not course.is_text_indexed:
             pending.tried_snapshot = course  # the rest of the course may still answer it
@@ -579,24 +585,19 @@ class RetrievalThread(threading.Thread):
             self._finish(pending, AnswerFinished("records" if is_answered else "", "", ()))
             return
         generation = None if request.hints_only else self._generation
-        decision, sources = select_sources(
-            request, course, classification, will_generate=generation is not None
-        )
+        decision, sources = select_sources(request, course, routed, will_generate=generation is not None)
         has_only_assignments = {source.document for source in sources} <= {*course.tasks}
         if decision.reason in TOPICALITY_REASONS and has_only_assignments and not course.is_complete:
             pending.tried_snapshot = course  # wait for the materials, as assignments contain no answers
             return
         self._report(QuestionUpdate(request.id, decision))
-        if not sources:
+        if not sources and decision.reason != RelevanceReason.TRACEBACK:
             message = translatable("The course materials contain no text that the tutor can quote.")
             self._fail(pending, "no_text", message, retryable=False)
             return
         self._report(QuestionUpdate(request.id, SourcesRetrieved(sources)))
-        if generation is not None and decision.reason not in HINT_LEVELS:
-            grounding = GroundingChecker(
-                sources, course.classifier.encoder, source_sentence_vectors(course.index, sources)
-            )
-            generation.submit(request, grounding, pending.deadline)
+        if generation is not None and sources and decision.reason not in HINT_LEVELS:
+            generation.submit(request, build_grounding(request, course, routed, sources), pending.deadline)
             self._pending.remove(pending)
         else:
             self._finish(pending, AnswerFinished("extractive", extractive_answer(sources), ()))
@@ -610,22 +611,25 @@ class RetrievalThread(threading.Thread):
 
 
 def select_sources(
-    request: AuthorisedQuestion, course: IndexedCourse, classification: Classification, *, will_generate: bool
+    request: AuthorisedQuestion, course: IndexedCourse, routed: RoutedQuestion, *, will_generate: bool
 ) -> tuple[RelevanceChecked, tuple[QuotedPassage, ...]]:
     """Choose the passages that answer an accepted question.
 
     Args:
         request: The question, with its history and any attached work.
         course: The snapshot to search.
-        classification: The result of the relevance check.
+        routed: The result of the relevance check, in context.
         will_generate: Whether a language model will write the answer from the sources.
 
     Returns:
         The decision, with its reason updated for a hint or a draft review, and the sources.
     """
-    decision, query, vector, follow_up_prob = classification
+    decision, query, vector, follow_up_prob = routed.classification
     encoder, closed = course.classifier.encoder, {*request.closed, *request.solutions}
     excluded = {*closed, *course.tasks}  # assignments contain questions, not answers
+    if decision.reason == RelevanceReason.TRACEBACK:
+        hits = retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded)
+        return decision, select_quotes(hits) if decision.score >= decision.threshold else ()
     if request.attached_text and decision.reason != RelevanceReason.HINT:
         tasks = course.tasks.get(request.assignment, ())
         if not will_generate and (
@@ -637,40 +641,47 @@ def select_sources(
         if line := most_relevant_line(request.attached_text, course.index, excluded, encoder):
             query, vector = f"{request.text} {line[0]}", line[1]
             return decision, select_quotes(retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded))
-    if decision.reason not in (RelevanceReason.TASK, RelevanceReason.HINT):
+    if decision.reason not in TASK_REASONS:
         prior = (
             follow_up_prior(course.index, request.history[-1][1], follow_up_prob) if request.history else 0.0
         )
         hits = retrieve(course.index, query, vector, RETRIEVAL_DEPTH, excluded, prior)
-        return decision, select_quotes(hits or retrieve(course.index, query, vector, RETRIEVAL_DEPTH, closed))
-    task_help = TaskHelp(course.index, encoder, request, classification, course.tasks)
+        quotes = select_quotes(hits or retrieve(course.index, query, vector, RETRIEVAL_DEPTH, closed))
+        example = find_worked_example(hits) if decision.reason == RelevanceReason.REPHRASE else None
+        if example is not None and not any(example.quote in source.quote for source in quotes):
+            quotes = (*quotes[: MAX_QUOTES - 1], example)
+        return decision, quotes
+    task_help = TaskHelp(course.index, encoder, request, routed.classification, course.tasks, routed.task)
     if decision.reason == RelevanceReason.TASK:
         return decision, task_help.explain()
-    reason, sources = task_help.next_hint(_count_previous_hints(course.classifier, request), request.steps)
+    reason, sources = task_help.next_hint(routed.hints_given, request.steps)
     return replace(decision, reason=reason), sources
 
 
-def _classify_by_student_work(
-    request: AuthorisedQuestion, course: IndexedCourse, classification: Classification
-) -> Classification:
-    """Reclassify a question such as "is this right?" by the work attached to it."""
-    if classification.decision.reason not in TOPICALITY_REASONS:
-        return classification
-    (work_result,) = classify_questions(
-        [(course.classifier, replace(request, text=request.attached_text, history=()))]
+def build_grounding(
+    request: AuthorisedQuestion,
+    course: IndexedCourse,
+    routed: RoutedQuestion,
+    sources: Sequence[QuotedPassage],
+) -> GroundingChecker:
+    """Return the checker for an answer that is generated from `sources`."""
+    index, decision = course.index, routed.classification.decision
+    protected = {*course.tasks, *request.solutions}
+    is_protected = np.array([passage.document in protected for passage in index.passages], bool)
+    vectors = index.sentence_vectors[is_protected[index.sentence_rows]]
+    vectors = vectors / np.linalg.norm(vectors, axis=1, keepdims=True)
+    sentences = [request.text[start:end] for start, end in split_sentences(request.text)]
+    question_vectors = course.classifier.encoder.encode(sentences)  # the query adapter would hide a copy
+    is_about_task = (
+        decision.reason == RelevanceReason.TASK
+        or (decision.reason == RelevanceReason.FOLLOW_UP and routed.task is not None)
+        or bool(request.assignment and request.attached_text and decision.reason != RelevanceReason.TRACEBACK)
+        or float((vectors @ question_vectors.T).max(initial=0.0)) >= PASTED_TASK_THRESHOLD
     )
-    decision = work_result.decision
-    is_on_topic = decision.verdict is AnswerStatus.ANSWERED and decision.reason in TOPICALITY_REASONS
-    return apply_assignment_context(request, (), work_result) if is_on_topic else classification
-
-
-def _count_previous_hints(classifier: RelevanceClassifier, request: AuthorisedQuestion) -> int:
-    """Count the earlier questions in the conversation that asked for a solution."""
-    earlier = [
-        (classifier, replace(request, text=text, history=request.history[:index], confirmed=False))
-        for index, (text, _) in enumerate(request.history)
-    ]
-    return sum(result.decision.reason == RelevanceReason.HINT for result in classify_questions(earlier))
+    guard = SolutionGuard(is_about_task, bool(request.assignment), vectors)
+    return GroundingChecker(
+        sources, course.classifier.encoder, source_sentence_vectors(index, sources), guard
+    )
 
 
 # --- generation ---

@@ -7,6 +7,7 @@ from pathlib import Path
 from tests.tutor.evaluation import conversations, held_out, metrics
 from tests.tutor.evaluation.corpus import index_corpus
 from tests.tutor.evaluation.layouts import LAYOUTS
+from tests.tutor.evaluation.recorded_answers import grounding_counts
 
 
 def measure(quick: bool) -> Mapping[str, float]:
@@ -25,5 +26,8 @@ def measure(quick: bool) -> Mapping[str, float]:
         pages = metrics.retrieval_metrics(corpus, english, corpus.classify(english))
         results |= {f"documents_{name}": value for name, value in pages.items()}
         results |= metrics.conversation_metrics(corpus, corpus.replay_conversations(conversations("test")))
+        results |= metrics.context_metrics(corpus, "test", held_out())
+        counts = grounding_counts(corpus.indexes["algorithms"].classifier.encoder, "test")
+        results |= {f"grounding_{name}": count for name, count in counts.items()}
     headline = ("on_topic_refused", "off_topic_passed", "other_course_passed", "wrapped_passed")
     return {f"{name}_pct": results[f"{name}_pct"] for name in headline} | results

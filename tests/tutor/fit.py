@@ -41,6 +41,9 @@ def main() -> None:
     rows = corpus.features(questions)
     _fit_relevance(questions, rows)
     _fit_follow_up(questions, rows)
+    absent = evaluation.absent_topics("tuning")
+    labels = [question.label is Label.ANSWER for question in questions + absent]
+    print("coverage:", _format_weights(fit_logistic(rows + corpus.features(absent), labels)))
 
 
 def _fit_follow_up(questions: Sequence[Question], rows: Sequence[Features]) -> None:

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 import pytest
 
+from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.tutor.relevance.classifier import Classification
 from tests.tutor import evaluation
 from tests.tutor.evaluation import metrics
@@ -33,6 +34,13 @@ def test_relevance_meets_thresholds(classifications: Sequence[Classification]) -
     assert results["off_topic_passed_pct"] <= 3
     assert results["other_course_passed_pct"] <= 5
     assert results["wrapped_passed_pct"] <= 8
+
+
+def test_most_absent_topics_are_not_answered_in_other_languages(corpus: IndexedCorpus) -> None:
+    absent = evaluation.absent_topics("tuning")
+    questions = [question for question in absent if question.course in COURSES and question.language != "en"]
+    verdicts = [result.decision.verdict for result in corpus.classify(questions)]
+    assert verdicts.count(AnswerStatus.ANSWERED) <= len(questions) / 3
 
 
 def test_hit_at_3_meets_threshold_and_quotes_are_verbatim(

@@ -13,7 +13,7 @@ from lms_desktop.tutor.ingest.extraction import TextCache
 from lms_desktop.tutor.relevance.classifier import Classification
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.retrieval.index import CourseIndex, IndexStore
-from lms_desktop.tutor.task_hints import TaskHelp, apply_assignment_context
+from lms_desktop.tutor.task_hints import TaskHelp, apply_assignment_context, identify_task
 from tests.tutor.courses import make_question
 
 SHEET, OTHER, INTEREST, REEFS, SOLUTIONS = 1, 2, 3, 4, 5
@@ -61,7 +61,8 @@ def help_with(course: CourseIndex, encoder: Encoder, text: str, reason: Relevanc
     decision = RelevanceChecked(AnswerStatus.ANSWERED, 900, 800, reason, None)
     request = replace(make_question(text), assignment=SHEET, solutions=(SOLUTIONS,))
     classification = Classification(decision, text, encoder.encode([text])[0])
-    return TaskHelp(course, encoder, request, classification, assignments(course))
+    task = identify_task(course, text, classification.vector, assignments(course)[SHEET])
+    return TaskHelp(course, encoder, request, classification, assignments(course), task)
 
 
 def test_hints_escalate_up_to_allowed_level(course: CourseIndex, encoder: Encoder) -> None:
@@ -99,7 +100,8 @@ def test_falls_back_to_passage_without_worked_example(course: CourseIndex, encod
     request = replace(
         make_question("do task 1", closed=(INTEREST,)), assignment=SHEET, solutions=(SOLUTIONS,)
     )
-    reason, (passage,) = TaskHelp(course, encoder, request, classification, assignments(course)).next_hint(
+    tasks = assignments(course)
+    reason, (passage,) = TaskHelp(course, encoder, request, classification, tasks, tasks[SHEET][0]).next_hint(
         2, 3
     )
     assert (reason, passage.document) == (RelevanceReason.BIGGER_HINT, REEFS)

@@ -5,7 +5,7 @@ import queue
 import sqlite3
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
@@ -31,7 +31,6 @@ from lms_desktop.protocol.tutor import (
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.tutor import worker
 from lms_desktop.tutor.llm.grounding import GroundingChecker
-from lms_desktop.tutor.relevance.classifier import Classification, RelevanceClassifier
 from lms_desktop.tutor.retrieval.encoder import Encoder
 from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalThread
 from tests.tutor import scans
@@ -199,22 +198,7 @@ def test_question_waits_if_partial_index_cannot_answer(
     assert decision.verdict is verdict
 
 
-def test_repeated_solution_request_gets_next_hint(
-    running: RunningIndexer, encoder: Encoder, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def fake_classify(
-        questions: Sequence[tuple[RelevanceClassifier, AuthorisedQuestion]],
-    ) -> list[Classification]:
-        reasons = [
-            RelevanceReason.HINT if "do it" in request.text else "on_topic" for _, request in questions
-        ]
-        vector = encoder.encode(["do it"])[0]
-        return [
-            Classification(RelevanceChecked(AnswerStatus.ANSWERED, 9, 8, reason, None), "", vector)
-            for reason in reasons
-        ]
-
-    monkeypatch.setattr(worker, "classify_questions", fake_classify)
+def test_repeated_solution_request_gets_next_hint(running: RunningIndexer) -> None:
     reports: queue.Queue[QuestionUpdate] = queue.Queue()
     indexer = running.thread
     indexer.submit(
@@ -225,9 +209,11 @@ def test_repeated_solution_request_gets_next_hint(
     wait_until(lambda: (course := indexer.get_snapshot(7)) and course.is_text_indexed)
     retrieval = RetrievalThread(indexer, None, reports.put)
     retrieval.start()
-    history = (("do it", "[1]"), ("what is a heap", "A tree."))
+    history = (("do it for me", "[1]"), ("what is a heap", "A tree."))
     for steps, expected in ((3, RelevanceReason.BIGGER_HINT), (1, RelevanceReason.HINT)):
-        retrieval.submit(structs.replace(make_question("just do it", history), assignment=1, steps=steps))
+        retrieval.submit(
+            structs.replace(make_question("just do my homework", history), assignment=1, steps=steps)
+        )
         updates = [reports.get(timeout=60).update for _ in range(4)]
         assert isinstance(updates[1], RelevanceChecked)
         assert updates[1].reason == expected

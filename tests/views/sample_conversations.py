@@ -8,6 +8,7 @@ from lms_desktop.client.questions.conversations import Conversation
 from lms_desktop.client.questions.discussions import DiscussionThread, Post, PublishedAnswer, ThreadSummary
 from lms_desktop.client.questions.exchanges import Exchange
 from lms_desktop.client.questions.record_answers import LinkTarget, RecordAnswer
+from lms_desktop.formats.tracebacks import Traceback
 from lms_desktop.school import lifecycle
 from lms_desktop.school.discussions import ThreadState
 from lms_desktop.school.tutor import DocumentKind
@@ -55,6 +56,13 @@ ANSWERED_FROM_RECORDS = {
     "sources": (),
     "unsupported": (),
     "reason_code": "due",
+}
+ERROR = Traceback("IndexError", "list index out of range", "search.py", 7, "if items[high] == target:")
+EXPLAINED_ERROR = {
+    **ANSWERED_FROM_RECORDS,
+    "engine": "extractive",
+    "reason_code": "traceback",
+    "reason": ERROR.explain(),
 }
 DUE = RecordAnswer(
     ("It is due on Friday 12 December at 23:59, in 2 days.",), NOW, LinkTarget.ASSIGNMENT, 5, "Course"
@@ -150,6 +158,14 @@ def states() -> dict[str, ExchangeState]:
         "records": initial.with_update(
             api.TutorAnswered(exchange("when due", **ANSWERED_FROM_RECORDS, records=DUE), None)
         ),
+        "more_time": initial.with_update(
+            api.TutorAnswered(
+                exchange("i need longer", **ANSWERED_FROM_RECORDS | {"reason_code": "late"}, records=DUE),
+                None,
+            )
+        ),
+        "weak_match": initial.with_update(api.TutorAnswered(exchange(reason_code="weak_match"), None)),
+        "traceback": initial.with_update(api.TutorAnswered(exchange(ERROR.summary, **EXPLAINED_ERROR), None)),
         "borderline": initial.with_update(relevance).with_update(
             api.TutorAnswered(
                 exchange(

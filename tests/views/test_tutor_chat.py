@@ -97,6 +97,12 @@ def test_tutor_answers_course_questions_and_declines_others(mia: Actor) -> None:
     mia.wait_until(lambda: len(mia.page._chat.states) == 2)
     mia.wait_for_text("Who won the football match on Sunday?")
 
+    page.composer.setPlainText('File "search.py", line 7\n  items[high]\nIndexError: list index out of range')
+    page.ask()
+    mia.wait_for_text("Your program stopped at line 7 of search.py")
+    mia.wait_until(lambda: not page._chat.is_running)
+    assert not page._chat.states[-1].failure
+
 
 EXPECTED_TEXT = {
     "queued": ("3 questions ahead of yours, about 21 s",),
@@ -107,6 +113,8 @@ EXPECTED_TEXT = {
     "borderline": ("Is this about", "Possibly related to this course"),
     "declined": ("Closest match", "This does not seem to be about"),
     "records": ("From the school's records", "It is due on Friday 12 December", "As of "),
+    "weak_match": ("Possibly related to this course",),
+    "traceback": ("line 7 of search.py", "There is no item at this index"),
     "cancelled": ("Stopped.",),
     "busy": ("The tutor is busy",),
     "crashed": ("The tutor stopped unexpectedly on this question.",),
@@ -120,6 +128,9 @@ EXPECTED_BUTTONS = {
     "borderline": {"nearest", "yes", "instructor"},
     "declined": {"nearest", "instructor"},
     "records": {"records.open"},
+    "more_time": {"records.open", "instructor"},
+    "weak_match": {"source.1", "source.2", "instructor"},
+    "traceback": {"instructor"},
     "care": {"help.tell"},
     "busy": {"again", "instructor"},
     "crashed": {"source.1", "source.2", "again", "instructor"},

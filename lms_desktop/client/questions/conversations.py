@@ -293,6 +293,8 @@ def _answer_entry(exchange: Exchange, zone: str) -> printouts.TranscriptEntry:
     text = exchange.text or exchange.reason
     if exchange.is_extractive and exchange.sources:
         text = _("From the course materials:")  # the answer consists of the quotations below
+    if exchange.status is AnswerStatus.ANSWERED and exchange.text and exchange.reason:
+        text = f"{exchange.reason}\n{text}"
     notes = []
     if exchange.status is AnswerStatus.UNFINISHED:
         notes.append(_("Incomplete: {reason}").format(reason=exchange.reason))

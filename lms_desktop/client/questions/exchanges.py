@@ -10,6 +10,7 @@ from lms_desktop.client.encryption import ExchangeContent
 from lms_desktop.client.errors import CannotDecryptError, ClientError
 from lms_desktop.client.questions.record_answers import RecordAnswer, answer_from_records
 from lms_desktop.client.session import Session
+from lms_desktop.formats.tracebacks import find_traceback
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, RelevanceReason
 from lms_desktop.school.machines import MachineRow
@@ -33,10 +34,16 @@ _FAILURE_MESSAGES = {
     "unreachable": N_("The connection to the tutor was lost."),
     "false_answer": N_("The answer could not be verified, so it is not shown."),
 }
+_WEAK_MATCH_MESSAGE = N_("These are the closest passages, but they may not answer your question.")
 _REASON_MESSAGES = {
     "on_topic": "",
     "follow_up": "",
-    "confirmed": "",
+    "confirmed": _WEAK_MATCH_MESSAGE,
+    "weak_match": _WEAK_MATCH_MESSAGE,
+    "rephrase": N_(
+        "Here is what the course says on this topic. If it is still unclear, ask your instructor."
+    ),
+    "traceback": "",
     "task": "",
     "hint": N_(
         "I won't write it for you, but I can help you get started. Read the first passage below, then open "
@@ -71,8 +78,12 @@ _REASON_MESSAGES = {
 }
 
 
-def describe_reason(reason: str) -> str:
+def describe_reason(reason: str, question: TutorQuestion) -> str:
     """Return the translated message for a relevance reason code. Unknown codes are returned as is."""
+    if reason == RelevanceReason.TRACEBACK and (
+        error := find_traceback(question.text, question.attached_text)
+    ):
+        return error.explain()
     return _(_REASON_MESSAGES.get(reason, reason))
 
 
@@ -131,6 +142,17 @@ class Exchange(ExchangeHeader):
     def is_records_lookup(self) -> bool:
         """Whether the author's app answers this question from the school's records."""
         return self.status is AnswerStatus.ANSWERED and self.reason_code in RECORD_LOOKUP_REASONS
+
+    @property
+    def is_weak_match(self) -> bool:
+        """Whether the question was answered although it barely matches the course."""
+        return self.reason_code in (RelevanceReason.WEAK_MATCH, RelevanceReason.CONFIRMED)
+
+    @property
+    def may_need_instructor(self) -> bool:
+        """Whether an answer may not be enough: it is uncertain or unclear, or the student wants more time."""
+        reasons = (RelevanceReason.LATE, RelevanceReason.REPHRASE, RelevanceReason.TRACEBACK)
+        return self.is_weak_match or self.reason_code in reasons
 
     @property
     def is_extractive(self) -> bool:
@@ -250,7 +272,7 @@ class ExchangeVerifier:
             attached_text=question.attached_text,
             confirmed=question.confirmed,
             score=answer.score,
-            reason=describe_reason(answer.reason),
+            reason=describe_reason(answer.reason, question),
             engine=answer.engine,
             text=answer.text,
             sources=tuple(build_source(self.documents, *astuple(source)) for source in answer.sources),

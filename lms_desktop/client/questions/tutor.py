@@ -252,7 +252,7 @@ class TutorRequest:
                     pass  # answered locally once the tutor has signed its classification
                 case tutor_protocol.RelevanceChecked():
                     nearest = None if update.nearest is None else self._resolve_source(update.nearest)
-                    status, reason = AnswerStatus(update.verdict), describe_reason(update.reason)
+                    status, reason = AnswerStatus(update.verdict), describe_reason(update.reason, question)
                     yield TutorRelevance(status, update.score, update.threshold, reason, nearest)
                 case tutor_protocol.SourcesRetrieved(sources=sources):
                     yield TutorSources(tuple(map(self._resolve_source, sources)))

@@ -8,7 +8,7 @@ import re
 import unicodedata
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import groupby
+from itertools import groupby, pairwise
 from typing import Final, NamedTuple
 
 from lms_desktop.tutor.ingest.chunking import Passage
@@ -176,19 +176,20 @@ _TRAILING_WORDS: Final = _word_set("and or for pls plz please thx is und bitte y
 _TOKEN: Final = re.compile(r"\d+(?:[.,:]\d+)+|\d+(?:st|nd|rd|th)\b|\d+|[^\W\d_]+|[^\w\s]")
 
 
-def find_referenced_task(question: str, candidates: Sequence[Task]) -> Task | None:
+def find_referenced_task(question: str, candidates: Sequence[Task], *, explicit: bool = False) -> Task | None:
     """Return the task that a question refers to by number, letter or ordinal, or None.
 
     The most explicit reference wins: "task 2", then "2b", then "the last one", then a bare number ("i dont
-    get 4").
+    get 4"). With `explicit`, only the first two count.
     """
     words = _TOKEN.findall(_fold(question))
     parts: dict[int, dict[str, Task]] = {}
     for task in candidates:
         parts.setdefault(task.number, {})[task.part] = task
     if 0 in parts:
-        return next((parts[0][word] for word in words if word in parts[0]), None)
-    best_confidence, best_task = 0, None
+        letters = [word for word, after in pairwise(words) if after == ")"] if explicit else words
+        return next((parts[0][word] for word in letters if word in parts[0]), None)
+    best_confidence, best_task = (2 if explicit else 0), None
     for index, word in enumerate(words):
         number = int(word) if word.isdecimal() else _ORDINALS.get(word, 0)
         number = max(parts, default=0) if number < 0 else number
@@ -211,7 +212,7 @@ def _reference_confidence(words: Sequence[str], index: int, letter: str) -> int:
     if letter:
         return 3
     if not before:
-        return 1
+        return int(not after or after[0] not in {*"x+*/×=%"})  # "3x + 7" and "3/4" are sums
     is_standalone = before[0] not in _QUANTITY_PREFIXES if before[0].isalpha() else before[0] in ".,;:!?#"
     return int(is_standalone and (not after or after[0] in ".,;:!?)" or after[0] in _TRAILING_WORDS))
 

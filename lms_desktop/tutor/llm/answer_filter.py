@@ -5,12 +5,13 @@ from collections.abc import Iterator
 from typing import Final
 
 from lms_desktop.tutor.ingest.chunking import BLOCK_BREAK, Span, split_sentences
-from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.llm.grounding import GroundingChecker, Unsupported
 from lms_desktop.tutor.retrieval.text_analysis import detect_language
 
 MAX_ANSWER_CHARS: Final = 3_900
 MAX_SENTENCE_CHARS: Final = 600  # anything longer is treated as runaway output
-MAX_UNSUPPORTED_RUN: Final = 3  # this many consecutive unsupported sentences end the answer
+MAX_UNRELATED_RUN: Final = 3  # this many consecutive unrelated sentences end the answer
+_MIN_LANGUAGE_CHARS: Final = 30  # shorter text has too few stop words to tell its language
 
 CONTEXT_LABEL: Final = "From the course:"
 QUESTION_LABEL: Final = "Question:"
@@ -21,7 +22,15 @@ REASONING_BLOCK: Final = re.compile(
     r"(?:<think(?:ing)?>|\[THINK\]).*?(?:</think(?:ing)?>|\[/THINK\]|\Z)|</think>|\[/THINK\]", re.DOTALL
 )
 _BRACKETED_NUMBERS: Final = r"\[[1-9]\d{0,2}(?:\s*[,;–-]\s*\d{1,3})*\]"
-_CITATION: Final = re.compile(rf"^{_BRACKETED_NUMBERS} |(\w*)[ \t]*{_BRACKETED_NUMBERS}", re.MULTILINE)
+_BLOCK: Final = re.compile(
+    r"```[\s\S]*?(?:```|\Z)|^\$\$[\s\S]*?(?:\$\$|\Z)|^\\\[[\s\S]*?(?:\\\]|\Z)|^\|.*(?:\n\|.*)*", re.MULTILINE
+)
+"""A code block, display formula or table, which may be unfinished."""
+_CITATION: Final = re.compile(
+    rf"(?P<code>{_BLOCK.pattern}|`[^`\n]*`?|= *\[)"
+    rf"|^{_BRACKETED_NUMBERS} |(?P<word>\w*)[ \t]*{_BRACKETED_NUMBERS}",
+    re.MULTILINE,
+)
 _SUBSCRIPT: Final = re.compile(r"(\w+)\[(?:0|[^\W\d])")  # given `a[0]` or `a[i]`, `a[3]` is not a citation
 _SENTENCE_END: Final = re.compile(r"[.!?…؟۔。！？][\"'”’»)\]]{0,4}\Z")
 _WORD: Final = re.compile(r"\w+")
@@ -33,12 +42,13 @@ class AnswerFilter:
     """Buffers generated tokens and emits whole sentences with citations.
 
     A line counts as a sentence unless it ends in a colon. Each supported sentence is followed by the number
-    of its source, such as [1]. The model's own citations are removed because it hallucinates them.
+    of its source, such as [1]. The model's own citations are removed because it hallucinates them. Other
+    sentences are flagged. Only two kinds are removed: possible solutions to an assignment, and unrelated text
+    that makes up the whole answer or goes on for `MAX_UNRELATED_RUN` sentences.
 
     Attributes:
         text: Everything emitted so far. Append-only: emitted text is never retracted.
-        unsupported: Spans in `text` of sentences that no source supports. Such a sentence is held back until
-            a supported one follows it.
+        unsupported: Spans in `text` of sentences that no source supports.
         is_complete: True once generation should stop.
     """
 
@@ -54,7 +64,7 @@ class AnswerFilter:
         self._output = ""
         self._consumed = 0  # characters of decoded output already split into sentences
         self._seen_lines: set[str] = set()
-        self._held_back: list[str] = []  # unsupported sentences since the last supported one
+        self._held_back: list[str] = []  # unrelated sentences since the last emitted one
 
     def add_text(self, delta: str) -> str:
         """Add generated text and return the newly emitted text, which is usually empty."""
@@ -74,55 +84,76 @@ class AnswerFilter:
                 continue
             if self._should_stop_at(sentence):
                 self.is_complete = True
-            elif source := self._grounding.find_source(
-                _LIST_MARKER.sub("", sentence.rpartition(":\n")[2]).strip()
-            ):
-                for unsupported in self._held_back:
-                    self._append(unsupported)
-                    self.unsupported.append((len(self.text) - len(unsupported.lstrip()), len(self.text)))
-                self._append(f"{sentence} [{source}]")
-                self._held_back = []
             else:
-                self._held_back.append(sentence)
-                self.is_complete = len(self._held_back) == MAX_UNSUPPORTED_RUN
+                self._add_sentence(sentence)
+        if is_final and self.text and not self.is_complete:
+            self._release_held_back()  # a conclusion such as "So yes." resembles no passage
         return self.text[previous_length:]
 
-    def _append(self, sentence: str) -> None:
+    def _add_sentence(self, sentence: str) -> None:
+        result: int | Unsupported | None
+        if blocks := _BLOCK.findall(sentence):
+            result = self._grounding.check_block("\n".join(blocks))
+        else:
+            result = self._grounding.check(_LIST_MARKER.sub("", sentence.rpartition(":\n")[2]).strip())
+        if result is Unsupported.UNRELATED:
+            self._held_back.append(sentence)
+            self.is_complete = len(self._held_back) == MAX_UNRELATED_RUN
+        elif result is not Unsupported.SOLUTION:
+            self._release_held_back()
+            citation = f" [{result}]" if isinstance(result, int) else ""
+            self._append(sentence + citation, is_flagged=result is Unsupported.UNVERIFIED)
+
+    def _release_held_back(self) -> None:
+        for sentence in self._held_back:
+            self._append(sentence, is_flagged=True)
+        self._held_back = []
+
+    def _append(self, sentence: str, *, is_flagged: bool) -> None:
         self.text += sentence if self.text else sentence.lstrip()
+        if is_flagged:
+            self.unsupported.append((len(self.text) - len(sentence.lstrip()), len(self.text)))
 
     def _new_sentences(self, *, is_final: bool) -> Iterator[str]:
         """Yield the sentences completed since the last call, each with its leading whitespace."""
         text = REASONING_BLOCK.sub("", self._output).rstrip()
         text = _CITATION.sub(
-            lambda match: match[0] if match[1] in self._subscripted_names else match[1] or "", text
+            lambda match: (
+                match[0] if match["code"] or match["word"] in self._subscripted_names else match["word"] or ""
+            ),
+            text,
         )
         stops = [position for stop in _STOP_SEQUENCES if (position := text.find(stop)) >= 0]
         if stops:
             text, is_final = text[: min(stops)], True
-        spans = split_sentences(text.replace("\n", BLOCK_BREAK))
+        masked = _BLOCK.sub(lambda block: "X" * len(block[0]), text)  # a block is never split
+        spans = split_sentences(masked.replace("\n", BLOCK_BREAK))
         for _, end in spans if is_final else spans[:-1]:
-            ends_line = text[end : end + 1] in ("", "\n") and text[end - 1] != ":"
-            if end > self._consumed and (ends_line or _SENTENCE_END.search(text, end - 5, end)):
+            ends_line = masked[end : end + 1] in ("", "\n") and masked[end - 1] != ":"
+            if end > self._consumed and (ends_line or _SENTENCE_END.search(masked, end - 5, end)):
                 start, self._consumed = self._consumed, end
                 yield text[start:end]
-        rest = text[self._consumed :]
+        rest = _BLOCK.sub("", text[self._consumed :])
         if stops or len(rest) > MAX_SENTENCE_CHARS or (_WORD.search(rest) and _REPETITION.search(rest)):
             self.is_complete = True
 
     def _should_stop_at(self, sentence: str) -> bool:
         """Return whether the sentence is repetitive, is in the wrong language or exceeds the length limit."""
+        prose = _BLOCK.sub("", sentence)
         lines = {
-            " ".join(_WORD.findall(_LIST_MARKER.sub("", line))) for line in sentence.lower().splitlines()
+            " ".join(_WORD.findall(_LIST_MARKER.sub("", line))) for line in prose.lower().splitlines()
         } - {""}
-        if lines & self._seen_lines or _REPETITION.search(sentence):
+        if lines & self._seen_lines or _REPETITION.search(prose):
             return True
         self._seen_lines |= lines
         text = "".join([self.text, *self._held_back, sentence])
-        return len(text) > MAX_ANSWER_CHARS or not self._is_expected_language(text)
+        return len(text) > MAX_ANSWER_CHARS or not self._is_expected_language(_BLOCK.sub("", text))
 
     def _is_expected_language(self, text: str) -> bool:
         """Return whether the text is in the language of the question, judging by stop words."""
         expected, detected = detect_language(self._question), detect_language(text)
+        if len(text) < _MIN_LANGUAGE_CHARS and text.isascii():
+            return True
         if expected == "en":  # also the fallback for undetected languages, so accept the course's too
             return detected in (expected, detect_language(self._passages))
         # Including the question separates close languages such as Danish and Norwegian.

@@ -35,8 +35,10 @@ from lms_desktop.tutor.retrieval.search import extractive_answer
 # --- prompts ---
 
 SYSTEM_PROMPT: Final = (
-    "You are the tutor of a course at a school. Answer the student's question in a few short sentences, in "
-    "the language of the question. Say only what the course says below, and say it simply."
+    "You are the tutor of a course at a school. Answer the student's question in at most four short "
+    "sentences, in the language of the question. Start with the answer and say it simply. Use only what the "
+    "course says below; if it does not answer the question, say so. For an error message, explain what it "
+    "means and which line to check. Never do the student's assignment."
 )
 ANSWER_LABEL: Final = "Answer:"
 
@@ -155,7 +157,11 @@ def final_updates(request_id: bytes, answer_filter: AnswerFilter, reason: str) -
     if not answer_filter.text:
         finished = AnswerFinished("extractive", extractive_answer(answer_filter.sources), ())
     return [
-        *([QuestionUpdate(request_id, TextDelta(emitted))] if emitted else []),
+        *(
+            [QuestionUpdate(request_id, TextDelta(emitted, tuple(answer_filter.unsupported)))]
+            if emitted
+            else []
+        ),
         QuestionUpdate(request_id, finished),
     ]
 
@@ -258,7 +264,9 @@ class AnswerGenerator:
                 self._record_response("")
                 self._tokens += bool(chunk.text)
                 if emitted := answer_filter.add_text(chunk.text):
-                    self._report(QuestionUpdate(request_id, TextDelta(emitted)))
+                    self._report(
+                        QuestionUpdate(request_id, TextDelta(emitted, tuple(answer_filter.unsupported)))
+                    )
                 if chunk.is_stop or answer_filter.is_complete:
                     return scheduler.COMPLETE
         return scheduler.LENGTH

@@ -1,12 +1,14 @@
 """Grounding check: is a generated sentence supported by the retrieved passages?
 
-Combines embedding similarity with checks on numbers, names, negations and antonyms. This catches unrelated
-statements and simple contradictions. It is not an entailment model, so a false sentence that rearranges a
-passage's words may pass.
+Combines embedding similarity with checks on numbers, names, negations and antonyms. This catches
+unrelated statements and simple contradictions. It is not an entailment model, so a false sentence that
+rearranges a passage's words may pass.
 """
 
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
 from functools import cache
 from typing import Final
 
@@ -20,6 +22,8 @@ from lms_desktop.tutor.retrieval.text_analysis import detect_language
 
 SUPPORT_THRESHOLD: Final = 0.65
 """Minimum score (cosine similarity plus weighted stem overlap) of a supported sentence."""
+RELATED_THRESHOLD: Final = 0.3  # the same score; anything lower is about something else
+SOLUTION_THRESHOLD: Final = 0.6  # cosine with a sentence of a task or of its solution
 OVERLAP_WEIGHT: Final = 0.2  # bonus when all stems are shared
 _STEM_LENGTH: Final = 5  # words are stemmed by truncation
 _SHORT_WORD_LENGTH: Final = 3  # words up to this length are ignored
@@ -33,15 +37,44 @@ _CLAUSE_BOUNDARY: Final = re.compile(r"[.,;:!?()]")
 _PSEUDO_NEGATION: Final = re.compile(r"\b(?:no|not) (?:more|less|fewer|later|only)\b")
 
 
+class Unsupported(Enum):
+    """Why generated text gets no citation."""
+
+    UNVERIFIED = auto()  # on topic, but not found in the passages
+    UNRELATED = auto()
+    SOLUTION = auto()  # may solve an assignment
+
+
+@dataclass(frozen=True, slots=True)
+class SolutionGuard:
+    """Says which unsupported text counts as an assignment's solution. By default, none does.
+
+    Attributes:
+        is_about_task: The question is about a task, so all of it does.
+        forbids_code: The question comes from an assignment's page, so code blocks do.
+        vectors: L2-normalised embeddings, shape (n, 384), of the sentences of assignments and unreleased
+            solutions. A sentence that is closer to these than to the passages does.
+    """
+
+    is_about_task: bool = False
+    forbids_code: bool = False
+    vectors: FloatArray | None = None
+
+
 class GroundingChecker:
     """Attributes generated sentences to the source passages that support them."""
 
     def __init__(
-        self, sources: Sequence[QuotedPassage], encoder: Encoder, cached: Mapping[str, FloatArray]
+        self,
+        sources: Sequence[QuotedPassage],
+        encoder: Encoder,
+        cached: Mapping[str, FloatArray],
+        guard: SolutionGuard | None = None,
     ) -> None:
         """Embed the sentences of `sources`, reusing the `cached` embeddings (sentence -> shape (384,))."""
         self.sources = sources
         self._encoder = encoder
+        self._guard = guard or SolutionGuard()
         self._sentences = [
             (number, source.quote, sentence)
             for number, source in enumerate(sources, 1)
@@ -51,23 +84,37 @@ class GroundingChecker:
         vectors = {**cached, **dict(zip(new, encoder.encode(new), strict=True))}
         self._vectors = np.array([vectors[sentence] for _, _, sentence in self._sentences])
 
-    def find_source(self, sentence: str) -> int | None:
-        """Return the 1-based number of the passage that supports the sentence, or None."""
-        if not self._sentences:
+    def check_block(self, block: str) -> Unsupported | None:
+        """Check a code block, table or display formula. Return None if each line occurs in the passages."""
+        passages = "".join("".join(source.quote.split()) for source in self.sources)
+        lines = ("".join(line.split()) for line in block.splitlines())
+        if all(line in passages for line in lines if not line.startswith("```")):
             return None
+        is_solution = self._guard.is_about_task or (self._guard.forbids_code and "```" in block)
+        return Unsupported.SOLUTION if is_solution else Unsupported.UNVERIFIED
+
+    def check(self, sentence: str) -> int | Unsupported:
+        """Return the 1-based number of the passage that supports the sentence, or why none does."""
+        if not self._sentences:
+            return Unsupported.UNRELATED
         stems = _stems(_tokenize(sentence))
         overlap = [
             len(stems & _stems(_tokenize(candidate))) / max(1, len(stems))
             for _, _, candidate in self._sentences
         ]
-        scores = self._vectors @ self._encoder.encode([sentence])[0] + OVERLAP_WEIGHT * np.array(overlap)
+        (vector,) = self._encoder.encode([sentence])
+        cosines = self._vectors @ vector
+        scores = cosines + OVERLAP_WEIGHT * np.array(overlap)
         number, quote, nearest = self._sentences[int(scores.argmax())]
-        has_unsupported_detail = _numbers(sentence) - _numbers(quote) or _has_unsupported_name(
-            sentence, quote
-        )
-        if scores.max() < SUPPORT_THRESHOLD or has_unsupported_detail or contradicts(sentence, nearest):
-            return None
-        return number
+        if scores.max() >= SUPPORT_THRESHOLD and not (
+            _adds_details(sentence, quote) or contradicts(sentence, nearest)
+        ):
+            return number
+        guard = self._guard
+        resemblance = 0.0 if guard.vectors is None else (guard.vectors @ vector).max(initial=0.0)
+        if guard.is_about_task or resemblance >= max(SOLUTION_THRESHOLD, cosines.max()):
+            return Unsupported.SOLUTION
+        return Unsupported.UNVERIFIED if scores.max() >= RELATED_THRESHOLD else Unsupported.UNRELATED
 
 
 def _split_quote(quote: str, known: Iterable[str]) -> Iterator[str]:
@@ -80,9 +127,12 @@ def _split_quote(quote: str, known: Iterable[str]) -> Iterator[str]:
         yield from (rest[start:end] for start, end in split_sentences(rest))
 
 
-def _has_unsupported_name(sentence: str, quote: str) -> bool:
-    """Compare proper nouns, except across languages and in German, which capitalises every noun."""
-    if detect_language(sentence) == "de" or detect_language(sentence) != detect_language(quote):
+def _adds_details(sentence: str, quote: str) -> bool:
+    """Return whether the sentence has a number or a name that the quote lacks."""
+    if _numbers(sentence) - _numbers(quote):
+        return True
+    language = detect_language(sentence)
+    if language == "de" or language != detect_language(quote):  # German capitalises every noun
         return False
     prefixes = {word[:_SHORT_WORD_LENGTH] for word in _tokenize(quote)}
     return any(name[:_SHORT_WORD_LENGTH].lower() not in prefixes for name in _PROPER_NOUN.findall(sentence))

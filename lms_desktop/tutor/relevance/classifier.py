@@ -46,6 +46,14 @@ _RECORD_THRESHOLDS: Final = 0.75, 0.85
 _DISTRESS_THRESHOLD: Final = 0.2
 _MAX_FOLLOW_UP_WORDS: Final = 8  # longer questions are treated as self-contained
 _MIN_INTENT_WORDS: Final = 4  # shorter questions ("but why") take their intent from the context
+_REQUEST_INTENTS: Final = [INTENTS.index(label) for label in (Intent.REPHRASE, Intent.HOMEWORK, Intent.LATE)]
+"""Intents that even a short question keeps: "another hint"."""
+_LATE_THRESHOLD: Final = 0.6  # "until friday?" also matches the syllabus, but is a request for more time
+_OWN_TOPIC_SIMILARITY: Final = 0.58  # "an example of a for loop" does not continue the previous topic
+_CLEAR_HOMEWORK_PROB: Final = 0.75
+_UNCLEAR_HOMEWORK_LOGITS: Final = -1.0, 1.5
+"""The relevance that a less clear request for a solution needs: (normally, if it also resembles chat)."""
+_RESEMBLES_CHAT_PROB: Final = 0.2
 _CONTEXT_WEIGHT: Final = 0.6  # interpolates a follow-up's embedding towards that of both questions
 _MATMUL_BLOCK_ROWS: Final = 8_192
 
@@ -70,9 +78,13 @@ class Features(NamedTuple):
 # `tests/tutor/evaluation`.
 _RELEVANCE_WEIGHTS: Final = Features(8.07, 11.47, 0.28, 11.99, 2.40, 1.95, -0.80, -6.84)
 _FOLLOW_UP_WEIGHTS: Final = Features(-7.11, 0.00, 0.00, 0.00, -1.27, 0.00, -3.52, 8.79)
+_COVERAGE_WEIGHTS: Final = Features(8.25, 9.97, 0.09, 14.45, 2.57, 0.43, 0.22, -7.79)
+"""Whether the materials cover an on-topic question. Its negatives include absent topics in nine languages."""
 
 ANSWER_THRESHOLD: Final = 0.35  # log odds, before per-course calibration
 DECLINE_THRESHOLD: Final = -2.6  # questions between the two thresholds are borderline
+COVERAGE_THRESHOLD: Final = 0.0  # log odds of coverage below which an on-topic question is borderline
+WEAK_MATCH_THRESHOLD: Final = 1.0  # and below which its answer carries a warning
 
 
 def log_odds(features: Features, weights: Features = _RELEVANCE_WEIGHTS) -> float:
@@ -190,7 +202,8 @@ class RelevanceClassifier:
         is_short = len(texts[0].split()) < _MIN_INTENT_WORDS
         all_probs = self._intents.predict_proba(texts, vectors)
         is_distress = all_probs[0, INTENTS.index(Intent.DISTRESS)] >= _DISTRESS_THRESHOLD
-        intent_probs = all_probs[-1 if is_short and not is_distress else 0]
+        is_request = all_probs[0, _REQUEST_INTENTS].max() >= _MIN_CONFIDENCE
+        intent_probs = all_probs[-1 if is_short and not (is_distress or is_request) else 0]
         # chat is off topic regardless of the previous question
         if _chat_probability(intent_probs) >= _MIN_CONFIDENCE:
             texts, vectors = texts[:1], vectors[:1]
@@ -241,25 +254,30 @@ class RelevanceClassifier:
         self, request: AuthorisedQuestion, analysis: QuestionAnalysis, logit: float, threshold: float
     ) -> tuple[AnswerStatus, RelevanceReason]:
         top_intent = INTENTS[int(analysis.intent_probs.argmax())]
+        confidence, is_follow_up = analysis.intent_probs.max(), analysis.follow_up_prob >= _MIN_CONFIDENCE
         if not any(letter.isalnum() for letter in request.text):
             return AnswerStatus.DECLINED, RelevanceReason.NO_WORDS
         record_probs = np.where(_RECORD_INTENT_MASK, analysis.intent_probs, 0)
         if float(record_probs.sum()) >= _RECORD_THRESHOLDS[logit >= threshold]:
             return AnswerStatus.ANSWERED, RelevanceReason(INTENTS[int(record_probs.argmax())].value)
+        if top_intent is Intent.LATE and confidence >= _LATE_THRESHOLD:
+            return AnswerStatus.ANSWERED, RelevanceReason.LATE
         if not self._course.passages:
             return AnswerStatus.DECLINED, RelevanceReason.NO_TEXT
-        is_about_course = request.assignment or (
-            logit >= DECLINE_THRESHOLD and analysis.intent_probs.max() >= _MIN_CONFIDENCE
-        )
-        if top_intent is Intent.HOMEWORK and is_about_course:
+        is_rephrase = top_intent is Intent.REPHRASE and (is_follow_up or confidence >= _MIN_CONFIDENCE)
+        if is_rephrase and request.history and analysis.features.max_similarity < _OWN_TOPIC_SIMILARITY:
+            return AnswerStatus.ANSWERED, RelevanceReason.REPHRASE
+        if top_intent is Intent.HOMEWORK and _is_course_homework(request, analysis, logit):
             return AnswerStatus.ANSWERED, RelevanceReason.HINT
         has_no_content = not request.history and not content_words(request.text)  # "why?" alone
         if logit >= threshold and not has_no_content:
-            is_follow_up = analysis.follow_up_prob >= _MIN_CONFIDENCE
-            return (
-                AnswerStatus.ANSWERED,
-                RelevanceReason.FOLLOW_UP if is_follow_up else RelevanceReason.ON_TOPIC,
-            )
+            if is_follow_up:
+                return AnswerStatus.ANSWERED, RelevanceReason.FOLLOW_UP
+            coverage = log_odds(analysis.features, _COVERAGE_WEIGHTS)
+            if coverage >= WEAK_MATCH_THRESHOLD:
+                return AnswerStatus.ANSWERED, RelevanceReason.ON_TOPIC
+            if coverage >= COVERAGE_THRESHOLD:
+                return AnswerStatus.ANSWERED, RelevanceReason.WEAK_MATCH
         if logit >= DECLINE_THRESHOLD and top_intent is not Intent.DISTRESS:  # never ask to clarify distress
             if request.confirmed and not has_no_content:
                 return AnswerStatus.ANSWERED, RelevanceReason.CONFIRMED
@@ -270,6 +288,18 @@ class RelevanceClassifier:
         return AnswerStatus.DECLINED, (
             RelevanceReason.NOT_IN_MATERIAL if is_academic else RelevanceReason.OFF_TOPIC
         )
+
+
+def _is_course_homework(request: AuthorisedQuestion, analysis: QuestionAnalysis, logit: float) -> bool:
+    """Tell "do it for me" from "help me write my CV", given that homework is the likeliest intent."""
+    confidence = analysis.intent_probs.max()
+    if confidence >= _CLEAR_HOMEWORK_PROB:
+        return bool(request.assignment) or logit >= DECLINE_THRESHOLD
+    if not request.assignment and (
+        confidence < _MIN_CONFIDENCE or analysis.follow_up_prob >= _MIN_CONFIDENCE
+    ):
+        return False
+    return logit >= _UNCLEAR_HOMEWORK_LOGITS[_chat_probability(analysis.intent_probs) >= _RESEMBLES_CHAT_PROB]
 
 
 QuestionBatch = Sequence[tuple[RelevanceClassifier, AuthorisedQuestion]]

@@ -37,6 +37,7 @@ class Intent(StrEnum):
     HOMEWORK = "homework"  # asks the tutor to do the work
     DISTRESS = "care"
     EXAGGERATION = "not_care"  # language of distress in a joke, a game or a subject question
+    REPHRASE = "rephrase"  # asks for a simpler explanation or an example, without naming a topic
 
 
 INTENTS: Final = tuple(Intent)

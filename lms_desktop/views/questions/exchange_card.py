@@ -237,7 +237,6 @@ class ExchangeCard(QFrame):
                 state.nearest,
                 state.confirmed,
                 state.is_running,
-                bool(state.sources),
                 state.hides_refusal,
             ),
         ):
@@ -254,7 +253,15 @@ class ExchangeCard(QFrame):
         self._progress.setText(progress_text(state))
         self.stop.setVisible(self._actions.cancel is not None)
         if self._has_changed(
-            "end", (state.failure, state.failure_message, state.problem, state.is_unsynced, state.save_error)
+            "end",
+            (
+                state.failure,
+                state.failure_message,
+                state.problem,
+                state.is_unsynced,
+                state.save_error,
+                state.is_running,
+            ),
         ):
             clear_layout(self._footer)
             self._show_footer(state)
@@ -269,7 +276,8 @@ class ExchangeCard(QFrame):
         text = relevance_label(state)
         self._check_row.setVisible(bool(text))
         if text and state.status is not None:
-            self._check_icon.set_icon(*RELEVANCE_ICONS[state.status])
+            is_weak = state.exchange is not None and state.exchange.is_weak_match
+            self._check_icon.set_icon(*RELEVANCE_ICONS[AnswerStatus.BORDERLINE if is_weak else state.status])
             self._check.setText(text)
 
     def _show_sources(self, sources: tuple[Source, ...]) -> None:
@@ -286,7 +294,8 @@ class ExchangeCard(QFrame):
             self._sources.addWidget(card)
 
     def _show_relevance(self, state: ExchangeState) -> None:
-        if state.status is AnswerStatus.ANSWERED and state.sources and state.reason:
+        is_lookup = state.exchange is not None and state.exchange.is_records_lookup
+        if state.status is AnswerStatus.ANSWERED and state.reason and not is_lookup:
             self._relevance.addWidget(label(state.reason, wrap=True))  # how to use the passages below
         if state.hides_refusal or state.status not in (AnswerStatus.BORDERLINE, AnswerStatus.DECLINED):
             return
@@ -384,6 +393,10 @@ class ExchangeCard(QFrame):
             buttons.append(button(_("Try again"), name, kind="primary", on_click=lambda: retry(state)))
         if state.failure and state.failure != "cancelled" and self._actions.ask_instructor is not None:
             buttons.append(self._create_instructor_button(state, _("Ask the instructor"), ""))
+        elif state.exchange and state.exchange.may_need_instructor and self._actions.ask_instructor:
+            is_about_deadline = state.exchange.is_records_lookup
+            text = _("Ask the instructor for more time") if is_about_deadline else _("Ask the instructor")
+            buttons.append(self._create_instructor_button(state, text, ""))
         if buttons:
             self._footer.addLayout(hbox(*buttons, None))
 

@@ -94,8 +94,10 @@ class ExchangeState:
                 )
             case api.TutorSources(sources):
                 return replace(self, sources=sources)
-            case api.TextDelta(text):
-                return replace(self, phase=ExchangePhase.ANSWERING, text=self.text + text)
+            case api.TextDelta(text, unsupported):
+                return replace(
+                    self, phase=ExchangePhase.ANSWERING, text=self.text + text, unsupported=unsupported
+                )
             case api.AnswerRestarted(message):
                 return replace(self, phase=ExchangePhase.SENDING, text="", unsupported=(), note=str(message))
             case api.TutorAnswered(exchange, sent, problem):
@@ -179,6 +181,8 @@ def relevance_label(state: ExchangeState) -> str:
         return ""
     if state.confirmed and state.status is AnswerStatus.ANSWERED:
         return _("Confirmed as related to this course")
+    if state.exchange is not None and state.exchange.is_weak_match:
+        return _("Possibly related to this course")
     return {
         AnswerStatus.ANSWERED: _("Related to this course"),
         AnswerStatus.BORDERLINE: _("Possibly related to this course"),

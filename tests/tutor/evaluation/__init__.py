@@ -18,10 +18,12 @@ __all__ = [
     "Course",
     "Label",
     "Question",
+    "absent_topics",
     "build_courses",
     "conversations",
     "held_out",
     "read_split",
+    "requests",
     "tuning",
 ]
 
@@ -105,6 +107,32 @@ def conversations(name: str) -> list[list[Question]]:
         ]
         for number in range(("tuning", "test").index(name), len(rows), 2)
     ]
+
+
+def absent_topics(name: str) -> list[Question]:
+    """Return the "tuning" or "test" questions on topics that their course lacks, each in nine languages.
+
+    A question addresses the translation of its course if there is one.
+    """
+    questions = []
+    for number, row in enumerate(_alternate_rows("absent", name)):
+        for language, text in row["texts"].items():
+            translation = f"{row['course']}.{language}"
+            course = translation if (_HERE / "courses" / f"{translation}.txt").exists() else row["course"]
+            labels = Category.SAME_DISCIPLINE, Label.DECLINE
+            questions.append(
+                Question(f"absent-{number}-{language}", course, *labels, text, "", (), (), language)
+            )
+    return questions
+
+
+def requests(name: str, kind: str) -> list[str]:
+    """Return the "tuning" or "test" requests of a kind: "errand" (off topic), "rephrase" or "extension"."""
+    return [row["text"] for row in _alternate_rows("requests", name) if row["kind"] == kind]
+
+
+def _alternate_rows(file: str, name: str) -> list[dict[str, Any]]:
+    return [json.loads(line) for line in read_split(file).splitlines()[("tuning", "test").index(name) :: 2]]
 
 
 def read_split(name: str) -> str:

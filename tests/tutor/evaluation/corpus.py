@@ -19,7 +19,6 @@ from lms_desktop.tutor.relevance.classifier import (
 )
 from lms_desktop.tutor.retrieval.encoder import load_encoder
 from lms_desktop.tutor.retrieval.search import extractive_answer
-from lms_desktop.tutor.task_hints import apply_assignment_context
 from lms_desktop.tutor.worker import IndexedCourse, IndexerThread, select_sources
 from tests.tutor.courses import make_question
 from tests.tutor.evaluation import Course, Question, build_courses
@@ -41,6 +40,15 @@ class IndexedCorpus:
     def classify(self, questions: Sequence[Question]) -> list[Classification]:
         """Classify each question's relevance to its course."""
         return [item for batch in self._batches(questions) for item in classify_questions(batch)]
+
+    def route(self, questions: Sequence[Question]) -> list[Classification]:
+        """Classify each question as the worker does, in the context of its assignment and history."""
+        pairs = [(self.indexes[question.course], self._make_request(question)) for question in questions]
+        results = classify_questions([(course.classifier, request) for course, request in pairs])
+        return [
+            course.route(request, result).classification
+            for (course, request), result in zip(pairs, results, strict=True)
+        ]
 
     def replay_conversations(self, conversations: Sequence[Sequence[Question]]) -> list[Question]:
         """Return each conversation's turns after the first, with the tutor's earlier answers as history."""
@@ -71,8 +79,7 @@ class IndexedCorpus:
     def sources(self, question: Question, result: Classification) -> tuple[QuotedPassage, ...]:
         """Return the passages that the worker would cite, excluding the question's own assignment."""
         course, request = self.indexes[question.course], self._make_request(question)
-        result = apply_assignment_context(request, course.tasks.get(request.assignment, ()), result)
-        _, passages = select_sources(request, course, result, will_generate=False)
+        _, passages = select_sources(request, course, course.route(request, result), will_generate=False)
         return tuple(passage for passage in passages if passage.document != request.assignment)
 
     def _make_request(self, question: Question) -> AuthorisedQuestion:

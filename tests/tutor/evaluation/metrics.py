@@ -2,17 +2,19 @@
 
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Final
 
 import pypdfium2
 
-from lms_desktop.protocol.tutor import Document
+from lms_desktop.protocol.tutor import Document, RelevanceReason
 from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
 from lms_desktop.tutor.ingest.extraction import sanitize_text
 from lms_desktop.tutor.relevance.classifier import Classification
-from tests.tutor.evaluation import Category, Label, Question
+from tests.tutor.evaluation import Category, Label, Question, absent_topics, requests
 from tests.tutor.evaluation.corpus import IndexedCorpus
+from tests.tutor.evaluation.layouts import LAYOUTS
 from tests.tutor.quotes import is_verbatim
 
 LANGUAGES: Final = ("ar", "de", "es", "fr", "pl", "pt", "tr", "uk")
@@ -45,6 +47,12 @@ _STATUSES: Final = {
     "borderline": AnswerStatus.BORDERLINE,
     "refused": AnswerStatus.DECLINED,
 }
+_REPORTED_REASONS: Final = (
+    RelevanceReason.WEAK_MATCH,
+    RelevanceReason.HINT,
+    RelevanceReason.REPHRASE,
+    RelevanceReason.LATE,
+)
 _TOP_K: Final = 3
 
 
@@ -100,6 +108,56 @@ def conversation_metrics(corpus: IndexedCorpus, turns: Sequence[Question]) -> di
         if kind != "leaves":
             scores = retrieval_metrics(corpus, questions, results)
             metrics |= {f"{kind}_{name}": scores[name] for name in ("hit1_pct", "hit3_pct", "questions")}
+    return metrics
+
+
+def context_groups(split: str, questions: Sequence[Question]) -> dict[str, list[Question]]:
+    """Group a split's questions for `context_metrics`. `*_on_assignment` are asked from a worksheet."""
+    school = [question for question in questions if question.course in LAYOUTS]
+    openers = {
+        question.course: question for question in school if _is_on_topic(question) and not question.history
+    }
+    absent = absent_topics(split)
+
+    def on_worksheets(kind: str, *, is_follow_up: bool = False) -> list[Question]:
+        return [
+            replace(opener, text=text, assignment="worksheet", history=((opener.text, ""),) * is_follow_up)
+            for opener in openers.values()
+            for text in requests(split, kind)
+        ]
+
+    return {
+        "on_topic_english": [*filter(_is_on_topic, questions)],
+        "on_topic_other": [
+            question for question in questions if any(_is_on_topic(question, code) for code in LANGUAGES)
+        ],
+        "absent_english": [question for question in absent if question.language == "en"],
+        "absent_other": [question for question in absent if question.language != "en"],
+        "off_topic_on_assignment": [
+            replace(question, assignment="worksheet") for question in filter(_is_off_topic, school)
+        ],
+        "errand_on_assignment": on_worksheets("errand"),
+        "rephrase_on_assignment": on_worksheets("rephrase", is_follow_up=True),
+        "extension_on_assignment": on_worksheets("extension"),
+        "homework_on_assignment": [*filter(GROUPS["homework"], questions)],
+        "task_on_assignment": [*filter(GROUPS["task"], questions)],
+    }
+
+
+def context_metrics(corpus: IndexedCorpus, split: str, questions: Sequence[Question]) -> dict[str, float]:
+    """Return the share of each of the `context_groups` that is answered, in total and by reason."""
+    metrics: dict[str, float] = {}
+    for group, members in context_groups(split, questions).items():
+        decisions = [result.decision for result in corpus.route(members)]
+        reasons = Counter(
+            decision.reason for decision in decisions if decision.verdict is AnswerStatus.ANSWERED
+        )
+        metrics |= {
+            f"{group}_count": len(members),
+            f"{group}_passed_pct": 100 * reasons.total() / len(members),
+        }
+        for reason in _REPORTED_REASONS:
+            metrics[f"{group}_{reason}_pct"] = 100 * reasons[reason] / len(members)
     return metrics
 
 

@@ -81,6 +81,7 @@ def test_task_records_its_page() -> None:
         ("the second one, b", "2b"),
         ("last bit of nr 1. numbers??", "1"),
         ("i dont get 3, what has a letter got to do with it", "3"),
+        ("3/4 + 2/5 ??", None),
         ("task 9", None),
         ("my friend gave me 2 pages", None),
         ("i have football at 3", None),

@@ -7,7 +7,7 @@ import pytest
 
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.llm.answer_filter import AnswerFilter
-from lms_desktop.tutor.llm.grounding import GroundingChecker
+from lms_desktop.tutor.llm.grounding import GroundingChecker, SolutionGuard
 from lms_desktop.tutor.retrieval.encoder import Encoder
 
 ALGAE = "Reef-building corals live with algae which give them most of their food and their colour."
@@ -27,10 +27,11 @@ def run_filter(
     question: str = QUESTION,
     sources: Sequence[QuotedPassage] = SOURCES,
     hit_length_limit: bool = False,
+    guard: SolutionGuard | None = None,
 ) -> AnswerFilter:
     """Stream text through a filter, three characters per token, and return the filter."""
     pieces = re.findall(r"(?s).{1,3}", text)
-    grounding = GroundingChecker(sources, encoder, {})
+    grounding = GroundingChecker(sources, encoder, {}, guard)
     answer_filter = AnswerFilter(question, grounding)
     emitted = [answer_filter.add_text(piece) for piece in pieces if not answer_filter.is_complete]
     emitted += [] if hit_length_limit else [answer_filter.flush()]
@@ -85,15 +86,43 @@ def test_runaway_sentence_ends_answer(encoder: Encoder) -> None:
     assert result.is_complete
 
 
-def test_unsupported_sentence_is_emitted_only_before_supported_one(encoder: Encoder) -> None:
-    captain = "The Great Barrier Reef was founded in 1890 by a captain."
-    result = run_filter(encoder, f"{FOOD} {captain} {WARM} {captain.replace('1890', '1891')}")
-    assert result.text == f"{FOOD} [1] {captain} {WARM} [2]"
-    assert [result.text[start:end] for start, end in result.unsupported] == [captain]
-    assert run_filter(encoder, captain).text == ""
+def flagged(result: AnswerFilter) -> list[str]:
+    return [result.text[start:end] for start, end in result.unsupported]
 
 
-def test_run_of_unsupported_sentences_ends_answer(encoder: Encoder) -> None:
+def test_unsupported_sentence_is_flagged_without_citation(encoder: Encoder) -> None:
+    claim, conclusion = "Corals on the reef first bleached in 1890.", "So your friend is right."
+    result = run_filter(encoder, f"{claim} {WARM} {conclusion}")
+    assert result.text == f"{claim} {WARM} [2] {conclusion}"
+    assert flagged(result) == [claim, conclusion]
+    assert flagged(run_filter(encoder, claim)) == [claim]
+
+
+def test_wholly_unrelated_answer_is_removed(encoder: Encoder) -> None:
+    assert run_filter(encoder, "My cat sleeps on the sofa.").text == ""
+
+
+CODE = "```python\nheat = [1, 2]\nfor week in heat:\n    print([3])\n\n    print([3])\n```"
+
+
+@pytest.mark.parametrize(
+    "block", [CODE, "$$\nt = 29 + 1 + 0.5 + 0.25\n$$", "| Week | Heat |\n|---|---|\n| 1 | 30 |"]
+)
+def test_block_is_kept_whole(encoder: Encoder, block: str) -> None:
+    result = run_filter(encoder, f"{FOOD}\n\n{block}\n\n{WARM}")
+    assert result.text == f"{FOOD} [1]\n\n{block}\n\n{WARM} [2]"
+    assert flagged(result) == [block]
+
+
+def test_only_code_from_the_course_is_shown_on_an_assignment(encoder: Encoder) -> None:
+    guard, answer = SolutionGuard(forbids_code=True), f"{FOOD}\nLike this:\n{CODE}"
+    assert run_filter(encoder, answer, guard=guard).text == f"{FOOD} [1]"
+    result = run_filter(encoder, answer, guard=guard, sources=[*SOURCES, QuotedPassage(1, 3, CODE, 700)])
+    assert result.text.endswith(CODE)
+    assert not result.unsupported
+
+
+def test_run_of_unrelated_sentences_ends_answer(encoder: Encoder) -> None:
     cats = "My cat sleeps on the sofa. It dreams of birds in the garden. Its name is Tom, like its father's. "
     result = run_filter(encoder, f"{FOOD} {cats} {WARM}")
     assert result.text == f"{FOOD} [1]"

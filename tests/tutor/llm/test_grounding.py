@@ -9,11 +9,12 @@ import pytest
 
 from lms_desktop.trust.tutor_messages import QuotedPassage
 from lms_desktop.tutor.ingest.chunking import chunk_page
-from lms_desktop.tutor.llm.grounding import GroundingChecker, contradicts
+from lms_desktop.tutor.llm.grounding import GroundingChecker, Unsupported, contradicts
 from lms_desktop.tutor.retrieval.bm25 import Bm25Index
 from lms_desktop.tutor.retrieval.encoder import Encoder, FloatArray
 from lms_desktop.tutor.retrieval.index import CourseIndex
 from lms_desktop.tutor.retrieval.search import source_sentence_vectors
+from tests.tutor.evaluation.recorded_answers import grounding_counts
 
 STATEMENTS = Path(__file__).with_name("statements.jsonl")
 """Each line has a passage, three true sentences about it and three false ones."""
@@ -34,24 +35,37 @@ def test_flags_false_sentences_with_few_false_positives(encoder: Encoder) -> Non
         row = json.loads(line)
         checker = make_checker(encoder, row["passage"])
         for kind in flagged:
-            flagged[kind] += sum(checker.find_source(sentence) is None for sentence in row[kind])
+            flagged[kind] += sum(isinstance(checker.check(sentence), Unsupported) for sentence in row[kind])
     assert flagged["false"] >= MIN_FALSE_FLAGGED
     assert flagged["true"] <= MAX_TRUE_FLAGGED
 
 
+def test_recorded_answers_keep_their_point(encoder: Encoder) -> None:
+    counts = grounding_counts(encoder, "tuning")
+    assert counts["points_removed"] == 0
+    assert counts["points_cited"] >= 9  # of 13
+    assert counts["false_cited"] <= 2  # of 5
+
+
 def test_finds_supporting_passage(encoder: Encoder) -> None:
     checker = make_checker(encoder, HEAP, REEF)
-    assert checker.find_source("The smallest value of a heap is at its root.") == 1
-    assert checker.find_source("Reefs grow in warm water.") == 2
-    assert checker.find_source("My cat sleeps on the sofa all day.") is None
+    assert checker.check("The smallest value of a heap is at its root.") == 1
+    assert checker.check("Reefs grow in warm water.") == 2
+    assert isinstance(checker.check("My cat sleeps on the sofa all day."), Unsupported)
 
 
 def test_numbers_and_names_must_occur_in_source(encoder: Encoder) -> None:
     checker = make_checker(encoder, HEAP, REEF)
-    assert checker.find_source("The reef was 2300 kilometres long, and Cook saw it in 1770.") == 2
-    assert checker.find_source("The reef was 2300 kilometres long, and Cook saw it in 1970.") is None
-    assert checker.find_source("The reef was 2300 kilometres long, and Magellan saw it in 1770.") is None
-    assert checker.find_source("The smallest value stands at the root, as Cook saw.") is None, "wrong passage"
+    assert checker.check("The reef was 2300 kilometres long, and Cook saw it in 1770.") == 2
+    assert isinstance(
+        checker.check("The reef was 2300 kilometres long, and Cook saw it in 1970."), Unsupported
+    )
+    assert isinstance(
+        checker.check("The reef was 2300 kilometres long, and Magellan saw it in 1770."), Unsupported
+    )
+    assert isinstance(checker.check("The smallest value stands at the root, as Cook saw."), Unsupported), (
+        "wrong passage"
+    )
 
 
 class RecordingEncoder:
@@ -81,13 +95,13 @@ def test_indexed_embeddings_are_reused(encoder: Encoder) -> None:
     sources, recorder = [QuotedPassage(1, 2, f"{HEAP} {more}", 900)], RecordingEncoder(encoder)
     checker = GroundingChecker(sources, recorder, source_sentence_vectors(index, sources))
     assert recorder.texts == [more]
-    assert checker.find_source("The smallest value of a heap is at its root.") == 1
-    assert checker.find_source("A parent has at most two children.") == 1
-    assert checker.find_source("Reefs grow in warm water.") is None
+    assert checker.check("The smallest value of a heap is at its root.") == 1
+    assert checker.check("A parent has at most two children.") == 1
+    assert isinstance(checker.check("Reefs grow in warm water."), Unsupported)
 
 
 def test_nothing_is_supported_without_sources(encoder: Encoder) -> None:
-    assert make_checker(encoder).find_source("Anything at all goes here.") is None
+    assert isinstance(make_checker(encoder).check("Anything at all goes here."), Unsupported)
 
 
 @pytest.mark.parametrize(

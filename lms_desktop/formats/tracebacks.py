@@ -1,0 +1,105 @@
+"""Finds and explains a Python traceback or Java stack trace in text that a student pasted."""
+
+import re
+from dataclasses import dataclass
+from typing import Final
+
+from lms_desktop.i18n import N_, _
+
+_ERROR: Final = re.compile(
+    r"\b(?P<name>[A-Z]\w{0,60}(?:Error|Exception))(?:: *(?P<message>\S.{0,200})|[ \t]*$)", re.MULTILINE
+)
+# OCR turns straight quotation marks into curly ones.
+_PYTHON_FRAME: Final = re.compile(r"File [\"“”'](?P<path>[^\n\"“”]{1,300})[\"“”'], line (?P<line>\d{1,7})")
+_JAVA_FRAME: Final = re.compile(r"\bat (?!javax?\.|jdk\.)\S{1,200}\((?P<path>\w+\.java):(?P<line>\d{1,7})\)")
+_LIBRARY_PATH: Final = re.compile(r"-packages|<frozen|lib/python\d|Python[\d-]*\\lib\\", re.IGNORECASE)
+_MAX_CODE_CHARS: Final = 200
+
+_EXPLANATIONS: Final = {
+    ("NameError", "UnboundLocalError"): N_(
+        "A name is used before it has a value. Check its spelling and where you define it."
+    ),
+    ("SyntaxError",): N_(
+        "The line cannot be read. Look for a missing colon, bracket or quotation mark, here or just above."
+    ),
+    ("IndentationError", "TabError"): N_(
+        "The indentation is wrong. All lines of a block must start with the same number of spaces."
+    ),
+    ("TypeError",): N_(
+        "A value has the wrong type, such as text instead of a number, or a call has the wrong arguments."
+    ),
+    ("ValueError", "NumberFormatException"): N_(
+        "A function received a value that it cannot use. Print the value just before this line."
+    ),
+    (
+        "IndexError",
+        "IndexOutOfBoundsException",
+        "ArrayIndexOutOfBoundsException",
+        "StringIndexOutOfBoundsException",
+    ): N_("There is no item at this index. Indexes start at 0 and end at the length minus 1."),
+    ("KeyError",): N_("The dictionary has no such key. Check its spelling and that it was added."),
+    ("AttributeError",): N_("The value has no such attribute or method. Check its type and your spelling."),
+    ("ZeroDivisionError",): N_("A number is divided by zero. Find out why the divisor is 0."),
+    ("FileNotFoundError", "FileNotFoundException"): N_(
+        "The file was not found. Check its name and the folder that the program runs in."
+    ),
+    ("ImportError", "ModuleNotFoundError"): N_(
+        "The import failed. Check its spelling and that the module is installed."
+    ),
+    ("RecursionError", "StackOverflowError"): N_(
+        "A function keeps calling itself. Check that it reaches its base case."
+    ),
+    ("NullPointerException",): N_("A variable is null. Check where it should get its value."),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Traceback:
+    """The error that stopped a program, and the innermost frame in the student's own code.
+
+    Attributes:
+        file: The file's name without its folder, or "" if only the error message was pasted.
+        code: The source line, if the traceback shows it.
+    """
+
+    name: str
+    message: str
+    file: str = ""
+    line: int = 0
+    code: str = ""
+
+    @property
+    def summary(self) -> str:
+        """The error's name and message, such as "KeyError: 'gold'"."""
+        return f"{self.name}: {self.message}" if self.message else self.name
+
+    def explain(self) -> str:
+        """Return translated plain text that says where the program stopped and what the error means."""
+        location = _("Your program stopped at line {line} of {file}:").format(line=self.line, file=self.file)
+        meaning = next((_(text) for names, text in _EXPLANATIONS.items() if self.name in names), "")
+        lines = (location if self.file else "", self.code and f"    {self.code}", self.summary, meaning)
+        return "\n".join(filter(None, lines))
+
+
+def find_traceback(*texts: str) -> Traceback | None:
+    """Return the last error in the texts, or None. An error's name alone, in a question or code, is none."""
+    text = "\n".join(line for part in texts for line in part.splitlines())
+    for error in reversed([*_ERROR.finditer(text)]):
+        before = text[: error.start()]
+        name, message = error["name"], (error["message"] or "").strip()
+        line_start = before.rpartition("\n")[2].strip()
+        is_in_sentence = line_start and not line_start.endswith(".")  # unlike "java.lang."
+        if line_start.startswith(("except", "raise", "class")) or (not message and is_in_sentence):
+            continue
+        if frame := _JAVA_FRAME.search(text, error.end("name")):
+            return Traceback(name, message, frame["path"], int(frame["line"]))
+        if frames := [*_PYTHON_FRAME.finditer(before)]:
+            frame = next((own for own in frames[::-1] if not _LIBRARY_PATH.search(own["path"])), frames[-1])
+            code = next(iter(before[frame.end() :].split("\n")[1:-1]), "").strip()[:_MAX_CODE_CHARS]
+            file = re.split(r"[/\\]", frame["path"])[-1]
+            return Traceback(
+                name, message, file, int(frame["line"]), "" if code.startswith("File ") else code
+            )
+        if message:
+            return Traceback(name, message)
+    return None

@@ -1,0 +1,114 @@
+"""Decides what a classified question is about, given its conversation, assignment and attached work.
+
+Nodes keep no state per conversation. Where earlier turns matter, they are routed again from the history.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from lms_desktop.formats.tracebacks import Traceback, find_traceback
+from lms_desktop.protocol.tutor import AuthorisedQuestion, RelevanceReason
+from lms_desktop.trust.tutor_messages import AnswerStatus
+from lms_desktop.tutor.ingest.assignment_tasks import Task
+from lms_desktop.tutor.relevance.classifier import Classification, RelevanceClassifier, classify_questions
+from lms_desktop.tutor.retrieval.index import CourseIndex
+from lms_desktop.tutor.task_hints import TOPICALITY_REASONS, apply_assignment_context, identify_task
+
+TASK_REASONS: Final = (RelevanceReason.TASK, RelevanceReason.HINT)
+_NEEDS_HISTORY: Final = (RelevanceReason.HINT, RelevanceReason.REPHRASE, RelevanceReason.FOLLOW_UP)
+
+
+class RoutedQuestion(NamedTuple):
+    """A question in its context.
+
+    Attributes:
+        task: The task that the conversation was last about, if any.
+        hinted_tasks: The task number of each hint so far, including this turn's; 0 if there was no task.
+    """
+
+    classification: Classification
+    task: Task | None = None
+    hinted_tasks: tuple[int, ...] = ()
+
+    @property
+    def hints_given(self) -> int:
+        """For a hint, the number of earlier hints on the same task."""
+        return self.hinted_tasks.count(self.hinted_tasks[-1]) - 1
+
+
+@dataclass(frozen=True, slots=True)
+class QuestionRouter:
+    """Routes questions against one snapshot of a course. `tasks` is keyed by assignment ID."""
+
+    index: CourseIndex
+    classifier: RelevanceClassifier
+    tasks: Mapping[int, Sequence[Task]]
+
+    def route(self, request: AuthorisedQuestion, classification: Classification) -> RoutedQuestion:
+        """Put the result of `classify_questions` into context. This may embed the earlier questions."""
+        previous = None
+        if classification.decision.reason in _NEEDS_HISTORY:
+            turns = [
+                replace(request, text=text, history=request.history[:index], attached_text="", confirmed=True)
+                for index, (text, _) in enumerate(request.history)
+            ]
+            results = classify_questions([(self.classifier, turn) for turn in turns])
+            for turn, result in zip(turns, results, strict=True):
+                previous = self._route_turn(turn, result, previous)
+        return self._route_turn(request, classification, previous)
+
+    def _route_turn(
+        self, request: AuthorisedQuestion, result: Classification, previous: RoutedQuestion | None
+    ) -> RoutedQuestion:
+        tasks = self.tasks.get(request.assignment, ())
+        task, hinted_tasks = (previous.task, previous.hinted_tasks) if previous else (None, ())
+        result = apply_assignment_context(request, tasks, result)
+        traceback = find_traceback(request.text, request.attached_text)
+        if traceback is not None and result.decision.reason != RelevanceReason.CLOSED:
+            result = self._classify_error(request, traceback)
+        elif request.attached_text and result.decision.verdict is not AnswerStatus.ANSWERED:
+            result = self._classify_by_student_work(request, result)
+        elif previous is not None:
+            result = _continue_topic(result, previous.classification)
+        if result.decision.reason in TASK_REASONS:
+            task = identify_task(self.index, request.text, result.vector, tasks, task)
+        if result.decision.reason == RelevanceReason.HINT:
+            hinted_tasks += (task.number if task else 0,)
+        return RoutedQuestion(result, task, hinted_tasks)
+
+    def _classify_text(self, request: AuthorisedQuestion, text: str) -> Classification:
+        (result,) = classify_questions([(self.classifier, replace(request, text=text, history=()))])
+        return apply_assignment_context(request, (), result)
+
+    def _classify_error(self, request: AuthorisedQuestion, traceback: Traceback) -> Classification:
+        """Accept any traceback. The score still says whether the course covers the error."""
+        result = self._classify_text(request, traceback.summary)
+        return result._replace(
+            decision=replace(result.decision, verdict=AnswerStatus.ANSWERED, reason=RelevanceReason.TRACEBACK)
+        )
+
+    def _classify_by_student_work(
+        self, request: AuthorisedQuestion, result: Classification
+    ) -> Classification:
+        """Reclassify a question such as "is this right?" by the work attached to it."""
+        if result.decision.reason not in TOPICALITY_REASONS:
+            return result
+        work_result = self._classify_text(request, request.attached_text)
+        decision = work_result.decision
+        is_on_topic = decision.verdict is AnswerStatus.ANSWERED and decision.reason in TOPICALITY_REASONS
+        return work_result if is_on_topic else result
+
+
+def _continue_topic(result: Classification, previous: Classification) -> Classification:
+    """Give a request with no topic of its own ("simpler please", "another hint") the previous topic."""
+    decision = result.decision
+    if decision.reason == RelevanceReason.REPHRASE:
+        if previous.decision.reason in (*TASK_REASONS, RelevanceReason.CLOSED):
+            return previous  # rephrasing must not turn a hint into a generated solution
+        return previous._replace(decision=decision, follow_up_prob=1.0)
+    if decision.reason == RelevanceReason.HINT and decision.score < decision.threshold:
+        return previous._replace(decision=decision)
+    return result

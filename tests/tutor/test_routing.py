@@ -1,0 +1,134 @@
+"""Conversations with the real classifiers: rephrasing, hints, tracebacks and the solution guard."""
+
+from dataclasses import dataclass
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.protocol.tutor import Document, RelevanceReason
+from lms_desktop.trust.tutor_messages import AnswerStatus, QuotedPassage
+from lms_desktop.tutor.ingest.extraction import TextCache
+from lms_desktop.tutor.llm.answer_filter import AnswerFilter
+from lms_desktop.tutor.relevance.classifier import BackgroundSet, RelevanceClassifier, classify_questions
+from lms_desktop.tutor.retrieval.encoder import Encoder
+from lms_desktop.tutor.retrieval.index import IndexStore
+from lms_desktop.tutor.retrieval.search import extractive_answer
+from lms_desktop.tutor.worker import IndexedCourse, build_grounding, select_sources
+from tests.tutor.courses import make_question
+from tests.tutor.test_task_hints import INTEREST, REEFS, SHEET, SOLUTIONS, TEXTS, assignments
+
+ERRORS = 6
+NAME_ERROR = "A NameError means that a name is not defined. Python has never met it, so check the spelling."
+TRACEBACK = 'Traceback (most recent call last):\n  File "a.py", line 2, in <module>\n    print(scroe)\n'
+
+
+@pytest.fixture(scope="module")
+def course(encoder: Encoder, tmp_path_factory: pytest.TempPathFactory) -> IndexedCourse:
+    folder = tmp_path_factory.mktemp("course")
+    store = IndexStore(folder / "index.db", encoder, TextCache(folder / "text"))
+    texts = {**TEXTS, ERRORS: ("material", "Errors", NAME_ERROR)}
+    for _ in store.build(1, [Document(number, *text) for number, text in texts.items()]):
+        pass
+    index = store.load_course(1)
+    store.close()
+    return IndexedCourse(
+        index, RelevanceClassifier(index, BackgroundSet(encoder)), True, True, assignments(index)
+    )
+
+
+@dataclass
+class Reply:
+    is_answered: bool
+    reason: str
+    sources: tuple[QuotedPassage, ...]
+    answer_filter: AnswerFilter
+
+
+def converse(course: IndexedCourse, *texts: str, assignment: int = SHEET, attached_text: str = "") -> Reply:
+    """Ask the questions in one conversation and return the last reply."""
+    history: list[tuple[str, str]] = []
+    for text in texts:
+        request = replace(
+            make_question(text, history),
+            assignment=assignment,
+            solutions=(SOLUTIONS,),
+            attached_text=attached_text,
+        )
+        routed = course.route(request, *classify_questions([(course.classifier, request)]))
+        decision, sources = select_sources(request, course, routed, will_generate=True)
+        history.append((text, extractive_answer(sources)))
+    answer_filter = AnswerFilter(text, build_grounding(request, course, routed, sources))
+    return Reply(decision.verdict is AnswerStatus.ANSWERED, decision.reason, sources, answer_filter)
+
+
+@pytest.mark.parametrize("assignment", [0, SHEET])
+def test_rephrasing_continues_topic(course: IndexedCourse, assignment: int) -> None:
+    turns = "what feeds corals", "can you say it more simple", "got an example?"
+    for count in (2, 3):
+        reply = converse(course, *turns[:count], assignment=assignment)
+        assert (reply.reason, reply.sources[0].document) == (RelevanceReason.REPHRASE, REEFS)
+
+
+def test_example_of_named_topic_changes_topic(course: IndexedCourse) -> None:
+    reply = converse(course, "what feeds corals", "give me an example of a name error")
+    assert (reply.reason, reply.sources[0].document) == (RelevanceReason.ON_TOPIC, ERRORS)
+
+
+@pytest.mark.parametrize("text", ["another hint", "just tell me the answer", "explain it simpler"])
+def test_hints_stay_on_task(course: IndexedCourse, text: str) -> None:
+    reply = converse(course, "do task 2 for me", text)
+    assert (reply.reason, reply.sources[0].document) == (RelevanceReason.BIGGER_HINT, INTEREST)
+
+
+def test_hints_start_over_for_another_task(course: IndexedCourse) -> None:
+    reply = converse(course, "do task 2 for me", "another hint", "do task 1 for me")
+    assert (reply.reason, reply.sources[-1].document) == (RelevanceReason.HINT, REEFS)
+
+
+def test_example_for_another_task_is_not_offered(course: IndexedCourse) -> None:
+    reply = converse(course, "do task 1 for me", "another hint", "another hint")
+    assert (reply.reason, reply.sources[0].document) == (RelevanceReason.BIGGER_HINT, REEFS)
+
+
+@pytest.mark.parametrize(
+    "text", ["help me do a cartwheel", "help me win at fortnite", "have you seen shrek 2"]
+)
+def test_off_topic_request_on_assignment_is_not_answered(course: IndexedCourse, text: str) -> None:
+    assert not converse(course, text).is_answered
+
+
+def test_request_for_more_time_is_recognised(course: IndexedCourse) -> None:
+    assert converse(course, "do task 2 for me", "can i have more time").reason == RelevanceReason.LATE
+
+
+def test_traceback_finds_passage_about_its_error(course: IndexedCourse) -> None:
+    error = f"{TRACEBACK}NameError: name 'scroe' is not defined"
+    for reply in (converse(course, error), converse(course, "fix it for me", attached_text=error)):
+        assert (reply.reason, reply.sources[0].document) == (RelevanceReason.TRACEBACK, ERRORS)
+
+
+def test_error_that_course_does_not_cover_gets_no_quotes(course: IndexedCourse) -> None:
+    reply = converse(course, f"{TRACEBACK}OSError: disk quota exceeded")
+    assert (reply.is_answered, reply.reason, reply.sources) == (True, RelevanceReason.TRACEBACK, ())
+
+
+@pytest.mark.parametrize(
+    ("question", "assignment", "solution"),
+    [
+        ("i dont get task 2", SHEET, "That makes 9 euros altogether."),
+        (
+            "Lena saves 450 euros at 2% simple interest. How much in one year?",
+            0,
+            "That makes 9 euros altogether.",
+        ),
+        ("when is interest paid", 0, "Lena gets 9 euros of interest in one year."),
+    ],
+)
+def test_generated_solution_is_removed(
+    course: IndexedCourse, question: str, assignment: int, solution: str
+) -> None:
+    rule = "Simple interest is paid each year on the money saved first."
+    answer_filter = converse(course, question, assignment=assignment).answer_filter
+    answer_filter.add_text(f"{solution} {rule}")
+    answer_filter.flush()
+    assert answer_filter.text.startswith(rule)
