@@ -37,6 +37,7 @@ analysis = Analysis(
         *copy_metadata("httpcore2"),
     ],
     hiddenimports=collect_submodules("lms_desktop", is_supported_here),  # pages are imported lazily
+    hookspath=[str(pathlib.Path(SPECPATH, "hooks"))],
     excludes=contents.excluded_modules(),
     runtime_hooks=[str(pathlib.Path(SPECPATH, name)) for name in ("archive.py", "environment.py")],
 )

@@ -5,6 +5,7 @@ import io
 import json
 import zipfile
 from base64 import b64decode, b64encode
+from pathlib import Path
 
 import pytest
 from PIL import Image
@@ -13,10 +14,13 @@ from lms_desktop.documents.preview.content import (
     TOKEN_CLASSES,
     ArchiveListing,
     CsvContent,
+    Formula,
     ImageOutput,
     Markup,
+    OmittedContent,
     PlainText,
     RichText,
+    RichTextPart,
     TextOutput,
 )
 from lms_desktop.documents.preview.document import PreviewDocument
@@ -182,6 +186,79 @@ def test_notebook_decodes_to_sanitised_cells_and_outputs() -> None:
     assert (printed, failed) == (TextOutput("1\n2"), TextOutput("E: no", is_error=True))
     assert isinstance(image, ImageOutput)
     assert (image.width, image.height, image.pixels[0]) == (64, 32, 255)
+
+
+def decode_cell(**cell: object) -> tuple[RichTextPart, ...]:
+    notebook = {"metadata": {}, "cells": [{"cell_type": "code", "source": "", **cell}]}
+    content = decode_file("n.ipynb", json.dumps(notebook).encode()).content
+    assert isinstance(content, RichText)
+    return content.parts
+
+
+def decode_output(bundle: dict[str, object]) -> RichTextPart:
+    data = {"text/plain": "<object>", **bundle}
+    return decode_cell(outputs=[{"output_type": "display_data", "data": data}])[-1]
+
+
+def test_image_pasted_into_a_notebook_is_shown() -> None:
+    attachments = {"é.png": {"image/png": b64encode(make_image("PNG")).decode()}}
+    (markup,) = decode_cell(cell_type="markdown", source="![](attachment:é.png)", attachments=attachments)
+    assert isinstance(markup, Markup)
+    assert [type(embed) for embed in markup.embeds] == [ImageOutput]
+
+
+def test_html_and_latex_outputs_are_shown() -> None:
+    table = "<table><tr><th>mean</th><td>17.5</td></tr></table>"
+    assert decode_output({"text/html": f"<style>td {{}}</style>{table}"}) == Markup(table)
+    assert decode_output({"text/latex": "$x^2$"}) == Markup("<p><embed 0></p>", (Formula("$x^2$"),))
+
+
+@pytest.mark.parametrize(
+    ("mime_type", "value"),
+    [("image/png", "AAAA"), ("application/vnd.plotly.v1+json", {}), ("text/html", "<div><script>a</script>")],
+)
+def test_output_that_cannot_be_shown_is_named(mime_type: str, value: object) -> None:
+    assert decode_output({mime_type: value}) == OmittedContent("output", mime_type)
+
+
+def test_speaker_notes_in_a_notebook_are_not_shown() -> None:
+    metadata = {"slideshow": {"slide_type": "notes"}}
+    assert decode_cell(source="secret", metadata=metadata) == (OmittedContent("hidden"),)
+
+
+def test_long_output_keeps_its_start_and_end() -> None:
+    output = decode_output({"text/plain": "1%\r100%\n" + "loss 0.1\n" * 5_000 + "Accuracy: 0.93\n"})
+    assert isinstance(output, TextOutput)
+    assert output.text.startswith("100%\n")
+    assert output.text.endswith("Accuracy: 0.93")
+    assert len(output.text) < 11_000
+
+
+def test_svg_draws_embedded_images_but_not_local_files(tmp_path: Path) -> None:
+    def first_pixel(url: str) -> bytes:
+        svg = (
+            '<svg xmlns="http://www.w3.org/2000/svg" xmlns:xlink="http://www.w3.org/1999/xlink" '
+            f'width="64" height="32"><image width="64" height="32" xlink:href="{url}"/></svg>'
+        )
+        image = decode_output({"image/svg+xml": svg})
+        assert isinstance(image, ImageOutput)
+        return image.pixels[:3]
+
+    (path := tmp_path / "private.png").write_bytes(make_image("PNG"))
+    assert first_pixel(f"data:image/png;base64,{b64encode(make_image('PNG')).decode()}") == b"\xff\0\0"
+    assert first_pixel(str(path)) == b"\xff\xff\xff"
+
+
+def test_html_loses_hidden_text_and_everything_that_names_a_resource() -> None:
+    html = (
+        '<link rel="stylesheet" href="a.css"><body background="a.png"><p hidden>secret</p>'
+        '<p style="background-image: url(a.png)">a<b style="display: none">secret</b>'
+        '<a href="file:///a">b</a><img src="/a.png" alt="map"><img src="http://a/b">\\(x\\)</p>'
+    )
+    content = decode_file("a.html", html.encode()).content
+    assert isinstance(content, RichText)
+    embeds = (OmittedContent("image", "map"), OmittedContent("image", "http://a/b"), Formula("$x$"))
+    assert content.parts == (Markup("<p>a<a>b</a><embed 0><embed 1><embed 2></p>", embeds),)
 
 
 def test_large_notebook_is_truncated() -> None:

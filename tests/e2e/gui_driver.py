@@ -21,7 +21,6 @@ from PySide6.QtWidgets import (
     QApplication,
     QCompleter,
     QFileDialog,
-    QLabel,
     QLineEdit,
     QListWidget,
     QPushButton,
@@ -35,6 +34,7 @@ from lms_desktop.views.shell.shell import Shell
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.theme import make_application, theme
 from tests.views.barrier import wait_for_render
+from tests.views.runner import visible_text
 from tests.views.school import WINDOW_SIZE, current_page, get_demo_person
 
 WAIT_S = 90.0
@@ -243,7 +243,7 @@ class GuiDriver:
 
     def texts(self) -> str:
         """Return the text of all visible labels."""
-        return "\n".join(text.text() for text in self.window.findChildren(QLabel) if text.isVisible())
+        return visible_text(self.window)
 
     async def wait_for_text(self, text: str) -> None:
         """Wait until a visible label contains `text`."""

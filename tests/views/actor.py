@@ -8,7 +8,7 @@ from typing import Any
 
 from PySide6.QtCore import Qt, QTimer
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QDialog, QFileDialog, QLabel, QLineEdit, QPlainTextEdit, QWidget
+from PySide6.QtWidgets import QDialog, QFileDialog, QLineEdit, QPlainTextEdit, QWidget
 
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.views.screen.intervals import Intervals
@@ -16,7 +16,7 @@ from lms_desktop.views.shell.settings import PinDialog
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.signin.signin import LockView
 from tests.views.barrier import wait_for_render
-from tests.views.runner import Runner
+from tests.views.runner import Runner, visible_text
 from tests.views.school import INTERVALS, current_page, get_demo_person, open_window
 
 
@@ -155,8 +155,7 @@ class Actor:
 
     def visible_text(self, root: QWidget | None = None) -> str:
         """Return the text of all visible labels, one per line."""
-        labels = (root or self.window).findChildren(QLabel)
-        return "\n".join(label.text() for label in labels if label.isVisible())
+        return visible_text(root or self.window)
 
     def wait_for_text(self, text: str) -> None:
         """Wait until `text` is on the screen."""

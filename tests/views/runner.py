@@ -9,9 +9,10 @@ from contextlib import contextmanager
 from typing import TypeVar
 
 from PySide6.QtCore import QCoreApplication, QEvent, QEventLoop
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QLabel, QWidget
 
 from lms_desktop.views.shell.event_loop import MAX_TIMER_S, QtEventLoop
+from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from tests.support.timeouts import WAIT_S
 
 T = TypeVar("T")
@@ -68,6 +69,13 @@ class Runner:
     def until(self, condition: Callable[[], object], *, timeout_s: float = WAIT_S) -> None:
         """Let the app run until `condition()` is true."""
         self(poll(condition, timeout_s=timeout_s), timeout_s=None)
+
+
+def visible_text(root: QWidget) -> str:
+    """Return the text of the visible labels under `root`, one per line. Rich text comes last."""
+    texts = [label.text() for label in root.findChildren(QLabel) if label.isVisible()]
+    texts += [label.plain_text() for label in root.findChildren(RichTextLabel) if label.isVisible()]
+    return "\n".join(texts)
 
 
 def find(root: QWidget, object_name: str) -> QWidget:

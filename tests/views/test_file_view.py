@@ -199,3 +199,10 @@ def test_preloaded_file_is_reused_or_closed(view: FileView, run: Runner) -> None
     document, _opened = view._preloaded[1].result()
     view.close_file()
     run.until(lambda: document._process is None or not document._process.is_alive)
+
+
+def test_html_file_switches_between_page_and_source(view: FileView, run: Runner) -> None:
+    run(view.show_file("index.html", b"<h1>Reef</h1>"))
+    assert view.view.toPlainText() == "Reef"
+    find(view, "file.source").click()
+    run.until(lambda: view.view.toPlainText() == "<h1>Reef</h1>")

@@ -353,16 +353,15 @@ def answer(themed_app, qtbot) -> GeneratedText:
     return answer
 
 
-def test_streamed_text_is_appended_as_plain_text(answer: GeneratedText) -> None:
-    changes: list[tuple[int, int, int]] = []
+def test_streaming_keeps_html_literal_and_the_selection_intact(answer: GeneratedText) -> None:
     answer.show_text("<b>not bold</b> ")
-    answer.document().contentsChange.connect(lambda *change: changes.append(change))
-    answer.show_text("<b>not bold</b> <img src=x> and on")
-    assert changes == [(16, 0, len("<img src=x> and on"))]
+    assert answer.find("not bold")
+    answer.show_text("<b>not bold</b> <img src=x> and **on**")
+    assert answer.textCursor().selectedText() == "not bold"
     assert answer.toPlainText() == "<b>not bold</b> <img src=x> and on"
-    before = answer.height()
+    before = answer.heightForWidth(400)
     answer.show_text(answer.text() + " and on" * 60)
-    assert answer.height() > before
+    assert answer.heightForWidth(400) > before
 
 
 def test_unsupported_sentences_are_highlighted_with_tooltip(answer: GeneratedText, monkeypatch) -> None:

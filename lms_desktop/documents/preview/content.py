@@ -1,6 +1,6 @@
 """The decoded content of unpaginated files: only text, numbers and pixels, which are safe to display."""
 
-from typing import TypeAlias
+from typing import Literal, TypeAlias
 
 import msgspec
 
@@ -27,12 +27,6 @@ class PlainText(_Record, frozen=True):
     is_truncated: bool = False
 
 
-class Markup(_Record, frozen=True):
-    """HTML rendered from Markdown, without images, scripts or styles."""
-
-    html: str
-
-
 class TextOutput(_Record, frozen=True):
     """The text output or traceback of a notebook cell."""
 
@@ -41,21 +35,76 @@ class TextOutput(_Record, frozen=True):
 
 
 class ImageOutput(_Record, frozen=True):
-    """The image output of a notebook cell, in BGRX format with four bytes per pixel."""
+    """An image in rich text, in BGRX format with four bytes per pixel."""
 
     pixels: bytes
     width: int
     height: int
 
 
-RichTextPart: TypeAlias = Markup | PlainText | TextOutput | ImageOutput
+class AttachedImage(_Record, frozen=True):
+    """An image that is expected among the same attachments, at a path relative to the document."""
+
+    path: str
+    description: str
+
+
+class Formula(_Record, frozen=True):
+    """`text` is `$inline$` or `$$display$$` TeX. If `mathml` is set, it is only the text alternative."""
+
+    text: str
+    mathml: str = ""
+
+
+class FormulaImage(_Record, frozen=True):
+    """A typeset formula.
+
+    Attributes:
+        alpha: One byte of opacity per pixel.
+        ascent: The height above the baseline, in em.
+        descent: The depth below the baseline, in em.
+    """
+
+    alpha: bytes
+    width: int
+    height: int
+    ascent: float
+    descent: float
+
+
+class CodeBlock(_Record, frozen=True):
+    """Code to highlight. `language` is a lexer's name or a file extension."""
+
+    text: str
+    language: str
+
+
+class OmittedContent(_Record, frozen=True):
+    """Stands in for something that is not displayed, so that the reader knows it exists."""
+
+    kind: Literal["image", "interactive", "hidden", "output"]
+    description: str = ""
+
+
+Embed: TypeAlias = ImageOutput | AttachedImage | Formula | CodeBlock | OmittedContent
+
+
+class Markup(_Record, frozen=True):
+    """Sanitised HTML, in which `<embed N>` stands for `embeds[N]`."""
+
+    html: str
+    embeds: tuple[Embed, ...] = ()
+
+
+RichTextPart: TypeAlias = Markup | PlainText | TextOutput | ImageOutput | OmittedContent
 
 
 class RichText(_Record, frozen=True):
-    """A Jupyter notebook or a Markdown document."""
+    """A Jupyter notebook, or a Markdown or HTML document. Only HTML files include their `source`."""
 
     parts: tuple[RichTextPart, ...]
     is_truncated: bool = False
+    source: PlainText | None = None
 
 
 class CsvContent(_Record, frozen=True):

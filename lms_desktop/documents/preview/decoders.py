@@ -1,4 +1,4 @@
-"""Decodes text, Markdown, notebooks, CSV files and ZIP archives in the preview subprocess."""
+"""Decodes text, Markdown, HTML, notebooks, CSV files and ZIP archives in the preview subprocess."""
 
 import csv
 import io
@@ -7,13 +7,13 @@ import re
 import zipfile
 from base64 import b64decode
 from collections.abc import Iterator
-from functools import cache
-from pathlib import PurePosixPath
+from functools import cache, partial
+from html import escape
 from typing import Any, Final
+from urllib.parse import unquote, unquote_to_bytes
+from xml.etree import ElementTree
 
-from markdown_it import MarkdownIt
-from markdown_it.common.utils import escapeHtml
-from pygments.lexers import find_lexer_class_for_filename
+from pygments.lexers import get_lexer_by_name
 from pygments.token import Comment, Generic, Keyword, Name, Number, Operator, String
 
 from lms_desktop.documents.archives import is_file_entry, zip_entry_name
@@ -22,9 +22,12 @@ from lms_desktop.documents.preview.content import (
     TOKEN_CLASSES,
     ArchiveListing,
     ArchiveMember,
+    CodeBlock,
     CsvContent,
+    Formula,
     ImageOutput,
     Markup,
+    OmittedContent,
     PlainText,
     PreviewContent,
     RichText,
@@ -40,14 +43,16 @@ from lms_desktop.documents.preview.messages import (
     PreviewError,
     PreviewRequest,
 )
+from lms_desktop.documents.preview.sanitizer import render_html, render_markdown
+from lms_desktop.documents.text.encoding import decode_text
+from lms_desktop.documents.text.markup import hidden_cell_kind
 from lms_desktop.formats.csv_table import csv_reader
+from lms_desktop.formats.file_types import LEXERS, FileType, file_extension, file_type
 
 MAX_INPUT_BYTES: Final = 30_000_000
 MAX_TEXT_CHARS: Final = 2_000_000  # more would freeze the UI
 MAX_LINE_CHARS: Final = 50_000  # likewise
 MAX_LINES: Final = 200_000  # each line costs 0.5 kB in Qt, even if it is empty
-MAX_MARKDOWN_CHARS: Final = 50_000
-MAX_HTML_ELEMENTS: Final = 4_000  # laying out a list takes superlinear time
 MAX_HIGHLIGHTED_CHARS: Final = 100_000  # longer files are not highlighted
 MAX_HIGHLIGHT_VALUES: Final = 1_500  # per line, three for each token
 MAX_TABLE_CELLS: Final = 500_000
@@ -57,8 +62,8 @@ MAX_ARCHIVE_DEPTH: Final = 30
 MAX_NOTEBOOK_COST: Final = 300_000  # see `_render_cost`: 1,000 short cells or 100 small images
 MAX_OUTPUT_CHARS: Final = 10_000  # per notebook output
 MAX_OUTPUT_PIXELS: Final = 1_000_000
+MAX_DOCUMENT_PIXELS: Final = 30_000_000  # of all images in one document
 
-_BINARY: Final = re.compile(rb"[\0-\x06\x0e-\x1a]")
 _ANSI_ESCAPE: Final = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 
 
@@ -82,37 +87,25 @@ def decode_content(name: str, data: bytes) -> PreviewContent:
     if not data:
         raise PreviewError("empty")
     is_truncated = len(data) > MAX_INPUT_BYTES
-    text = _decode_text(
+    text = decode_text(
         data[: data.rfind(b"\n", 0, MAX_INPUT_BYTES) + 1 or MAX_INPUT_BYTES] if is_truncated else data
     )
+    if text is None:
+        raise PreviewError("other")
     try:
-        match PurePosixPath(name).suffix.lower():
-            case ".ipynb":
+        match file_type(name):
+            case FileType.NOTEBOOK:
                 return _decode_notebook(json.loads(text))
-            case ".csv" | ".tsv":
+            case FileType.TABLE:
                 return _decode_csv(text, is_truncated)
-            case ".md" | ".markdown":
-                markup, shortened = _render_markdown(text)
-                return RichText((markup,), is_truncated or shortened)
+            case FileType.MARKDOWN:
+                return render_markdown(text, _EmbeddedImages().from_url)
+            case FileType.HTML:
+                page = render_html(text, _EmbeddedImages().from_url)
+                return RichText(page.parts, is_truncated or page.is_truncated, _plain_text(name, text))
     except (ValueError, TypeError, LookupError, AttributeError, RecursionError, csv.Error):
         pass  # the content does not match the extension, so show it as plain text
     return _plain_text(name, text, is_truncated=is_truncated)
-
-
-def _decode_text(data: bytes) -> str:
-    """Decode UTF-16 with a BOM, UTF-8 or otherwise Windows-1252, and normalise line endings."""
-    if data.startswith((b"\xff\xfe", b"\xfe\xff")):
-        text = data.decode("utf-16", "replace")
-    elif _BINARY.search(data):
-        raise PreviewError("other")
-    else:
-        try:
-            text = data.decode("utf-8-sig")
-        except UnicodeDecodeError:
-            text = data.decode("cp1252", "replace")
-    for end in ("\r\n", "\r", "\u2028", "\u2029"):
-        text = text.replace(end, "\n")
-    return text
 
 
 def _plain_text(name: str, text: str, *, label: str = "", is_truncated: bool = False) -> PlainText:
@@ -127,12 +120,12 @@ def _plain_text(name: str, text: str, *, label: str = "", is_truncated: bool = F
 
 def _highlight(name: str, text: str) -> tuple[tuple[int, ...], ...]:
     """Return syntax highlighting in the format of `PlainText.highlights`."""
-    lexer = find_lexer_class_for_filename(name, text)
+    lexer = LEXERS.get(file_extension(name))
     if lexer is None:
         return ()
     lines: list[list[int]] = [[]]
     column = 0
-    for _offset, kind, value in lexer().get_tokens_unprocessed(text):
+    for _offset, kind, value in get_lexer_by_name(lexer).get_tokens_unprocessed(text):
         token_class = _token_class(kind)
         for number, piece in enumerate(value.split("\n")):
             if number:
@@ -143,6 +136,22 @@ def _highlight(name: str, text: str) -> tuple[tuple[int, ...], ...]:
                 lines[-1] += (column, width, token_class)
             column += width
     return tuple(map(tuple, lines)) if any(lines) else ()
+
+
+def highlight_block(code: CodeBlock) -> Markup | None:
+    """Return code as spans whose classes are `TOKEN_CLASSES`, or None if its language is unknown."""
+    language = code.language.lower()
+    language = LEXERS.get(language, {"c++": "cpp", "c#": "csharp", "shell": "bash"}.get(language, language))
+    if language not in LEXERS.values():
+        return None
+    return Markup(
+        "".join(
+            escape(value)
+            if (index := _token_class(kind)) is None
+            else f'<span class="{TOKEN_CLASSES[index]}">{escape(value)}</span>'
+            for kind, value in get_lexer_by_name(language, ensurenl=False).get_tokens(code.text)
+        )
+    )
 
 
 @cache
@@ -207,17 +216,43 @@ class ArchiveHandler:
         )
 
 
-def _render_markdown(text: str) -> tuple[Markup, bool]:
-    """Return Markdown as HTML within the display limits, and whether it was truncated.
+class _EmbeddedImages:
+    """Decodes the images stored in one document. A damaged image, or one over the limit, gives None."""
 
-    Raw HTML is escaped, and images are replaced with their alt text.
-    """
-    parser = MarkdownIt("commonmark", {"html": False}).enable(["table", "strikethrough"])
-    parser.add_render_rule("image", lambda _self, tokens, index, *_rest: escapeHtml(tokens[index].content))
-    visible = text[:MAX_MARKDOWN_CHARS]
-    while (html := str(parser.render(visible))).count("</") > MAX_HTML_ELEMENTS:
-        visible = visible[: len(visible) // 2]
-    return Markup(html), len(visible) < len(text)
+    def __init__(self) -> None:
+        self._pixels_left = MAX_DOCUMENT_PIXELS
+
+    def from_url(self, url: str, attachments: dict[str, Any] | None = None) -> ImageOutput | None:
+        if url.startswith("attachment:"):
+            return self.from_bundle((attachments or {}).get(unquote(url.partition(":")[2]), {}))
+        header, _, payload = url.partition(",")
+        return self._decode(header, unquote_to_bytes(payload))
+
+    def from_bundle(self, bundle: dict[str, Any]) -> ImageOutput | None:
+        for mime_type in sorted(bundle):
+            if mime_type.startswith("image/") and (
+                image := self._decode(mime_type, _join_lines(bundle[mime_type]).encode())
+            ):
+                return image
+        return None
+
+    def _decode(self, mime_type: str, payload: bytes) -> ImageOutput | None:
+        if self._pixels_left <= 0:
+            return None
+        try:
+            data = payload if b"<" in payload else b64decode(payload)
+            if "svg" in mime_type:
+                from lms_desktop.documents.preview.svg import rasterize_svg  # loading Qt is slow
+
+                drawing = rasterize_svg(ElementTree.fromstring(data.strip()), MAX_OUTPUT_PIXELS)
+                output = ImageOutput(bytes(drawing.constBits()), drawing.width(), drawing.height())
+            else:
+                image = normalize_image(open_image(data, ("PNG", "JPEG", "GIF", "WEBP")), MAX_OUTPUT_PIXELS)
+                output = ImageOutput(image.tobytes("raw", "BGRX"), *image.size)
+        except Exception:  # a damaged image can make a decoder raise anything
+            return None
+        self._pixels_left -= output.width * output.height
+        return output
 
 
 def _decode_notebook(notebook: dict[str, Any]) -> RichText:
@@ -234,45 +269,75 @@ def _decode_notebook(notebook: dict[str, Any]) -> RichText:
 
 def _notebook_parts(notebook: dict[str, Any]) -> Iterator[RichTextPart]:
     extension = str(notebook["metadata"].get("language_info", {}).get("file_extension", ".py"))
+    images = _EmbeddedImages()
     for cell in notebook["cells"]:
+        if hidden_cell_kind(cell):
+            yield OmittedContent("hidden")
+            continue
         source = _join_lines(cell["source"])
         if cell["cell_type"] == "markdown":
-            yield _render_markdown(source)[0]
+            decode_image = partial(images.from_url, attachments=cell.get("attachments"))
+            yield from _cell_parts(render_markdown(source, decode_image))
             continue
         label = f"[{cell.get('execution_count') or ' '}]" if cell["cell_type"] == "code" else ""
         yield _plain_text(f"cell{extension}", source, label=label)
-        yield from map(_decode_output, cell.get("outputs", ()))
+        for output in cell.get("outputs", ()):
+            yield from _decode_output(output, images)
+
+
+def _cell_parts(content: RichText) -> tuple[RichTextPart, ...]:
+    return (*content.parts, TextOutput("...")) if content.is_truncated else content.parts
 
 
 def _render_cost(part: RichTextPart) -> int:
     """Estimate the cost of displaying a part, in equivalent characters of plain text."""
     match part:
         case Markup():
-            return 300 + 5 * len(part.html)
+            embedded = sum(len(embed.text) for embed in part.embeds if isinstance(embed, CodeBlock | Formula))
+            return 300 + len(part.html) + 10 * part.html.count("</") + embedded
+        case OmittedContent():
+            return 300
         case ImageOutput():
             return 300 + len(part.pixels) // 400
     return 300 + len(part.text)
 
 
-def _decode_output(output: dict[str, Any]) -> RichTextPart:
+def _decode_output(output: dict[str, Any], images: _EmbeddedImages) -> Iterator[RichTextPart]:
     if output["output_type"] == "error":
         text = "\n".join(output["traceback"]) or f"{output['ename']}: {output['evalue']}"
-        return TextOutput(_clean_output(text), is_error=True)
-    if output["output_type"] == "stream":
-        return TextOutput(_clean_output(_join_lines(output["text"])), is_error=output["name"] == "stderr")
-    bundle = output["data"]
-    for mime_type in ("image/png", "image/jpeg"):
+        yield TextOutput(_clean_output(text), is_error=True)
+    elif output["output_type"] == "stream":
+        yield TextOutput(_clean_output(_join_lines(output["text"])), is_error=output["name"] == "stderr")
+    else:
+        yield from _decode_bundle(output["data"], images)
+
+
+def _decode_bundle(bundle: dict[str, Any], images: _EmbeddedImages) -> Iterator[RichTextPart]:
+    """Yield the richest representation that can be displayed, or else name the ones that cannot."""
+    if image := images.from_bundle(bundle):
+        yield image
+        return
+    renderers = {"text/html": render_html, "text/markdown": render_markdown, "text/latex": render_markdown}
+    for mime_type, render in renderers.items():
         if mime_type in bundle:
-            image = normalize_image(
-                open_image(b64decode(_join_lines(bundle[mime_type])), ("PNG", "JPEG")), MAX_OUTPUT_PIXELS
-            )
-            return ImageOutput(image.tobytes("raw", "BGRX"), *image.size)
-    return TextOutput(_clean_output(_join_lines(bundle.get("text/plain", ""))))
+            content = render(_join_lines(bundle[mime_type]), images.from_url)
+            if content.parts != (Markup(""),):
+                yield from _cell_parts(content)
+                return
+    if "application/json" in bundle:
+        yield TextOutput(_clean_output(json.dumps(bundle["application/json"], indent=2, ensure_ascii=False)))
+        return
+    yield TextOutput(_clean_output(_join_lines(bundle.get("text/plain", ""))))
+    if others := sorted(bundle.keys() - {"text/plain"}):
+        yield OmittedContent("output", ", ".join(others)[:200])
 
 
 def _clean_output(text: str) -> str:
-    plain = _ANSI_ESCAPE.sub("", text).strip("\n")
-    return plain if len(plain) <= MAX_OUTPUT_CHARS else f"{plain[:MAX_OUTPUT_CHARS]}\n..."
+    """Remove colours and overwritten progress bars. Long output keeps its start and its end."""
+    lines = _ANSI_ESCAPE.sub("", text).strip("\n").split("\n")
+    plain = "\n".join(line.rstrip("\r").rpartition("\r")[2] for line in lines)
+    half = MAX_OUTPUT_CHARS // 2
+    return plain if len(plain) <= MAX_OUTPUT_CHARS else f"{plain[:half]}\n...\n{plain[-half:]}"
 
 
 def _join_lines(text: str | list[str]) -> str:

@@ -5,7 +5,7 @@ This module must not import Qt or anything else that would slow down the subproc
 
 import msgspec
 
-from lms_desktop.documents.preview.content import PreviewContent
+from lms_desktop.documents.preview.content import CodeBlock, Formula, PreviewContent
 
 Rect = tuple[float, float, float, float]
 """(left, top, width, height) in points, from the top left of the displayed page."""
@@ -64,8 +64,21 @@ class ExtractRequest(msgspec.Struct, tag=True):
     number: int
 
 
+class EmbedRequest(msgspec.Struct, tag=True):
+    """Typeset a formula or highlight code, without a file. The response is `FormulaImage | Markup | None`."""
+
+    embed: Formula | CodeBlock
+
+
 PreviewRequest = (
-    OpenRequest | RenderRequest | TextRequest | FindRequest | LocateRequest | SelectRequest | ExtractRequest
+    OpenRequest
+    | RenderRequest
+    | TextRequest
+    | FindRequest
+    | LocateRequest
+    | SelectRequest
+    | ExtractRequest
+    | EmbedRequest
 )
 
 

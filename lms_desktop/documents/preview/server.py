@@ -11,7 +11,14 @@ import msgspec
 import pypdfium2
 from pypdfium2 import raw
 
-from lms_desktop.documents.preview.messages import OpenRequest, OpenResult, PreviewError, PreviewRequest
+from lms_desktop.documents.preview.content import CodeBlock, Formula, FormulaImage, Markup
+from lms_desktop.documents.preview.messages import (
+    EmbedRequest,
+    OpenRequest,
+    OpenResult,
+    PreviewError,
+    PreviewRequest,
+)
 from lms_desktop.documents.preview.pdf_render import PdfHandler
 from lms_desktop.system.pipe_server import serve_requests
 
@@ -41,6 +48,8 @@ def main(preload_suffix: str = "") -> int:
 
     def handle(request: PreviewRequest) -> Any:
         nonlocal handler
+        if isinstance(request, EmbedRequest):
+            return _render_embed(request.embed)
         if not isinstance(request, OpenRequest):
             return handler.handle(request)
         handler = None  # free the previous file's memory first
@@ -51,6 +60,16 @@ def main(preload_suffix: str = "") -> int:
         lambda request: msgspec.msgpack.encode(handle(msgspec.msgpack.decode(request, type=PreviewRequest)))
     )
     return 0
+
+
+def _render_embed(embed: Formula | CodeBlock) -> FormulaImage | Markup | None:
+    if isinstance(embed, Formula):
+        from lms_desktop.documents.preview.formulas import typeset_formula
+
+        return typeset_formula(embed)
+    from lms_desktop.documents.preview.decoders import highlight_block
+
+    return highlight_block(embed)
 
 
 def _open(request: OpenRequest) -> tuple[Any, OpenResult]:

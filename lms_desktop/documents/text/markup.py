@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from typing import Any, Final
 
 import lxml.html
-from markdown_it import MarkdownIt
 
 from lms_desktop.documents.text.layout import Line, code_block, join_lines, parenthesize, script, table_row
 from lms_desktop.formats.csv_table import csv_reader
 from lms_desktop.formats.file_types import FileType, file_type
+from lms_desktop.formats.markdown import markdown_to_html
 
 _MAX_OUTPUT_CHARS: Final = 500  # longer notebook outputs are data or logs
 _BLOCK: Final = re.compile(
@@ -40,17 +40,15 @@ def read_text_document(name: str, text: str) -> str:
 
 def read_markdown(text: str) -> str:
     """Return Markdown as layout text. Inline code keeps its backticks, and TeX its dollar signs."""
-    return _read_html(_markdown_to_html(text))
+    return _read_html(markdown_to_html(text))
 
 
 def find_hidden_content(name: str, text: str) -> list[str]:
     """Return the kinds of hidden content, notes or text, in a notebook, Markdown or HTML file."""
     if file_type(name) is FileType.NOTEBOOK:
         return sorted({hidden_cell_kind(cell) for cell in json.loads(text)["cells"]} - {""})
-    root = _parse_html(text if file_type(name) is FileType.HTML else _markdown_to_html(text))
-    return ["text"] * any(
-        _is_hidden(element) and element.text_content().strip() for element in root.iter("*")
-    )
+    root = parse_html(text if file_type(name) is FileType.HTML else markdown_to_html(text))
+    return ["text"] * any(is_hidden(element) and element.text_content().strip() for element in root.iter("*"))
 
 
 def hidden_cell_kind(cell: dict[str, Any]) -> str:
@@ -64,10 +62,6 @@ def hidden_cell_kind(cell: dict[str, Any]) -> str:
         if slide_type == "skip" or {"remove-cell", "remove_cell"} & {*metadata.get("tags", ())}
         else ""
     )
-
-
-def _markdown_to_html(text: str) -> str:
-    return str(MarkdownIt("commonmark", {"html": False}).enable("table").render(text))
 
 
 def _read_notebook(notebook: dict[str, Any]) -> Iterator[str]:
@@ -86,25 +80,28 @@ def _read_notebook(notebook: dict[str, Any]) -> Iterator[str]:
                     yield code_block(text)
 
 
-def _parse_html(html: str) -> Any:
+def parse_html(html: str) -> Any:
+    """Return the root `lxml.html` element of a document or fragment, without comments."""
     parser = lxml.html.HTMLParser(encoding="utf-8", remove_comments=True, remove_pis=True)
     return lxml.html.document_fromstring(f"{html}<p>".encode(errors="replace"), parser)  # never empty
 
 
-def _is_hidden(element: Any) -> bool:
+def is_hidden(element: Any) -> bool:
+    """Return whether an HTML element's own attributes hide it."""
     return "hidden" in element.attrib or bool(_HIDING_STYLE.search(element.get("style", "")))
 
 
 def _read_html(html: str) -> str:
-    root = _parse_html(html)
+    root = parse_html(html)
     for element in list(root.iterdescendants("*")):
-        if _NOT_TEXT.fullmatch(element.tag) or _is_hidden(element):
+        if _NOT_TEXT.fullmatch(element.tag) or is_hidden(element):
             element.drop_tree()
-    text = "\n".join(line.strip(" ") for line in _read_element(root).split("\n"))
+    text = "\n".join(line.strip(" ") for line in read_element(root).split("\n"))
     return re.sub(r"\n{3,}", "\n\n", text).strip("\n")
 
 
-def _read_element(element: Any) -> str:
+def read_element(element: Any) -> str:
+    """Return the layout text of an HTML or MathML element."""
     match element.tag:
         case "pre":
             for line_break in element.iter("br"):
@@ -113,19 +110,19 @@ def _read_element(element: Any) -> str:
         case "code" | "kbd" if element.text_content().strip():
             return f"`{element.text_content()}`"
         case "table" if not element.xpath(".//pre | .//table"):  # otherwise it only lays out the page
-            rows = "\n".join(table_row(map(_read_element, row)) for row in element.iter("tr"))
-            return f"\n\n{''.join(map(_read_element, element.iter('caption')))}{rows}\n\n"
+            rows = "\n".join(table_row(map(read_element, row)) for row in element.iter("tr"))
+            return f"\n\n{''.join(map(read_element, element.iter('caption')))}{rows}\n\n"
         case "mfrac":
-            return f" {'/'.join(parenthesize(_read_element(part).strip()) for part in element)} "
+            return f" {'/'.join(parenthesize(read_element(part).strip()) for part in element)} "
         case "msup" | "msub" | "msubsup" if len(element) > 1:
-            base, first, *rest = (_read_element(part).strip() for part in element)
+            base, first, *rest = (read_element(part).strip() for part in element)
             return base + script(first, raised=element.tag == "msup") + script("".join(rest), raised=True)
         case "ol" | "ul":
             start = element.get("start", "")[:9]
             for number, item in enumerate(element.iterchildren("li"), int(start) if start.isdecimal() else 1):
                 item.set("marker", f"{number}." if element.tag == "ol" else "•")
     text = _collapse(element.text) + "".join(
-        [_read_element(child) + _collapse(child.tail) for child in element]
+        [read_element(child) + _collapse(child.tail) for child in element]
     )
     match element.tag:
         case "br":

@@ -93,6 +93,7 @@ class AssignmentDialog(PublishDialog):
         old = item.content if item else Assignment("", "", None, 0, zone, 1000)
         self.title = line_edit(f"{name}.title", _("Title"), old.title, limits.MAX_TITLE_LENGTH)
         self.text = text_edit(f"{name}.text", _("Instructions"), old.text, 120)
+        self.text.setPlaceholderText(_("You can use Markdown, and formulas such as $x^2$."))
         self.due = DueDateEdit(
             f"{name}.due", _("Due date ({zone} time)").format(zone=zone), zone, old.due or None
         )

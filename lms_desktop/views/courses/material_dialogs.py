@@ -409,6 +409,7 @@ class PageDialog(PublishDialog):
             (_("&List"), "list", lambda: self._prefix_lines("- ")),
             (_("Lin&k"), "link", lambda: self._wrap_selection("[", "](https://)")),
             (_("&Code"), "code", lambda: self._wrap_selection("`", "`")),
+            (_("Formula"), "formula", lambda: self._wrap_selection("$", "$")),
         )
         toolbar = hbox(
             *(button(text, f"page_dialog.{name}", on_click=action) for text, name, action in formats), None

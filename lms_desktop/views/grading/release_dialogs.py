@@ -15,6 +15,7 @@ from lms_desktop.i18n import _, ngettext
 from lms_desktop.views.grading.autosave import notify_conflict
 from lms_desktop.views.screen.page import PageContext
 from lms_desktop.views.submissions.grades import history_card
+from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import Banner, Card, ScrollPage, hbox, label, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.tables import Column, Table
@@ -134,14 +135,14 @@ class RegradeDialog(Dialog):
         before = Card(
             label(_("CURRENT GRADE"), "eyebrow"),
             label(format_points(released.points if released else None), "title"),
-            label(released.feedback if released else "", "muted", wrap=True),
+            RichTextLabel("regrade.old_feedback", _("Feedback"), released.feedback if released else ""),
             None,
             role="inset",
         )
         after = Card(
             label(_("NEW GRADE"), "eyebrow"),
             label(format_points(content.points), "title"),
-            label(content.feedback, wrap=True),
+            RichTextLabel("regrade.new_feedback", _("Feedback"), content.feedback),
             label(summarize_names(content.returned.names) if content.returned else "", "muted", wrap=True),
             None,
             role="inset",

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from PySide6.QtCore import QTimer
+from PySide6.QtCore import Qt, QTimer
 from PySide6.QtWidgets import QFrame, QPushButton
 
 from lms_desktop.client.courses.sources import Source
@@ -17,6 +17,7 @@ from lms_desktop.views.questions.safety import SafetyCard
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.screen.tutor_chat import BUSY, ExchangeState, progress_text, relevance_label
 from lms_desktop.views.viewer.generated_text import GeneratedText
+from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
@@ -109,8 +110,11 @@ def create_source_card(
     object_name: str, source: Source, number: int, on_click: Callable[[], Any]
 ) -> RowButton:
     """Create a clickable card with a quoted passage and its location. `number` 0 omits the index badge."""
-    quote = label(source.quote, wrap=True)
-    quote.setVisible(bool(source.quote))
+    quote = RichTextLabel(f"{object_name}.quote", source.location, source.quote)
+    quote.setAttribute(Qt.WidgetAttribute.WA_TransparentForMouseEvents)
+    quote.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+    if not source.quote:
+        quote.hide()
     lead = [pill(str(number), "accent")] if number else []
     heading = hbox(*lead, ElidedLabel(source.location, "strong"), gap=8, stretch=len(lead))
     content = hbox(
@@ -122,7 +126,7 @@ def create_source_card(
     )
     card = RowButton(
         object_name,
-        _("Open {place}: {quote}").format(place=source.location, quote=source.quote),
+        _("Open {place}: {quote}").format(place=source.location, quote=quote.plain_text()),
         content,
         kind="tile",
     )

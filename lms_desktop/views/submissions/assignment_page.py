@@ -7,6 +7,7 @@ from pathlib import Path
 
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.client.courses.versions import get_stored_files
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.files.file_names import summarize_names
 from lms_desktop.client.grading.points import format_points
@@ -28,6 +29,7 @@ from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.submissions.submit_panel import SubmitPanel
 from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
 from lms_desktop.views.viewer.file_actions import FileActions, show_folder
+from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
@@ -86,7 +88,7 @@ class AssignmentPage(Page):
         self._conflict_banner = Banner("", "warning")
         self._rewrap_banner = PendingRewrapBanner(context, self.tasks)
         self.files = FileActions(self, context, self.tasks)
-        self._text = label("", wrap=True, selectable=True)
+        self._text = RichTextLabel("assignment.instructions", _("Instructions"))
         self._attachments_button = button(
             _("View attac&hments"), "assignment.pdf", icon_name="file", on_click=self._view_attachments
         )
@@ -138,6 +140,8 @@ class AssignmentPage(Page):
         if self._details is None:
             self.tasks.start(self._restore_work_folder())
         details = await load_assignment_details(self.session, assignment=self._assignment)
+        if details.row.content.files is not None:
+            self._text.set_attachments(get_stored_files(self.session, details.row.content))
         self.show_assignment(details)
         self.refresh_after([details.deadline.status.due])
         self._claim_button.setVisible(await claims_api.had_disaster_recovery(self.session))
@@ -192,7 +196,7 @@ class AssignmentPage(Page):
         )
         self._rewrap_banner.refresh()
         has_files = content.files is not None
-        self._text.setText(content.text or (_("See the attachments.") if has_files else ""))
+        self._text.set_text(content.text or (_("See the attachments.") if has_files else ""))
         for file_button in (self._attachments_button, self._download_button):
             file_button.setVisible(has_files)
         clear_layout(self._grade.layout())
@@ -340,7 +344,7 @@ def grade_card(grade: ReleasedGrade, context: PageContext, files: FileActions) -
         None,
         *([pill(_("Regraded"), "accent")] if grade.is_regraded else []),
     )
-    feedback = label(content.feedback or _("No written feedback."), wrap=True, selectable=True)
+    feedback = RichTextLabel("grade.feedback", _("Feedback"), content.feedback or _("No written feedback."))
     card = Card(header, ProseLayout(feedback), label(byline, "small"), gap=8)
     returned = content.returned
     if returned is not None:

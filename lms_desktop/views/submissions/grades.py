@@ -23,6 +23,7 @@ from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.submissions.assignment_page import grade_card
 from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
 from lms_desktop.views.viewer.file_actions import FileActions
+from lms_desktop.views.viewer.rich_text_label import RichTextLabel
 from lms_desktop.views.widgets.common import (
     Card,
     EmptyState,
@@ -183,7 +184,7 @@ def history_card(history: tuple[HistoryEntry, ...], zone: str) -> Card:
     for index, entry in enumerate(history):
         if index:
             card.body.addWidget(divider())
-        grade = entry.row
+        grade, feedback = entry.row, entry.value.feedback
         kind = _("regraded") if grade.correction else _("released") if grade.released else _("draft")
         if grade.conflicting:
             kind = _("conflicting edit, not applied")
@@ -195,7 +196,7 @@ def history_card(history: tuple[HistoryEntry, ...], zone: str) -> Card:
                     label(f"{format_datetime(grade.timestamp, zone, now_ms())}", "small"),
                 ),
                 label(_("{kind}, by {by}").format(kind=kind, by=grade.author_name), "small"),
-                *([label(entry.value.feedback, wrap=True)] if entry.value.feedback else []),
+                *([RichTextLabel("grade.history.feedback", _("Feedback"), feedback)] if feedback else []),
                 gap=3,
             )
         )

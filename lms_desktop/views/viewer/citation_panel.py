@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 from PySide6.QtCore import Qt, Signal
-from PySide6.QtGui import QColor, QTextCharFormat, QTextCursor
-from PySide6.QtWidgets import QPlainTextEdit, QSplitter, QStackedWidget, QTextEdit, QWidget
+from PySide6.QtGui import QTextCursor
+from PySide6.QtWidgets import QSplitter, QStackedWidget, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.courses import sources as api
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.session import Session
-from lms_desktop.documents.preview.content import PlainText, RichText
+from lms_desktop.documents.preview.content import PlainText, PreviewContent, RichText
 from lms_desktop.documents.preview.document import open_file
-from lms_desktop.documents.text_search import locate_quote, utf16_offset
+from lms_desktop.documents.preview.sanitizer import render_message
+from lms_desktop.documents.text_search import locate_quote
 from lms_desktop.formats.file_types import FileType, file_type, is_paginated
 from lms_desktop.i18n import _
 from lms_desktop.views.viewer.pdf_viewer import PdfViewer
@@ -28,7 +29,8 @@ from lms_desktop.views.widgets.common import (
     vbox,
 )
 from lms_desktop.views.widgets.tasks import TaskScope
-from lms_desktop.views.widgets.theme import theme
+
+MAX_CITED_CHARS = 100_000
 
 
 class CitationPanel(QWidget):
@@ -46,8 +48,9 @@ class CitationPanel(QWidget):
         self._previous_focus: QWidget | None = None
         self.title = ElidedLabel("", "strong")
         self.reader = PdfViewer(f"{area}.cited")
-        self.text = named(QPlainTextEdit(), f"{area}.cited.own_text", _("Source text"))
-        self.text.setReadOnly(True)
+        self.text = named(RichTextView(area, RichText(())), f"{area}.cited.own_text", _("Source text"))
+        self._quote = ""
+        self.text.rendered.connect(self._highlight_quote)
         self._error_state = EmptyState("alert", _("This page is currently unavailable"), " ")
         self._stack = QStackedWidget()
         for widget in (self.reader, self.text, self._error_state):
@@ -84,34 +87,34 @@ class CitationPanel(QWidget):
         self.reader.view.setFocus()
 
     async def _show_text(self, name: str, data: bytes, quote: str) -> None:
-        document, opened = await open_file(data, name or "text.txt")
-        document.close()
-        content = opened.content
-        if isinstance(content, RichText):
-            self.text.setPlainText(RichTextView("cited", content).toPlainText())
-        elif isinstance(content, PlainText):
-            self.text.setPlainText(content.text)
-        else:  # the quote is the title of a file without text
+        content: PreviewContent | None
+        if name:
+            document, opened = await open_file(
+                data, "table.txt" if file_type(name) is FileType.TABLE else name
+            )
+            document.close()
+            content = opened.content
+        else:
+            content = render_message(data.decode())
+        if isinstance(content, PlainText):
+            content = _around_quote(content, quote)
+        if not isinstance(content, RichText):  # the quote is the title of a file without text
             self._stack.setCurrentWidget(self._error_state)
             return
-        text = self.text.toPlainText()
-        span = locate_quote(text, quote)
-        highlights = []
-        if span is not None:
-            highlight = QTextEdit.ExtraSelection()
-            highlight.cursor = QTextCursor(self.text.document())
-            highlight.cursor.setPosition(utf16_offset(text, span[0]))
-            highlight.cursor.setPosition(utf16_offset(text, span[1]), QTextCursor.MoveMode.KeepAnchor)
-            highlight.format.setBackground(QColor(theme.palette.warning_soft))
-            highlight.format.setForeground(QColor(theme.palette.text))
-            highlight.format.setUnderlineStyle(QTextCharFormat.UnderlineStyle.SingleUnderline)
-            highlights.append(highlight)
-            start = QTextCursor(self.text.document())
-            start.setPosition(utf16_offset(text, span[0]))
-            self.text.setTextCursor(start)
-        self.text.setExtraSelections(highlights)
+        self._quote = quote
         self._stack.setCurrentWidget(self.text)
+        self.text.update_content(content)
         self.text.setFocus()
+
+    def _highlight_quote(self) -> None:
+        span = locate_quote(self.text.plain_text(), self._quote)
+        self.text.highlight([span] if span else [])
+        for mark in self.text.extraSelections():
+            start = QTextCursor(mark.cursor)
+            start.clearSelection()
+            self.text.setTextCursor(start)
+            bar = self.text.verticalScrollBar()
+            bar.setValue(bar.value() + self.text.cursorRect().top() - self.text.height() // 4)
 
     def _on_error(self, error: Exception) -> bool:
         self._stack.setCurrentWidget(self._error_state)
@@ -131,7 +134,15 @@ class CitationPanel(QWidget):
         """Unload the document and release its data."""
         self._loaded_file = None
         self.reader.close_document()
-        self.text.clear()
+        self.text.update_content(RichText(()))
+
+
+def _around_quote(content: PlainText, quote: str) -> RichText:
+    """Return a text file as rich text. Of a long one, only the part around the quote is laid out."""
+    if len(content.text) <= MAX_CITED_CHARS:
+        return RichText((content,), content.is_truncated)
+    start = max((locate_quote(content.text, quote) or (0, 0))[0] - MAX_CITED_CHARS // 2, 0)
+    return RichText((PlainText(content.text[start : start + MAX_CITED_CHARS]),), is_truncated=True)
 
 
 class CitationSplitter(QSplitter):

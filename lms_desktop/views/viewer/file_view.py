@@ -21,6 +21,7 @@ from lms_desktop.documents.preview.content import (
     CsvContent,
     PlainText,
     PreviewContent,
+    RichText,
 )
 from lms_desktop.documents.preview.document import PreviewDocument, open_file
 from lms_desktop.documents.preview.messages import ExtractRequest, ExtractResult, OpenResult
@@ -87,6 +88,7 @@ class FileView(QWidget):
         self._document: PreviewDocument | None = None  # set only for unpaginated content
         self._preloaded: tuple[bytes, asyncio.Task[tuple[PreviewDocument, OpenResult]]] | None = None
         self._font_offset_pt = 0
+        self._shows_source = False  # of HTML files; carries over to the next file
         self._tools = wrap_layout(hbox(*tools, gap=2))
         self._pdf_tools_slot = wrap_layout(hbox(self._tools))
         external_button = None
@@ -224,14 +226,19 @@ class FileView(QWidget):
             self.reader.show_document(document, result)
             self._switch_to(self.reader, self.reader.view, self._pdf_tools_slot)
             return
-        view = self._create_view(result.content, document)
+        source = result.content.source if isinstance(result.content, RichText) else None
+        content = source if source and self._shows_source else result.content
+        view = self._create_view(content, document)
         tools_slot = wrap_layout(hbox())
         tools = wrap_layout(hbox(gap=2))
         bars = [
             wrap_layout(
-                FlowLayout(label(_summarize(result.content), "muted"), tools, tools_slot, first_at_left=True)
+                FlowLayout(label(_summarize(content), "muted"), tools, tools_slot, first_at_left=True)
             )
         ]
+        if source is not None:
+            text = _("Show page") if self._shows_source else _("Show source")
+            tools.layout().addWidget(button(text, f"{self._area}.source", on_click=self._toggle_source))
         if isinstance(view, TextView | RichTextView):
             find = TextFindBar(self._area, view)
             bars.append(find)
@@ -258,7 +265,14 @@ class FileView(QWidget):
                     lambda file: self._tasks.start(self._open_member(document, content, file), key="open")
                 )
                 return view
-        return RichTextView(self._area, content)
+        rich_text, file = RichTextView(self._area, content), self._open_files[-1]
+        if isinstance(file.container, StoredFiles):
+            rich_text.set_attachments(file.container, file.name)
+        return rich_text
+
+    def _toggle_source(self) -> None:
+        self._shows_source = not self._shows_source
+        self._tasks.start(self._show(self._open_files), key="open")
 
     def _add_zoom_controls(self, view: QWidget, tools: QWidget) -> None:
         """Add buttons and shortcuts for the font size, which carries over to the next file."""

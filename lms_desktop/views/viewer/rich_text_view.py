@@ -1,59 +1,198 @@
-"""Displays notebooks and Markdown without running code or loading external resources."""
+"""The rich text renderer. It never runs code, opens local files or uses the network."""
 
 from __future__ import annotations
 
+import posixpath
+import re
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from html import escape
+from math import ceil
 from typing import Any
 
-from PySide6.QtCore import QMimeData, QUrl
+from PySide6.QtCore import QEvent, QMimeData, Qt, QUrl, Signal
 from PySide6.QtGui import (
     QColor,
     QImage,
+    QPainter,
     QTextBlockFormat,
     QTextCharFormat,
     QTextCursor,
     QTextDocument,
     QTextFrameFormat,
-    QTextImageFormat,
-    QTextLength,
 )
-from PySide6.QtWidgets import QTextBrowser
+from PySide6.QtWidgets import QTextBrowser, QTextEdit
 
-from lms_desktop.documents.preview.content import ImageOutput, Markup, PlainText, RichText, TextOutput
-from lms_desktop.i18n import _
+from lms_desktop.client.files.blobs import StoredFiles
+from lms_desktop.documents.preview.content import (
+    AttachedImage,
+    CodeBlock,
+    Embed,
+    Formula,
+    FormulaImage,
+    ImageOutput,
+    Markup,
+    OmittedContent,
+    PlainText,
+    RichText,
+    TextOutput,
+)
+from lms_desktop.documents.preview.embeds import render_embed, render_image_file
+from lms_desktop.errors import UserFacingError
+from lms_desktop.formats.file_types import FileType, file_type
+from lms_desktop.i18n import N_, _
+from lms_desktop.system.limited_process import ResourceLimitError
 from lms_desktop.views.viewer.external_links import confirm_open_link
-from lms_desktop.views.viewer.text_view import apply_highlights, plain_text_mime_data
-from lms_desktop.views.widgets.common import named
+from lms_desktop.views.viewer.text_view import TOKEN_ROLES, apply_highlights
+from lms_desktop.views.widgets.common import named, plain_tooltip
+from lms_desktop.views.widgets.tasks import LatestTask
 from lms_desktop.views.widgets.theme import CODE_FONTS, theme
 
 EXTERNAL_SCHEMES = ("http", "https", "mailto")
+MAX_EMBED_PIXELS = 40_000_000  # per view; later formulas stay as source text
+REDRAW_INTERVAL_S = 1.0  # while formulas are being typeset
+FORMULA_SCALE = 1.15  # STIX has a smaller x-height than the text font
+MAX_FORMULA_ZOOM = 2.0
+# Qt discards the format of the first block that is inserted into a non-empty document.
+_SPACER = '<div style="font-size: 1px">&nbsp;</div>'
+OMISSION_LABELS = {
+    "image": N_("Image not shown"),
+    "interactive": N_("Interactive content not shown"),
+    "hidden": N_("Hidden cell not shown"),
+    "output": N_("Output not shown"),
+}
 
 
 class RichTextView(QTextBrowser):
-    """A read-only view of `RichText`."""
+    """A read-only view of `RichText`.
+
+    Text appears at once. Formulas, highlighting and attached images follow as subprocesses deliver them.
+    `rendered` is emitted whenever the document has been rebuilt.
+    """
+
+    MARGIN = 20
+    rendered = Signal()
 
     def __init__(self, area: str, content: RichText) -> None:
         super().__init__()
+        self._content = RichText(())
+        self._results: dict[Embed, FormulaImage | ImageOutput | Markup | None] = {}
+        self._image_texts: dict[str, str] = {}  # resource name -> text alternative
+        self._attachments: StoredFiles | None = None
+        self._folder = ""
+        self._loading = LatestTask(self)
         named(self, f"{area}.rich", _("File contents"))
-        self._content = content
         self.setOpenLinks(False)
         self.anchorClicked.connect(self._on_link_clicked)
-        self.highlighted.connect(lambda url: self.setToolTip(url.toDisplayString()))
+        self.highlighted.connect(lambda url: self.setToolTip(plain_tooltip(url.toDisplayString())))
         theme.changed.connect(self._render)
-        self._render()
+        self.update_content(content)
 
     def update_content(self, content: RichText) -> None:
         """Replace the content, keeping the scroll position."""
         self._content = content
-        bar = self.verticalScrollBar()
-        position = bar.value()
+        self._results = {embed: self._results[embed] for embed in self._embeds() if embed in self._results}
         self._render()
-        bar.setValue(position)
+        self._start_loading()
+
+    def set_attachments(self, files: StoredFiles, document_name: str = "") -> None:
+        """Look up images among `files`, relative to the one named `document_name`."""
+        if self._attachments is not None and self._attachments.files == files.files:
+            return
+        self._attachments, self._folder = files, posixpath.dirname(document_name)
+        self._results = {
+            embed: result for embed, result in self._results.items() if not isinstance(embed, AttachedImage)
+        }
+        if any(isinstance(embed, AttachedImage) for embed in self._embeds()):
+            self._loading.start(self._load_embeds())
+
+    def plain_text(self) -> str:
+        """Return the displayed text, with each formula as its source."""
+        return "".join(char for _position, char in self._characters())
+
+    def highlight(self, spans: Sequence[tuple[int, int]]) -> None:
+        """Highlight non-empty (start, end) ranges of `plain_text`, until the next `rendered`."""
+        positions = [position for position, _char in self._characters()] if spans else []
+        marks = []
+        for start, end in spans:
+            mark = QTextEdit.ExtraSelection()
+            mark.cursor = QTextCursor(self.document())
+            mark.cursor.setPosition(positions[end - 1])
+            mark.cursor.movePosition(QTextCursor.MoveOperation.NextCharacter)
+            mark.cursor.setPosition(positions[start], QTextCursor.MoveMode.KeepAnchor)
+            mark.format.setBackground(QColor(theme.palette.warning_soft))
+            mark.format.setForeground(QColor(theme.palette.text))
+            mark.format.setUnderlineStyle(QTextCharFormat.UnderlineStyle.DashUnderline)
+            mark.format.setUnderlineColor(QColor(theme.palette.warning))
+            marks.append(mark)
+        self.setExtraSelections(marks)
 
     def createMimeDataFromSelection(self) -> QMimeData:
-        return plain_text_mime_data(self.textCursor())
+        selected = range(self.textCursor().selectionStart(), self.textCursor().selectionEnd())
+        data = QMimeData()
+        data.setText("".join(char for position, char in self._characters() if position in selected))
+        return data
 
     def loadResource(self, kind: int, url: QUrl | str) -> Any:
-        """Block every resource that the document refers to."""
+        """Answer every request with a blank image. Given None, Qt would read the file itself."""
+        return _transparent_image(1, 1)
+
+    def changeEvent(self, event: QEvent) -> None:
+        super().changeEvent(event)
+        if event.type() == QEvent.Type.FontChange:
+            self._render()
+
+    def _characters(self) -> Iterator[tuple[int, str]]:
+        """Yield each character of `plain_text` with its cursor position."""
+        cursor, position = QTextCursor(self.document()), 0
+        for char in self.toPlainText():
+            if char == "\N{OBJECT REPLACEMENT CHARACTER}":
+                cursor.setPosition(position + 1)
+                name = cursor.charFormat().toImageFormat().name()
+                yield from ((position, part) for part in self._image_texts.get(name, ""))
+            else:
+                yield position, char
+            position += 1 + (char > "\uffff")
+
+    def _embeds(self) -> Iterator[Formula | CodeBlock | AttachedImage]:
+        for part in self._content.parts:
+            for embed in part.embeds if isinstance(part, Markup) else ():
+                if isinstance(embed, Formula | CodeBlock | AttachedImage):
+                    yield embed
+
+    def _next_pending(self) -> Formula | CodeBlock | AttachedImage | None:
+        images = (image for image in self._results.values() if isinstance(image, FormulaImage | ImageOutput))
+        if sum(image.width * image.height for image in images) > MAX_EMBED_PIXELS:
+            return None
+        return next((embed for embed in self._embeds() if embed not in self._results), None)
+
+    def _start_loading(self) -> None:
+        if not self._loading.is_running and self._next_pending() is not None:
+            self._loading.start(self._load_embeds())
+
+    async def _load_embeds(self) -> None:
+        drawn_at = time.monotonic()
+        while (embed := self._next_pending()) is not None:
+            try:
+                self._results[embed] = await (
+                    self._load_image(embed) if isinstance(embed, AttachedImage) else render_embed(embed)
+                )
+            except (ResourceLimitError, OSError):  # do not let one document monopolise the subprocess
+                self._results = dict.fromkeys(self._embeds()) | self._results
+            if time.monotonic() - drawn_at > REDRAW_INTERVAL_S:
+                self._render()
+                drawn_at = time.monotonic()
+        self._render()
+
+    async def _load_image(self, image: AttachedImage) -> ImageOutput | None:
+        path = posixpath.normpath(posixpath.join(self._folder, image.path))
+        for file in self._attachments.files if self._attachments else ():
+            if file.name == path and file_type(path) is FileType.IMAGE:
+                with suppress(
+                    UserFacingError
+                ):  # the placeholder stays; opening the attachment reports the cause
+                    return await render_image_file(await self._attachments.read(file))
         return None
 
     def _on_link_clicked(self, url: QUrl) -> None:
@@ -63,33 +202,92 @@ class RichTextView(QTextBrowser):
             self.scrollToAnchor(url.fragment())
 
     def _render(self) -> None:
-        document = self.document()
+        document, scroll = self.document(), self.verticalScrollBar().value()
+        selection = self.textCursor()
+        anchor, position, selected = selection.anchor(), selection.position(), selection.selectedText()
         document.clear()
-        document.setDocumentMargin(20)
-        colours = theme.palette
-        document.setDefaultStyleSheet(
-            f"a {{ color: {colours.accent} }} blockquote {{ color: {colours.muted} }}"
-            f"code, pre {{ font-family: {str(CODE_FONTS)[1:-1]} }} th, td {{ padding: 4px 10px }}"
-            f"pre, th {{ background-color: {colours.window} }}"
-        )
+        self._image_texts.clear()
+        document.setDocumentMargin(self.MARGIN)
+        document.setIndentWidth(2 * self.fontInfo().pixelSize())
+        document.setDefaultStyleSheet(_style_sheet())
+        cursor = QTextCursor(document)
+        cursor.beginEditBlock()
         for number, part in enumerate(self._content.parts):
-            cursor = QTextCursor(document)
             cursor.movePosition(QTextCursor.MoveOperation.End)
             # a code frame is already followed by a block
             if number and not isinstance(self._content.parts[number - 1], PlainText):
                 cursor.insertBlock(QTextBlockFormat(), QTextCharFormat())
             match part:
                 case Markup():
-                    cursor.insertHtml(part.html)
+                    cursor.insertHtml(_SPACER * bool(number) + self._expand(part))
                 case PlainText():
                     self._insert_code(cursor, part)
                 case TextOutput():
                     cursor.insertText(part.text, _code_format("danger" if part.is_error else "text"))
-                case ImageOutput():
-                    self._insert_image(cursor, part, f"image:{number}")
+                case _:
+                    cursor.insertHtml(self._embed_html(part))
+        cursor.endEditBlock()
         if self._content.is_truncated:
             self.append(_("Only part of this file is shown."))
-        self.moveCursor(QTextCursor.MoveOperation.Start)
+        selection = QTextCursor(document)
+        if selected and max(anchor, position) < document.characterCount():
+            selection.setPosition(anchor)
+            selection.setPosition(position, QTextCursor.MoveMode.KeepAnchor)
+        self.setTextCursor(selection if selection.selectedText() == selected else QTextCursor(document))
+        if scroll:
+            document.size()  # finishes the lazy layout, which sets the scroll range
+        self.verticalScrollBar().setValue(scroll)
+        self.rendered.emit()
+
+    def _expand(self, markup: Markup) -> str:
+        return re.sub(r"<embed (\d+)>", lambda tag: self._embed_html(markup.embeds[int(tag[1])]), markup.html)
+
+    def _embed_html(self, embed: Embed) -> str:
+        match self._results.get(embed) or embed:
+            case FormulaImage() as formula if len(formula.alpha) == formula.width * formula.height:
+                return self._image_html(self._paint_formula(formula), embed.text, "vertical-align: middle")
+            case ImageOutput(pixels, width, height) if len(pixels) == 4 * width * height:
+                image = QImage(pixels, width, height, 4 * width, QImage.Format.Format_RGB32)
+                return self._image_html(image.convertToFormat(QImage.Format.Format_RGB888))
+            case Markup(html):
+                return html
+            case Formula(text) | CodeBlock(text):
+                return escape(text)
+            case AttachedImage(description=description):
+                return self._embed_html(OmittedContent("image", description))
+            case OmittedContent(kind, description):
+                note = " – ".join(filter(None, (_(OMISSION_LABELS[kind]), description)))
+                return f'<i class="comment">[{escape(note)}]</i>'
+        return ""
+
+    def _image_html(self, image: QImage, text: str = "", style: str = "max-width: 100%") -> str:
+        name = f"image:{len(self._image_texts)}"
+        self._image_texts[name] = text
+        self.document().addResource(QTextDocument.ResourceType.ImageResource.value, QUrl(name), image)
+        return f'<img src="{name}" alt="{escape(text)}" style="{style}">'
+
+    def _paint_formula(self, formula: FormulaImage) -> QImage:
+        """Scale and colour a formula like the text, and pad it so that the baselines align."""
+        ratio = self.devicePixelRatioF()
+        em = self.fontInfo().pixelSize() * FORMULA_SCALE * ratio
+        mask = QImage(
+            formula.alpha, formula.width, formula.height, formula.width, QImage.Format.Format_Alpha8
+        )
+        scale = min((formula.ascent + formula.descent) * em / formula.height, MAX_FORMULA_ZOOM)
+        mask = mask.convertToFormat(QImage.Format.Format_ARGB32_Premultiplied).scaledToHeight(
+            max(round(formula.height * scale), 1), Qt.TransformationMode.SmoothTransformation
+        )
+        # Qt centres a middle-aligned image a quarter of the x-height above the baseline.
+        above = round(formula.ascent * em - self.fontMetrics().xHeight() * ratio / 4)
+        above = min(max(above, -ceil(em)), mask.height() + ceil(em))
+        half = max(above, mask.height() - above)
+        image = _transparent_image(max(mask.width(), 1), 2 * half)
+        with QPainter(image) as painter:
+            painter.drawImage(0, half - above, mask)
+            painter.setCompositionMode(QPainter.CompositionMode.CompositionMode_SourceIn)
+            painter.fillRect(image.rect(), QColor(theme.palette.text))
+        image.setDevicePixelRatio(ratio)
+        return image
 
     def _insert_code(self, cursor: QTextCursor, code: PlainText) -> None:
         """Insert a code cell in a shaded frame, below its label."""
@@ -109,16 +307,22 @@ class RichTextView(QTextBrowser):
             apply_highlights(block, highlights)
             block = block.next()
 
-    def _insert_image(self, cursor: QTextCursor, output: ImageOutput, name: str) -> None:
-        kind = QTextDocument.ResourceType.ImageResource.value
-        image = QImage(
-            output.pixels, output.width, output.height, 4 * output.width, QImage.Format.Format_RGB32
-        )
-        self.document().addResource(kind, QUrl(name), image)
-        image_format = QTextImageFormat()
-        image_format.setName(name)
-        image_format.setMaximumWidth(QTextLength(QTextLength.Type.PercentageLength, 100))  # of the view
-        cursor.insertImage(image_format)
+
+def _transparent_image(width: int, height: int) -> QImage:
+    image = QImage(width, height, QImage.Format.Format_ARGB32_Premultiplied)
+    image.fill(Qt.GlobalColor.transparent)
+    return image
+
+
+def _style_sheet() -> str:
+    colours = theme.palette
+    return (
+        f"a {{ color: {colours.accent} }} blockquote {{ color: {colours.muted} }}"
+        f"code, pre {{ font-family: {str(CODE_FONTS)[1:-1]} }} pre {{ white-space: pre-wrap }}"
+        f"pre, th {{ background-color: {colours.window} }}"
+        "table { border-collapse: collapse; margin: 6px 0 }"
+        f"th, td {{ padding: 4px 10px; border: 1px solid {colours.border} }}"
+    ) + "".join(f".{name} {{ color: {getattr(colours, role)} }}" for name, role in TOKEN_ROLES.items())
 
 
 def _code_format(role: str) -> QTextCharFormat:

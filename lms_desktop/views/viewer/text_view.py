@@ -24,7 +24,7 @@ from lms_desktop.views.widgets.common import named
 from lms_desktop.views.widgets.theme import CODE_FONTS, theme
 
 TAB_WIDTH = 4
-_ROLES = {
+TOKEN_ROLES = {
     "comment": "muted",
     "keyword": "accent",
     "string": "success",
@@ -121,7 +121,7 @@ def apply_highlights(block: QTextBlock, highlights: Sequence[int]) -> None:
     for start, length, class_index in zip(highlights[::3], highlights[1::3], highlights[2::3], strict=True):
         token_class = TOKEN_CLASSES[class_index]
         text_format = QTextCharFormat()
-        text_format.setForeground(QColor(getattr(theme.palette, _ROLES[token_class])))
+        text_format.setForeground(QColor(getattr(theme.palette, TOKEN_ROLES[token_class])))
         if token_class == "name":
             text_format.setFontWeight(QFont.Weight.Bold)
         format_range = QTextLayout.FormatRange()

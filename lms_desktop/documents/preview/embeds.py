@@ -1,0 +1,68 @@
+"""Renders the formulas, code blocks and attached images of rich text in subprocesses."""
+
+import asyncio
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, Final
+
+import msgspec
+
+from lms_desktop.documents.preview.content import CodeBlock, Formula, FormulaImage, ImageOutput, Markup
+from lms_desktop.documents.preview.document import PREVIEW_LIMITS, open_file
+from lms_desktop.documents.preview.messages import EmbedRequest, RenderedPage, RenderRequest
+from lms_desktop.system.limited_process import LimitedProcess
+
+IDLE_TIMEOUT_S: Final = 60.0
+MAX_IMAGE_SIDE: Final = 1_000  # pixels
+PIXELS_PER_POINT: Final = 96 / 72
+
+
+class _SharedProcess:
+    """One preview subprocess for all widgets. It starts on demand and stops when idle."""
+
+    def __init__(self) -> None:
+        self.executor = ThreadPoolExecutor(1, "embeds")
+        self._process: LimitedProcess | None = None
+        self._idle_timer: threading.Timer | None = None
+
+    def call(self, request: bytes) -> bytes:
+        if self._idle_timer is not None:
+            self._idle_timer.cancel()
+            self._idle_timer.join()
+        if self._process is None or not self._process.close.alive or not self._process.is_alive:
+            self._process = LimitedProcess("openfile", PREVIEW_LIMITS)
+        response = self._process.call(request)
+        self._idle_timer = threading.Timer(IDLE_TIMEOUT_S, self._process.close)
+        self._idle_timer.daemon = True
+        self._idle_timer.start()
+        return response
+
+
+_shared: Final = _SharedProcess()
+_decoder: Final[Any] = msgspec.msgpack.Decoder(FormulaImage | Markup | None)
+
+
+async def render_embed(embed: Formula | CodeBlock) -> FormulaImage | Markup | None:
+    """Typeset a formula or highlight code. Returns None for an invalid formula or an unknown language.
+
+    Raises:
+        ResourceLimitError: The subprocess crashed or exceeded a limit.
+    """
+    request = msgspec.msgpack.encode(EmbedRequest(embed))
+    response = await asyncio.get_running_loop().run_in_executor(_shared.executor, _shared.call, request)
+    result: FormulaImage | Markup | None = _decoder.decode(response)
+    return result
+
+
+async def render_image_file(data: bytes) -> ImageOutput | None:
+    """Decode an image file, or return None if it is not one. Raises like `render_embed`."""
+    document, opened = await open_file(data, "image")
+    try:
+        if not opened.is_image:
+            return None
+        scale = min(PIXELS_PER_POINT, MAX_IMAGE_SIDE / max(opened.sizes[0]))
+        width, height = (max(round(side * scale), 1) for side in opened.sizes[0])
+        page = await asyncio.to_thread(document.request, RenderRequest(0, width, height), RenderedPage)
+        return ImageOutput(page.pixels, width, height)
+    finally:
+        document.close()

@@ -1,0 +1,201 @@
+"""Converts Markdown and HTML to `Markup`.
+
+The output is written from scratch with allow-listed tags and attributes. None of them can name a resource,
+so Qt has nothing to load.
+"""
+
+import re
+from collections.abc import Callable
+from html import escape
+from typing import Any, Final
+from urllib.parse import quote, unquote
+
+from lxml import etree
+
+from lms_desktop.documents.preview.content import (
+    AttachedImage,
+    CodeBlock,
+    Embed,
+    Formula,
+    Markup,
+    OmittedContent,
+    RichText,
+)
+from lms_desktop.documents.text.markup import is_hidden, parse_html, read_element
+from lms_desktop.formats.markdown import TEX, markdown_to_html, read_tex
+
+MAX_SOURCE_CHARS: Final = 5_000_000  # including embedded images
+MAX_VISIBLE_CHARS: Final = 100_000
+MAX_HTML_ELEMENTS: Final = 4_000  # laying out a list takes superlinear time
+MAX_TABLE_DEPTH: Final = 3  # and nested tables take exponential time
+
+ImageDecoder = Callable[[str], Embed | None]
+"""Decodes a `data:` or `attachment:` URL. Returns None if that fails."""
+
+_KEPT: Final = re.compile(
+    r"a|b|blockquote|br|center|code|d[dlt]|div|em|h[1-6r]|i|li|[ou]l|p|s|small|strong|su[bp]|table|t[dhr]|u"
+)
+_RENAMED: Final = {
+    **dict.fromkeys(("article", "aside", "details", "figure", "footer", "header", "nav", "section"), "div"),
+    **dict.fromkeys(("caption", "figcaption", "summary"), "p"),
+    **dict.fromkeys(("kbd", "samp", "tt"), "code"),
+    "del": "s",
+    "strike": "s",
+    "ins": "u",
+    "mark": "b",
+    "var": "i",
+    "cite": "i",
+}
+_INVISIBLE: Final = frozenset({"head", "title", "script", "style", "template", "noscript"})
+_INTERACTIVE: Final = frozenset({"audio", "canvas", "iframe", "object", "video"})
+_ATTRIBUTES: Final = {
+    "align": re.compile("left|center|right"),
+    "colspan": re.compile("[12]?[0-9]"),
+    "rowspan": re.compile("[0-9]{1,2}"),
+    "start": re.compile("[0-9]{1,9}"),
+    "type": re.compile("[1aAiI]"),
+    "href": re.compile("(https?://|mailto:|#).{0,2000}", re.IGNORECASE),
+}
+_ALIGNMENT: Final = re.compile(r"text-align:\s*(\w+)")
+_LANGUAGE: Final = re.compile(r"language-\{?([\w+#.-]+)")
+_DATA_URL: Final = re.compile(r";base64,[\w+/=]+")
+
+
+def render_message(text: str) -> RichText:
+    """Render instructions, feedback, an answer or a quote. Decodes no images, so it may run in the app."""
+    return _Sanitizer(lambda _url: None, find_tex=False).run(markdown_to_html(text, is_message=True))
+
+
+def render_markdown(text: str, decode_image: ImageDecoder) -> RichText:
+    """Render a Markdown document, which may contain HTML."""
+    limit = min(MAX_VISIBLE_CHARS + sum(map(len, _DATA_URL.findall(text))), MAX_SOURCE_CHARS)
+    content = _Sanitizer(decode_image, find_tex=False).run(markdown_to_html(text[:limit]))
+    return RichText(content.parts, content.is_truncated or len(text) > limit)
+
+
+def render_html(html: str, decode_image: ImageDecoder) -> RichText:
+    """Render an HTML document without its scripts, styles and hidden elements."""
+    return _Sanitizer(decode_image, find_tex=True).run(html)
+
+
+class _Sanitizer:
+    def __init__(self, decode_image: ImageDecoder, *, find_tex: bool) -> None:
+        self._decode_image = decode_image
+        self._find_tex = find_tex
+        self._embeds: list[Embed] = []
+        self._chars_left = MAX_VISIBLE_CHARS
+        self._elements_left = MAX_HTML_ELEMENTS
+
+    def run(self, html: str) -> RichText:
+        output = self._element(parse_html(html)).strip()
+        return RichText((Markup(output, tuple(self._embeds)),), self._is_full)
+
+    @property
+    def _is_full(self) -> bool:
+        return self._chars_left < 0 or self._elements_left <= 0
+
+    def _element(self, element: Any) -> str:
+        if self._is_full or element.tag in _INVISIBLE or is_hidden(element):
+            return ""
+        if "katex-html" in element.classes:  # repeats the MathML beside it
+            return ""
+        if (replacement := self._replace(element)) is not None:
+            self._elements_left -= 1
+            return replacement
+        tag = _RENAMED.get(element.tag, element.tag)
+        if tag in ("table", "tr", "td", "th") and (
+            element.xpath("count(ancestor-or-self::table)") > MAX_TABLE_DEPTH
+        ):
+            tag = "div"
+        is_kept = bool(_KEPT.fullmatch(tag))
+        self._elements_left -= is_kept
+        caption, content = "", self._text(element.text, element)
+        for child in element:
+            if child.tag == "caption":
+                caption += self._element(child)
+            else:
+                content += self._element(child) + self._text(child.tail, element)
+        if tag in ("br", "hr"):
+            return f"<{tag}>"
+        if not is_kept or (tag in ("p", "div") and not content.strip()):
+            return caption + content
+        return f"{caption}<{tag}{_attributes(element)}>{content}</{tag}>"
+
+    def _replace(self, element: Any) -> str | None:
+        """Return the output for an element whose children are not copied, or None for any other."""
+        match element.tag:
+            case "pre":
+                for line_break in element.iter("br"):
+                    line_break.text = "\n"
+                for hidden in list(filter(is_hidden, element.iterdescendants("*"))):
+                    hidden.drop_tree()
+                code = self._take(element.text_content().strip("\n"))
+                language = _LANGUAGE.search(" ".join(element.xpath("@class | code/@class")))
+                return f"<pre>{self._embed(CodeBlock(code, language[1])) if language else escape(code)}</pre>"
+            case "math":
+                tex = element.xpath("string(.//annotation[@encoding='application/x-tex'])").strip()
+                etree.strip_elements(element, "annotation", "annotation-xml", with_tail=False)
+                text = f"${tex}$" if tex else read_element(element).strip()
+                return self._formula(Formula(self._take(text), _to_xml(element)), element)
+            case "span" if "math" in element.classes and (tex := TEX.fullmatch(element.text or "")):
+                return self._formula(Formula(self._take(read_tex(tex))), element)
+            case "img":
+                return self._image(element.get("src", ""), element.get("alt", ""))
+            case "svg":
+                svg = _to_xml(element).replace(" viewbox=", " viewBox=")  # HTML ignores case
+                return self._image(f"data:image/svg+xml,{quote(svg)}", "")
+            case tag if tag in _INTERACTIVE:
+                return self._embed(OmittedContent("interactive"))
+        return None
+
+    def _formula(self, formula: Formula, element: Any) -> str:
+        parent = element.getparent()
+        is_display = formula.text.startswith("$$") or element.get("display") == "block"
+        is_alone = len(parent) == 1 and not f"{parent.text or ''}{element.tail or ''}".strip()
+        if is_display and is_alone and parent.tag == "p":
+            parent.set("align", "center")
+        return self._embed(formula)
+
+    def _image(self, url: str, description: str) -> str:
+        if url.startswith(("data:", "attachment:")):
+            return self._embed(self._decode_image(url) or OmittedContent("image", self._take(description)))
+        description = self._take(description or url[:200])
+        if ":" in url or url.startswith(("/", "\\")):
+            return self._embed(OmittedContent("image", description))
+        return self._embed(AttachedImage(unquote(url), description))
+
+    def _text(self, text: str | None, parent: Any) -> str:
+        text = self._take(re.sub(r"[ \t\n]+", " ", text or ""))
+        output, position = "", 0
+        for match in TEX.finditer(text) if self._find_tex and parent.tag != "code" else ():
+            if self._elements_left <= 0:
+                break
+            self._elements_left -= 1
+            output += escape(text[position : match.start()]) + self._embed(Formula(read_tex(match)))
+            position = match.end()
+        return output + escape(text[position:])
+
+    def _take(self, text: str) -> str:
+        """Return as much of `text` as the limit still allows."""
+        allowed = text[: max(self._chars_left, 0)]
+        self._chars_left -= len(text)
+        return allowed
+
+    def _embed(self, embed: Embed) -> str:
+        self._embeds.append(embed)
+        return f"<embed {len(self._embeds) - 1}>"
+
+
+def _attributes(element: Any) -> str:
+    values = dict(element.attrib)
+    if alignment := _ALIGNMENT.search(values.get("style", "")):
+        values["align"] = alignment[1]
+    return "".join(
+        f' {name}="{escape(values[name])}"'
+        for name, pattern in _ATTRIBUTES.items()
+        if pattern.fullmatch(values.get(name, ""))
+    )
+
+
+def _to_xml(element: Any) -> str:
+    return str(etree.tostring(element, encoding="unicode", with_tail=False))
