@@ -57,7 +57,6 @@ from lms_desktop.school.schema import (
     encode_compact,
     length_range,
     multiline,
-    single_line,
     without_content,
 )
 from lms_desktop.school.tutor import ConversationId, require_own_conversation
@@ -70,7 +69,7 @@ class Citation(Record):
 
     document: Number
     page: Annotated[int, Meta(ge=0, le=limits.MAX_PAGES)]
-    quote: Annotated[str, single_line(limits.MAX_QUOTE_LENGTH, allow_empty=True), Erasable("")]
+    quote: Annotated[str, multiline(limits.MAX_QUOTE_LENGTH), Erasable("")]
     file: FileIndex = 0
 
 

@@ -31,9 +31,9 @@ from lms_desktop.protocol.tutor import (
 )
 from lms_desktop.safety.phrases import contains_risk_phrase
 from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, AnswerStatus, QuotedPassage
-from lms_desktop.tutor.ingest.extraction import ExtractedText
 from lms_desktop.tutor.relevance.safety import SafetyClassifier
 from lms_desktop.tutor.retrieval.encoder import load_encoder
+from lms_desktop.tutor.retrieval.index import UNSUPPORTED_NOTE
 from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalThread
 
 MAX_FILES: Final = 1_000
@@ -91,7 +91,7 @@ class TrialCourse:
 
     Attributes:
         others: Sample documents from the sibling folders, by folder name.
-        skipped: Relative paths of the files that are not PDFs, text files or images.
+        skipped: Relative paths of the files whose type the tutor does not read.
     """
 
     folder: Path
@@ -205,9 +205,7 @@ class Trial:
         self._is_model_loading = generation is not None
         self.model = ""
         """The name of the loaded language model, if any."""
-        self.problems = tuple(
-            f"{name}: {ExtractedText({}, 0, 'no_text').problem_message}" for name in course.skipped
-        )
+        self.problems = tuple(f"{name}: {UNSUPPORTED_NOTE}" for name in course.skipped)
         """Warnings about unreadable files or an unusable model."""
 
     def build_index(self, progress: Callable[[int, int], None]) -> None:

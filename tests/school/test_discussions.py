@@ -325,7 +325,7 @@ def test_largest_class_answer_fits_in_an_envelope() -> None:
         replace(longest, title=""),
         replace(longest, pages=(page,) * (limits.MAX_CITATIONS + 1)),
         replace(longest, pages=(replace(page, quote="x" * (limits.MAX_QUOTE_LENGTH + 1)),)),
-        replace(longest, pages=(replace(page, quote="two\nlines"),)),
+        replace(longest, pages=(replace(page, quote="right-to-left \u202e override"),)),
         replace(longest, pages=(replace(page, page=-1),)),
     ):
         with pytest.raises(CommandError):

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from PySide6.QtCore import QMimeData, QPointF, Qt, QUrl
 from PySide6.QtGui import QDesktopServices, QDropEvent
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QLabel, QWidget
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts, sources
@@ -169,7 +169,7 @@ def test_slides_are_previewed_indexed_and_cited(omar: Actor, tmp_path: Path) -> 
     ids = {item.content.title: item.material for item in omar.page.materials._outline}
 
     def status(title: str) -> str:
-        return omar.find(f"course.index_state.{ids[title]}").text()
+        return omar.page.findChild(QLabel, f"course.index_state.{ids[title]}").text()
 
     omar.run(tutor.get_tutor_state(session, course=course))  # starts the worker now
     expected = ["Tutor: indexed", "Tutor: not indexed", "Tutor: not indexed"]

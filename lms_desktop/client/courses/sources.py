@@ -100,6 +100,6 @@ def build_source(
 
 
 def to_citation(source: Source) -> Citation:
-    """Convert a source to a citation for a discussion post, with its quote truncated to one line."""
-    quote = " ".join(source.quote.split())[: limits.MAX_QUOTE_LENGTH].strip()
+    """Convert a source to a citation for a discussion post, truncating its quote if necessary."""
+    quote = source.quote[: limits.MAX_QUOTE_LENGTH].strip()
     return Citation(source.document, source.page, quote, source.file)

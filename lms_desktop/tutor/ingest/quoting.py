@@ -65,7 +65,7 @@ def _format(layout: str) -> str:
 
 
 def _format_code(lines: list[str]) -> str:
-    code = textwrap.dedent("\n".join(lines))
+    code = textwrap.dedent("\n".join(re.sub(r"\s", " ", line) for line in lines))
     fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", code))])
     return f"{fence}\n{code}\n{fence}"
 

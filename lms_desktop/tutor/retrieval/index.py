@@ -51,7 +51,7 @@ _COURSE_FULL_NOTE: Final = translatable(
     "This course has reached the tutor's size limit, so this document was not read in full."
 )
 _NO_TEXT_NOTE: Final = translatable("The tutor found no text to quote in this file.")
-_UNSUPPORTED_NOTE: Final = translatable(
+UNSUPPORTED_NOTE: Final = translatable(
     "The tutor does not read this file type. To include its text, upload it as a PDF."
 )
 _MAX_NAMES_PER_NOTE: Final = 5
@@ -421,7 +421,7 @@ def _summarize(documents: Sequence[Document], contents: Sequence[_Content]) -> B
     notes, unread = [], []
     for document in documents:
         number = document.document
-        names: dict[Text, list[str]] = {_UNSUPPORTED_NOTE: [*document.skipped]} if document.skipped else {}
+        names: dict[Text, list[str]] = {UNSUPPORTED_NOTE: [*document.skipped]} if document.skipped else {}
         for file in document.files:
             is_blank = number not in pending and (number, file.number) not in with_text
             if reason := reasons.get((number, file.number), _NO_TEXT_NOTE if is_blank else ""):

@@ -211,7 +211,7 @@ class FilesField(QWidget):
     draft_changed = Signal()
 
     def __init__(
-        self, dialog: Dialog, object_name: str, accessible_name: str, existing: FileSet | None
+        self, dialog: FormDialog, object_name: str, accessible_name: str, existing: FileSet | None
     ) -> None:
         super().__init__()
         named(self, object_name, accessible_name)

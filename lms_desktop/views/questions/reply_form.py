@@ -230,7 +230,7 @@ class ReplyForm(Card):
         clear_layout(self._references)
         self._citations_box.setVisible(bool(self._pages))
         for number, page in enumerate(self._pages, 1):
-            quote = f": “{page.quote}”" if page.quote else ""
+            quote = f": “{' '.join(page.quote.split())}”" if page.quote else ""
             remove = icon_button(
                 "close",
                 f"{self._name_prefix}.remove_page.{number}",

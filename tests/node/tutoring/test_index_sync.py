@@ -7,12 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from lms_desktop.errors import translatable
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.tutoring import library as library_module
 from lms_desktop.node.tutoring.index_sync import IndexSync
 from lms_desktop.node.tutoring.library import CourseLibrary
-from lms_desktop.protocol.tutor import IndexCourse, IndexProgress, WorkerCommand
-from lms_desktop.school.materials import FileSet, Material, MaterialPublish
+from lms_desktop.protocol.tutor import DocumentStatus, IndexCourse, IndexProgress, IndexState, WorkerCommand
+from lms_desktop.school.materials import FileSet, Material, MaterialEdit, MaterialPublish
 from lms_desktop.trust.manifest import manifest_hash
 from lms_desktop.trust.receipts import FileEntry
 from tests.node.blobs.files import manifest_of, store_blob
@@ -91,6 +92,37 @@ def test_files_are_assembled_only_with_enough_disk_space(
             (1, len(contents["heap.py"])),
             (2, len(contents["notes.pdf"])),
         ]
+
+    run(scenario())
+
+
+def test_status_outlives_the_worker_until_the_material_changes(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        school, replica, requests = SeededSchool(), LedgerReplica(), list[IndexCourse]()
+        school.execute(school.instructor, MaterialPublish(school.course, Material("Heaps", text="Old")))
+        replica.apply(school.entries)
+        store = BlobStore(tmp_path / "blobs", reserve_bytes=0)
+
+        def start() -> IndexSync:
+            return IndexSync(
+                CourseLibrary(replica.db, store, tmp_path), lambda request: _record(request, requests)
+            )
+
+        indexer = start()
+        indexer.on_worker_ready()
+        await until(lambda: bool(requests) and indexer._task is None)
+        material, note = requests[0].documents[-1].document, translatable("The file has no pages.")
+        indexer.on_progress(
+            IndexProgress(school.course, requests[0].revision, "ready", 2, 2, ((material, note),))
+        )
+        await until(lambda: indexer._task is None)
+        restarted = start()
+        *others, status = restarted.statuses(school.course)
+        assert status == DocumentStatus(material, IndexState.PARTIAL, note)
+        known = len(school.entries)
+        school.execute(school.instructor, MaterialEdit(material, material, Material("Heaps", text="New")))
+        replica.apply(school.entries[known:])
+        assert list(restarted.statuses(school.course)) == others
 
     run(scenario())
 
