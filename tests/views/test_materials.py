@@ -160,6 +160,7 @@ def test_slides_are_previewed_indexed_and_cited(omar: Actor, tmp_path: Path) -> 
     for name, data in contents.items():
         (tmp_path / name).write_bytes(data)
     session, course = omar.window.session, omar.page.materials.course
+    omar.page.tabs.setCurrentWidget(omar.page.materials)
     drop(omar.page, mime_data_for(*(tmp_path / name for name in contents)), QPointF(5, 5))
     dialog = omar.dialog("material_dialog")
     omar.wait_until(lambda: "stacks.pptx: Contains speaker notes, hidden slides" in omar.visible_text(dialog))
