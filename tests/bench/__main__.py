@@ -8,7 +8,6 @@ flat object.
 import argparse
 import importlib
 import json
-import keyword
 import platform
 import sys
 import time
@@ -75,9 +74,7 @@ def main() -> int:
     )
     parser.add_argument("--json", type=Path, metavar="FILE", help="write the metrics as one flat JSON object")
     arguments = parser.parse_args()
-    module = importlib.import_module(
-        f"tests.bench.{arguments.name}" + "_" * keyword.iskeyword(arguments.name)
-    )
+    module = importlib.import_module(f"tests.bench.{arguments.name}")
     started = time.monotonic()
     document = {"bench": arguments.name, "machine": describe_machine(), "quick": arguments.quick}
     if arguments.against is not None:

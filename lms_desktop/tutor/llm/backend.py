@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 
 MAX_CONTEXT_TOKENS: Final = 2_048  # enough for passages, history and answer; limits the KV cache
 MAX_ANSWER_TOKENS: Final = 256
+MAX_CPU_SLOTS: Final = 4  # with more, a whole class would miss its deadline together
 
 
 class BackendError(Exception):

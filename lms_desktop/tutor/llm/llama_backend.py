@@ -17,6 +17,7 @@ import psutil
 from lms_desktop.errors import translatable
 from lms_desktop.system.subprocesses import NO_WINDOW, subprocess_command, subprocess_environment
 from lms_desktop.tutor.llm.backend import (
+    MAX_CPU_SLOTS,
     Backend,
     BackendError,
     Chunk,
@@ -29,7 +30,6 @@ from lms_desktop.tutor.llm.llama_server import API_KEY_VARIABLE
 from lms_desktop.tutor.llm.remote import EndpointConfig, RemoteBackend
 
 MIN_SLOTS: Final = 2
-MAX_SLOTS: Final = 4  # on a CPU, more would make every answer miss its deadline together
 LOAD_TIMEOUT_S: Final = 600.0
 EXIT_WAIT_S: Final = 1.0  # a dying process closes its sockets before it exits
 
@@ -49,7 +49,7 @@ class LlamaBackend(Backend):
 
     def __init__(self, name: str, file: Path, context_length: int) -> None:
         threads = int(os.environ.get("OMP_NUM_THREADS") or psutil.cpu_count(logical=False) or 1)
-        self.name, self.slots = name, max(MIN_SLOTS, min(MAX_SLOTS, threads))
+        self.name, self.slots = name, max(MIN_SLOTS, min(MAX_CPU_SLOTS, threads))
         self._max_prompt_tokens = context_length - answer_budget(context_length)
         api_key = secrets.token_urlsafe()
         self._process = Popen(

@@ -1,7 +1,6 @@
 """Chooses and starts the backend for a model: llama.cpp, transformers or a model server."""
 
 import importlib.util
-import platform
 from pathlib import Path
 from typing import Final
 
@@ -34,7 +33,7 @@ def is_cpu_supported() -> bool:
     """Return whether llama.cpp can run on this CPU. Its x86 builds crash without AVX2."""
     simd = np.show_config(mode="dicts")["SIMD Extensions"]
     features = {*simd.get("baseline", ()), *simd.get("found", ())}
-    return platform.machine().lower() not in ("x86_64", "amd64") or bool(features & {"AVX2", "X86_V3"})
+    return bool(features & {"AVX2", "X86_V3", "ASIMD"})  # the last is any 64-bit Arm CPU
 
 
 def has_gpu_engine() -> bool:

@@ -23,6 +23,7 @@ from lms_desktop.errors import translatable
 from lms_desktop.i18n import _, format_decimal
 from lms_desktop.system import filesystem
 from lms_desktop.system.gpu import gpu_memory
+from lms_desktop.tutor.llm.backend import MAX_CPU_SLOTS
 from lms_desktop.tutor.llm.gguf_header import read_gguf_header
 from lms_desktop.tutor.model_catalog import file_sha256
 
@@ -41,7 +42,6 @@ MIN_FREE_DISK_BYTES: Final = 500 << 20
 RUNTIME_OVERHEAD_BYTES: Final = 600 << 20  # PyTorch, transformers and activations
 GPU_OVERHEAD_BYTES: Final = 1 << 30  # CUDA, activations and the smallest KV cache
 GGUF_OVERHEAD_BYTES: Final = 300 << 20  # llama.cpp and its compute buffers
-KV_CACHE_FRACTION: Final = 0.5  # of the memory that remains after loading the model
 MIN_KV_CACHE_TOKENS: Final = 2048
 
 ARCHITECTURES: Final = frozenset(
@@ -157,7 +157,7 @@ def _inspect_gguf(path: Path, name: str) -> ModelInfo:
     architecture = str(header.metadata.get("general.architecture"))[:60]
     config = {key: header.metadata.get(f"{architecture}.{field}") for key, field in _GGUF_FIELDS.items()}
     context, size = _validate_context_length(name, config), path.stat().st_size
-    memory = size + 2 * _kv_cache_elements(config) + GGUF_OVERHEAD_BYTES
+    memory = size + 2 * MAX_CPU_SLOTS * _kv_cache_elements(config) + GGUF_OVERHEAD_BYTES
     return ModelInfo(name, architecture, header.parameters, size, context, True, memory)
 
 
@@ -201,12 +201,6 @@ def check_memory(info: ModelInfo, available: int | None = None) -> None:
                 free=_format_size(free),
             )
         )
-
-
-def remaining_memory(limit: int) -> int:
-    """Return how many more bytes this process can allocate while staying within `limit` (0: no limit)."""
-    free = psutil.virtual_memory().available
-    return max(0, min(free, limit - psutil.Process().memory_info().rss) if limit else free)
 
 
 def add_model(

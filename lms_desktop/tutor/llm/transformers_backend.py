@@ -19,6 +19,7 @@ import psutil
 from lms_desktop.errors import translatable
 from lms_desktop.tutor.llm.answer_filter import REASONING_BLOCK
 from lms_desktop.tutor.llm.backend import (
+    MAX_CPU_SLOTS,
     Backend,
     BackendError,
     Chunk,
@@ -30,7 +31,7 @@ from lms_desktop.tutor.llm.backend import (
 from lms_desktop.tutor.llm.model_store import ModelInfo, fits_gpu
 from lms_desktop.tutor.retrieval.encoder import disable_hub_access
 
-MAX_SLOTS: Final = {"cuda": 32, "cpu": 4}
+MAX_SLOTS: Final = {"cuda": 32, "cpu": MAX_CPU_SLOTS}
 BATCH_TOKENS: Final = {"cuda": 1_024, "cpu": 256}
 PAGE_TOKENS: Final = 64
 KV_CACHE_FRACTION: Final = 0.4  # of the memory that is free after loading; attention needs some too

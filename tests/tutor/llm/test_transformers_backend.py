@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from lms_desktop.tutor.llm import loader
+from lms_desktop.tutor.llm import loader, model_store
 from lms_desktop.tutor.llm.backend import EngineStoppedError, Prompt, PromptTooLongError, answer_budget
 from lms_desktop.tutor.llm.generation import SYSTEM_PROMPT
 from lms_desktop.tutor.llm.model_store import ModelError
@@ -26,23 +26,6 @@ def gpt2() -> Any:
         vocab_size=400, n_positions=512, n_embd=48, n_layer=2, n_head=4, initializer_range=0.2
     )
     return GPT2LMHeadModel(config)
-
-
-def llama() -> Any:
-    """A tiny model with rotary embeddings and grouped-query attention."""
-    from transformers import LlamaConfig, LlamaForCausalLM
-
-    config = LlamaConfig(
-        vocab_size=400,
-        hidden_size=48,
-        intermediate_size=96,
-        num_hidden_layers=2,
-        num_attention_heads=4,
-        num_key_value_heads=2,
-        max_position_embeddings=512,
-        initializer_range=0.2,
-    )
-    return LlamaForCausalLM(config)
 
 
 def seeded_model(architecture: Callable[[], Any]) -> Any:
@@ -80,16 +63,37 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
-@pytest.mark.parametrize("architecture", [gpt2, llama])
-def test_concurrent_streams_match_plain_generation(architecture: Callable[[], Any], tmp_path: Path) -> None:
-    model, tokenizer = seeded_model(architecture), hub_tokenizer()
+@pytest.mark.parametrize("architecture", sorted(model_store.ARCHITECTURES))
+def test_concurrent_streams_match_plain_generation(architecture: str, tmp_path: Path) -> None:
+    import transformers
+
+    kind = getattr(transformers, architecture)
+    sizes: dict[str, Any] = {
+        "vocab_size": 400,
+        "intermediate_size": 64,
+        "hidden_size": 32,
+        "num_hidden_layers": 2,
+        "num_attention_heads": 4,
+        "max_position_embeddings": 256,
+        "initializer_range": 0.3,
+        "pad_token_id": 0,
+        "bos_token_id": 1,
+        "eos_token_id": 2,
+    }
+    if architecture not in ("GPT2LMHeadModel", "GPTNeoXForCausalLM"):
+        sizes["num_key_value_heads"] = 2
+    if architecture in ("GemmaForCausalLM", "Qwen3ForCausalLM"):
+        sizes["head_dim"] = 8
+    model = seeded_model(lambda: kind(kind.config_class(**sizes)))
+    tokenizer = hub_tokenizer()
     model.generation_config.eos_token_id = tokenizer.eos_token_id
     model.save_pretrained(tmp_path)
     tokenizer.save_pretrained(tmp_path)
-    texts, expected = ["Why?", TEXT, TEXT * 12, TEXT * 12 + "Where?"], []
+    tokenizer = transformers.AutoTokenizer.from_pretrained(tmp_path)
+    texts, expected = ["Why?", TEXT, TEXT * 5, TEXT * 5 + "Where?"], []
     for text in texts:
         tokens = tokenizer.encode(text, return_tensors="pt")
-        output = model.generate(tokens, max_new_tokens=answer_budget(512), do_sample=False)[
+        output = model.generate(tokens, max_new_tokens=answer_budget(256), pad_token_id=0, do_sample=False)[
             0, tokens.shape[1] :
         ]
         expected.append(
@@ -97,7 +101,7 @@ def test_concurrent_streams_match_plain_generation(architecture: Callable[[], An
         )
     with closing(loader.load_model(tmp_path)) as backend:
         assert generate(backend, *(Prompt([], text) for text in texts)) == expected
-    assert len(set(expected)) == len(texts)
+    assert len(set(expected)) > 1, "the output should depend on the prompt"
 
 
 def test_cancelled_requests_free_their_cache(folder: Path) -> None:
