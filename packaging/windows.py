@@ -47,6 +47,7 @@ TOOLS = (
     "pytest-xdist",
     "hypothesis",
     "msgpack",
+    "gguf",
 )
 """Needed to freeze and test the app under Wine."""
 VERSIONS = ("3.11", "3.12", "3.13")

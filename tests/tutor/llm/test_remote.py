@@ -177,7 +177,7 @@ def test_closing_a_stream_disconnects_so_that_the_server_stops() -> None:
     disconnected = asyncio.Event()
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        with closing(writer):
+        with closing(writer), suppress(ConnectionError):
             writer.write(b"HTTP/1.1 200 OK\r\n\r\n" + HELLO)
             await reader.read()
         disconnected.set()
