@@ -240,7 +240,7 @@ def verify_receipt(
         N_("The receipt refers to version {epoch} of the school's records.")
         if receipt.epoch <= len(context.epochs)
         else N_("This computer does not have version {epoch} of the school's records."),
-        N_("The receipt refers to an invalid version of the school's records."),
+        N_("The receipt has an invalid version number."),
         epoch=receipt.epoch,
     )
     last = last_surviving_index(receipt, context.epochs)

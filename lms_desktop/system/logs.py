@@ -67,6 +67,7 @@ class RedactingFormatter(logging.Formatter):
         self,
         ei: tuple[type[BaseException], BaseException, TracebackType | None] | tuple[None, None, None],
     ) -> str:
+        """Return exception types and stack frames, omitting messages, which may contain personal data."""
         error_type, error, trace = ei
         if error_type is None or error is None:
             return ""

@@ -72,7 +72,7 @@ def test_recovery_dialog_lists_losses_and_requires_school_name(ines: Actor) -> N
     dialog = DisasterRecoveryDialog(ines.page, context, assessment, lambda: None)
     dialog.open()
     summary = " ".join(assessment.describe_consequences())
-    assert "3 known records" in summary
+    assert "At least 3 records" in summary
     assert "“Lab <b>7</b>” had 3 more records" in summary
     assert "“D” had 1 more record" in summary
     assert "up to record 102" in summary

@@ -108,7 +108,7 @@ def test_lost_submission_is_claimed_automatically_and_keeps_its_timestamp(
     output = admin("restart-school", "--data", str(a.data), "--retire", "C", stdin=typed, user=a.user_data)
     lost = seen + 2 - assessment.last_index
     assert lost >= 3
-    assert f"{lost} known records are not on this computer and will be lost." in output
+    assert f"At least {lost} records are missing from this computer and will be lost." in output
     assert f"“B” had {lost} more records than this computer" in output
     assert f"up to record {seen}." in output
     assert "has been recovered" in output

@@ -86,8 +86,8 @@ class RecoveryPlan:
     def _describe_loss(self) -> tuple[str, ...]:
         known = (
             ngettext(
-                "{count} known record is not on this computer and will be lost.",
-                "{count} known records are not on this computer and will be lost.",
+                "At least {count} record is missing from this computer and will be lost.",
+                "At least {count} records are missing from this computer and will be lost.",
                 self.lost_count,
             ).format(count=self.lost_count)
             if self.lost_count

@@ -209,7 +209,7 @@ class OutboxService:
         if await asyncio.to_thread(self._missing, manifest):
             raise RequestRejectedError(
                 "missing_chunks",
-                translatable("The file was not saved completely on this computer"),
+                translatable("The file was only partly saved on this computer"),
                 hint=translatable("Choose the file again."),
             )
         return await _saved_record(self._dispatcher.submit(request.envelope, manifest, request.label))

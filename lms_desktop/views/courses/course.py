@@ -598,6 +598,7 @@ class CoursePage(Page):
             event.acceptProposedAction()
 
     def dropEvent(self, event: QDropEvent) -> None:
+        """Add the dropped files as materials."""
         event.acceptProposedAction()
         self.materials.add_paths(dropped_paths(event))
 
@@ -670,7 +671,7 @@ class CoursesPage(Page):
     def show_courses(self, courses: Sequence[CourseRow]) -> None:
         """Display the courses, grouped into current and archived."""
         clear_layout(self._lists)
-        for heading, archived in ((_("Current"), False), (_("Archived"), True)):
+        for heading, archived in ((_("Current courses"), False), (_("Archived courses"), True)):
             matching = [course for course in courses if course.archived == archived]
             if matching:
                 name = "courses.archived" if archived else "courses.now"

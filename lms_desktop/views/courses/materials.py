@@ -387,6 +387,7 @@ class MaterialsTab(CourseTab):
         self._drop_indicator.hide()
 
     def dropEvent(self, event: QDropEvent) -> None:
+        """Add dropped files as materials, or move a dragged item, at the drop position."""
         self._drop_indicator.hide()
         event.acceptProposedAction()
         item = self._get_dragged_item(event)

@@ -158,7 +158,7 @@ class GradebookPage(Page):
                 key=lambda line: line.total,
             ),
             Column(
-                _("Viewed"),
+                _("Read"),
                 lambda line: f"{line.read} / {line.materials}",
                 90,
                 right=True,

@@ -345,6 +345,7 @@ class GradingForm(QWidget):
         self._save_status.setText(text)
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        """Turn Esc, Ctrl+Enter and Undo (when there is no typing to undo) into signals."""
         if isinstance(event, QKeyEvent) and event.type() == QEvent.Type.KeyPress:
             if event.key() == Qt.Key.Key_Escape:
                 self.escape_pressed.emit()

@@ -85,7 +85,7 @@ class ReplyForm(Card):
         self._draft: FormAutosave | None = None
         self.to_student = named(QRadioButton(), f"{name_prefix}.to_one", _("Reply privately"))
         self.to_class = named(
-            QRadioButton(_("To the whole class")), f"{name_prefix}.to_class", _("To the whole class")
+            QRadioButton(_("Share with class")), f"{name_prefix}.to_class", _("Share with class")
         )
         self.to_class.toggled.connect(lambda _: self._on_audience())
         self.public_question = named(

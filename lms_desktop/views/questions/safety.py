@@ -62,9 +62,7 @@ class TellInstructorDialog(Dialog):
         self._assignment = assignment
         opening = _("I need help. Please talk to me in private.")
         self._text = text_edit("tell_instructor.text", _("Your message"), f"{opening}\n\n{message}", 150)
-        readers = _(
-            "The instructors and your teaching assistants in this course can read it. Classmates cannot."
-        )
+        readers = _("Your instructors and teaching assistants can see this message. Other students cannot.")
         delay = _(
             "They may not see it today. If you need help now, go to an adult or call the emergency number."
         )

@@ -65,7 +65,7 @@ class StudentDiscussionsPage(ThreadPage):
                 Column(_("Question"), lambda answer: answer.title, strong=True, tip=format_topic),
                 Column("", lambda answer: _("New") if answer.new else "", 64, tone=lambda _: "accent"),
                 Column(
-                    _("Answered"),
+                    _("Date"),
                     lambda answer: format_time_ago(answer.timestamp, zone, now_ms()),
                     132,
                     muted=True,

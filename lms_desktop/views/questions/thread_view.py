@@ -85,7 +85,7 @@ def create_post_card(
     """
     is_own = post.author == user_id
     pills = [pill(_("Instructor"), "accent")] if post.is_staff and not is_own else []
-    pills += [pill(_("To the whole class"), "success")] if post.is_class_answer else []
+    pills += [pill(_("Shared with class"), "success")] if post.is_class_answer else []
     if post.unread:
         pills.append(pill(_("Not read yet")) if staff else pill(_("New"), "accent"))
     actions: list[LayoutItem] = []

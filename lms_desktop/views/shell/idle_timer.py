@@ -109,6 +109,7 @@ class IdleTimer(Countdown):
         return expired
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        """Restart the timer on user input. Discard the input if the timer has already expired."""
         return event.type() in _INPUT_EVENTS and self._on_activity()
 
 

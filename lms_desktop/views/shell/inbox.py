@@ -28,14 +28,14 @@ VISIBLE_ROWS = 10
 # The label and colour of each kind of item.
 KIND_LABELS = {
     InboxKind.FEEDBACK: (N_("Feedback"), "success"),
-    InboxKind.REPLY: (N_("Reply"), "accent"),
+    InboxKind.REPLY: (N_("New reply"), "accent"),
     InboxKind.CLASS_ANSWER: (N_("Answer"), "accent"),
     InboxKind.ANNOUNCEMENT: (N_("Announcement"), "accent"),
     InboxKind.MATERIAL: (N_("Material"), ""),
     InboxKind.REJECTED: (N_("Rejected"), "danger"),
     InboxKind.UNSYNCED: (N_("Pending"), "warning"),
     InboxKind.PENDING_REWRAP: (N_("Locked"), ""),
-    InboxKind.CONFLICT: (N_("Review"), "warning"),
+    InboxKind.CONFLICT: (N_("Conflict"), "warning"),
     InboxKind.QUESTION: (N_("Question"), "accent"),
     InboxKind.LATE: (N_("Late"), "warning"),
     InboxKind.CLAIM: (N_("Lost work"), "warning"),

@@ -123,6 +123,7 @@ class PaletteDialog(Dialog):
             self._navigate(choice.route)
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        """Move through the results with the keyboard while the search field has focus."""
         if isinstance(event, QKeyEvent) and event.type() == QEvent.Type.KeyPress:
             step = _KEY_STEPS.get(Qt.Key(event.key()))
             if step is not None and self.list.count():

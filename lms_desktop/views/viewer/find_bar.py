@@ -52,6 +52,7 @@ class _FindBar(QFrame):
         return super().event(event)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
+        """Close on Esc. Go to the next match on Enter, or the previous one on Shift+Enter."""
         if event.key() == Qt.Key.Key_Escape:
             self.close_bar()
         elif event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter):  # would otherwise accept a dialog

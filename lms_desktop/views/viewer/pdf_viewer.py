@@ -465,6 +465,7 @@ class PdfViewer(QWidget):
             self.view.scroll_to_highlight()
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        """Zoom on Ctrl+wheel."""
         if isinstance(event, QWheelEvent) and event.modifiers() & Qt.KeyboardModifier.ControlModifier:
             delta = event.angleDelta()
             if delta.y():

@@ -479,6 +479,7 @@ class FillScrollArea(FramelessScrollArea):
         self._fit()
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        """Resize when the content's layout changes."""
         if event.type() == QEvent.Type.LayoutRequest:
             self._fit()
         return super().eventFilter(watched, event)

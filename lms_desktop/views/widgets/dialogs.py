@@ -106,6 +106,7 @@ class _FormScrollArea(FramelessScrollArea):
         return QSize(width, height)
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        """Update the size hint and scroll bar when the content's layout changes."""
         if event.type() == QEvent.Type.LayoutRequest:
             self.updateGeometry()
             self._update_scroll_bar()

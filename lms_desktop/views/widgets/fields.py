@@ -66,6 +66,7 @@ class Composer(QPlainTextEdit):
         self._fit()
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
+        """Send on Enter. Shift+Enter inserts a line break."""
         enter = event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter)
         if enter and not event.modifiers() & Qt.KeyboardModifier.ShiftModifier:
             if self.trimmed_text:

@@ -223,6 +223,7 @@ class ToastArea(QWidget):
             self._close(toast)
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        """Dismiss the newest toast on Esc."""
         # The focused widget gets keys first, so this sees only an unhandled Esc.
         key = event.key() if isinstance(event, QKeyEvent) else None
         if event.type() == QEvent.Type.KeyPress and key == Qt.Key.Key_Escape and self._toasts:

@@ -361,6 +361,7 @@ class Table(QTableView, Generic[Row]):
                 self.scrollTo(self.rows.index(number, 0))
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
+        """Activate the selected row on Enter."""
         row = self.selected_row()
         if row is not None and event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
             self.row_activated.emit(row)
