@@ -95,7 +95,7 @@ async def load_conversation(session: Session, *, conversation: bytes) -> Convers
     """Load, decrypt and verify a conversation by its ID.
 
     Raises:
-        InvalidInputError: It has not reached this machine, or the user neither wrote it nor teaches its course.
+        InvalidInputError: It has not synced yet, or the user is neither its author nor course staff.
     """
     rows = await session.query(ExchangeRow, "list_conversation_exchanges", conversation)
     rows += [

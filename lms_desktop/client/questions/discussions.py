@@ -146,7 +146,7 @@ async def load_thread(session: Session, *, question: int) -> DiscussionThread:
     """Load and decrypt a thread with its replies, class answers and linked tutor conversation.
 
     Raises:
-        InvalidInputError: It has not reached this machine, or the user neither started it nor teaches its course.
+        InvalidInputError: It has not synced yet, or the user is neither its author nor course staff.
     """
     row = await _get_thread_row(session, question)
     documents_by_id = await _load_documents(session, row.course)

@@ -46,7 +46,8 @@ class StudentDiscussionsPage(ThreadPage):
                     lambda summary: " ".join((summary.text or summary.error).split()),
                     strong=True,
                     tip=lambda summary: (
-                        f"{format_topic(summary)}  ·  {format_time_ago(summary.last_timestamp, zone, now_ms())}"
+                        f"{format_topic(summary)}  ·  "
+                        f"{format_time_ago(summary.last_timestamp, zone, now_ms())}"
                     ),
                 ),
                 Column(
