@@ -47,15 +47,13 @@ from lms_desktop.views.viewer.external_links import confirm_open_link
 from lms_desktop.views.viewer.text_view import TOKEN_ROLES, apply_highlights
 from lms_desktop.views.widgets.common import named, plain_tooltip
 from lms_desktop.views.widgets.tasks import LatestTask
-from lms_desktop.views.widgets.theme import CODE_FONTS, theme
+from lms_desktop.views.widgets.theme import CODE_FONTS, FORMULA_HTML, IMAGE_HTML, SPACER_HTML, theme
 
 EXTERNAL_SCHEMES = ("http", "https", "mailto")
 MAX_EMBED_PIXELS = 40_000_000  # per view; later formulas stay as source text
 REDRAW_INTERVAL_S = 1.0  # while formulas are being typeset
 FORMULA_SCALE = 1.15  # STIX has a smaller x-height than the text font
 MAX_FORMULA_ZOOM = 2.0
-# Qt discards the format of the first block that is inserted into a non-empty document.
-_SPACER = '<div style="font-size: 1px">&nbsp;</div>'
 OMISSION_LABELS = {
     "image": N_("Image not shown"),
     "interactive": N_("Interactive content not shown"),
@@ -209,7 +207,7 @@ class RichTextView(QTextBrowser):
         self._image_texts.clear()
         document.setDocumentMargin(self.MARGIN)
         document.setIndentWidth(2 * self.fontInfo().pixelSize())
-        document.setDefaultStyleSheet(_style_sheet())
+        _apply_style_sheet(document)
         cursor = QTextCursor(document)
         cursor.beginEditBlock()
         for number, part in enumerate(self._content.parts):
@@ -219,7 +217,8 @@ class RichTextView(QTextBrowser):
                 cursor.insertBlock(QTextBlockFormat(), QTextCharFormat())
             match part:
                 case Markup():
-                    cursor.insertHtml(_SPACER * bool(number) + self._expand(part))
+                    # Qt discards the format of the first block inserted into a non-empty document.
+                    cursor.insertHtml(SPACER_HTML * bool(number) + self._expand(part))
                 case PlainText():
                     self._insert_code(cursor, part)
                 case TextOutput():
@@ -240,12 +239,14 @@ class RichTextView(QTextBrowser):
         self.rendered.emit()
 
     def _expand(self, markup: Markup) -> str:
-        return re.sub(r"<embed (\d+)>", lambda tag: self._embed_html(markup.embeds[int(tag[1])]), markup.html)
+        return re.sub(
+            r"<embed\s(\d+)>", lambda tag: self._embed_html(markup.embeds[int(tag[1])]), markup.html
+        )
 
     def _embed_html(self, embed: Embed) -> str:
         match self._results.get(embed) or embed:
             case FormulaImage() as formula if len(formula.alpha) == formula.width * formula.height:
-                return self._image_html(self._paint_formula(formula), embed.text, "vertical-align: middle")
+                return self._image_html(self._paint_formula(formula), embed.text, FORMULA_HTML)
             case ImageOutput(pixels, width, height) if len(pixels) == 4 * width * height:
                 image = QImage(pixels, width, height, 4 * width, QImage.Format.Format_RGB32)
                 return self._image_html(image.convertToFormat(QImage.Format.Format_RGB888))
@@ -260,11 +261,11 @@ class RichTextView(QTextBrowser):
                 return f'<i class="comment">[{escape(note)}]</i>'
         return ""
 
-    def _image_html(self, image: QImage, text: str = "", style: str = "max-width: 100%") -> str:
+    def _image_html(self, image: QImage, text: str = "", template: str = IMAGE_HTML) -> str:
         name = f"image:{len(self._image_texts)}"
         self._image_texts[name] = text
         self.document().addResource(QTextDocument.ResourceType.ImageResource.value, QUrl(name), image)
-        return f'<img src="{name}" alt="{escape(text)}" style="{style}">'
+        return template.format(name=name, text=escape(text))
 
     def _paint_formula(self, formula: FormulaImage) -> QImage:
         """Scale and colour a formula like the text, and pad it so that the baselines align."""
@@ -314,15 +315,16 @@ def _transparent_image(width: int, height: int) -> QImage:
     return image
 
 
-def _style_sheet() -> str:
+def _apply_style_sheet(document: QTextDocument) -> None:
     colours = theme.palette
-    return (
+    document.setDefaultStyleSheet(
         f"a {{ color: {colours.accent} }} blockquote {{ color: {colours.muted} }}"
         f"code, pre {{ font-family: {str(CODE_FONTS)[1:-1]} }} pre {{ white-space: pre-wrap }}"
         f"pre, th {{ background-color: {colours.window} }}"
         "table { border-collapse: collapse; margin: 6px 0 }"
         f"th, td {{ padding: 4px 10px; border: 1px solid {colours.border} }}"
-    ) + "".join(f".{name} {{ color: {getattr(colours, role)} }}" for name, role in TOKEN_ROLES.items())
+        + "".join(f".{name} {{ color: {getattr(colours, role)} }}" for name, role in TOKEN_ROLES.items())
+    )
 
 
 def _code_format(role: str) -> QTextCharFormat:
