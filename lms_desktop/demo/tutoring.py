@@ -15,6 +15,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.demo.console import report
 from lms_desktop.demo.nodes import DemoError, DemoNode
 from lms_desktop.i18n import _
+from lms_desktop.node.tutoring.supervisor import RESTARTING_MESSAGE
 from lms_desktop.system.subprocesses import subprocess_command
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.tutor.model_catalog import MINILM, MINILM_FOLDER
@@ -72,7 +73,7 @@ async def _wait_for_index(student: Session, course: int) -> None:
     started = reported = time.monotonic()
     while True:
         state = await tutor.get_tutor_state(student, course=course)
-        if state.state == "down":
+        if state.state == "down" and str(RESTARTING_MESSAGE) not in str(state.message):
             raise DemoError(state.message)
         if state.state == "ready" and state.total >= total:
             break
@@ -83,6 +84,8 @@ async def _wait_for_index(student: Session, course: int) -> None:
         if now - reported > PROGRESS_S:
             reported = now
             progress = _("Indexing: {done} of {total} documents").format(done=state.done, total=total)
+            if state.state in ("starting", "down"):
+                progress = str(state.message) or _("Starting")
             report(f"{progress} ({now - started:.0f} s)", indent=1)
         await asyncio.sleep(POLL_S)
     if state.message:  # which documents it could not read, and why

@@ -9,6 +9,7 @@ import pytest
 
 from lms_desktop.cli.tutor import main
 from lms_desktop.tutor.llm import model_store
+from tests.tutor.gguf_files import write_gguf
 from tests.tutor.model_folders import write_model
 
 
@@ -35,7 +36,7 @@ def test_add_model_without_addon_prints_install_hint(
     assert main(["add-model", str(write_model(tmp_path / "mini"))], data=tmp_path / "data") == 0
     assert 'pip install ".[gpu]"' in capsys.readouterr().out
     assert model_store.list_models(tmp_path / "data" / "tutor") == ("mini",)
-    llama = write_model(tmp_path / "llama", architectures=["LlamaForCausalLM"])
+    llama = write_gguf(tmp_path / "llama.gguf")
     assert main(["add-model", str(llama)], data=tmp_path / "data") == 0
     assert 'pip install ".[tutor]"' in capsys.readouterr().out
 

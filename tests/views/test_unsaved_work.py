@@ -42,6 +42,7 @@ WITHOUT_AUTOSAVE = {
     "RestartDialog": "a confirmation, which must be typed each time",
     "SameFilesDialog": "chooses what to view",
     "InvitationsDialog": "print options",
+    "ModelsDialog": "a search field",
     "_EraseDialog": "its subclasses save the reason",
 }
 

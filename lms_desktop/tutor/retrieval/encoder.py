@@ -7,7 +7,6 @@ index and the classifiers' thresholds.
 """
 
 import copy
-import ctypes
 import importlib.util
 import json
 import os
@@ -109,15 +108,6 @@ def is_encoder_installed(folder: Path) -> bool:
         (folder / name).is_file() and file_sha256(folder / name) == digest
         for name, digest in expected.items()
     )
-
-
-def has_gpu() -> bool:
-    """Return whether a CUDA GPU is available. Queries the driver, as PyTorch takes seconds to import."""
-    try:
-        driver = ctypes.CDLL("nvcuda.dll" if os.name == "nt" else "libcuda.so.1")
-    except OSError:
-        return False
-    return bool(driver.cuInit(0) == 0)
 
 
 def find_encoder_dir() -> Path:
