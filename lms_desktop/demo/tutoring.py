@@ -123,4 +123,5 @@ def _print_answer(exchange: Exchange) -> None:
         report(_("Answer, quoted from the course:") if exchange.is_extractive else _("Sources:"), indent=1)
     for number, source in enumerate(exchange.sources, start=1):
         report(f"[{number}] {source.location}", indent=1)
-        report(textwrap.fill(source.quote, LINE_WIDTH), indent=2)
+        for line in source.quote.splitlines():
+            report(textwrap.fill(line, LINE_WIDTH), indent=2)
