@@ -47,7 +47,7 @@ _PROBE: Final = Prompt(
 _T = TypeVar("_T")
 
 
-class RequestRejectedError(BackendError):
+class HttpStatusError(BackendError):
     """The server returned an HTTP error. `detail` is its explanation, which may quote the prompt."""
 
     def __init__(self, status: int, detail: str) -> None:
@@ -90,7 +90,7 @@ class _CompletionChoice(msgspec.Struct):
     finish_reason: str | None = None
 
 
-class _Event(msgspec.Struct):
+class _CompletionEvent(msgspec.Struct):
     choices: list[_CompletionChoice] = []
     error: Any = None
 
@@ -135,7 +135,7 @@ class RemoteBackend(Backend):
                     if data == b"[DONE]":
                         yield Chunk("", is_stop=True)
                         return
-                    event = _decode(data, _Event)
+                    event = _decode(data, _CompletionEvent)
                     if event.error is not None:
                         raise _invalid_response()
                     for choice in event.choices[:1]:
@@ -164,7 +164,7 @@ class RemoteBackend(Backend):
             ):
                 if not response.is_success:
                     detail = (await anext(response.aiter_bytes(500), b"")).decode("utf-8", "replace")
-                    rejection = RequestRejectedError(response.status_code, detail)
+                    rejection = HttpStatusError(response.status_code, detail)
                     raise PromptTooLongError(*rejection.args) if _CONTEXT_ERROR.search(detail) else rejection
                 async for block in response.aiter_bytes():
                     if (size := size + len(block)) > MAX_RESPONSE_BYTES:
@@ -233,7 +233,7 @@ def probe_endpoint(address: str, model: str, *, outside: bool, api_key: str = ""
         return asyncio.run(
             _probe(EndpointConfig(address.rstrip("/").removesuffix("/v1"), model, outside, api_key))
         )
-    except RequestRejectedError as error:
+    except HttpStatusError as error:
         detail = "".join(filter(str.isprintable, error.detail))
         raise ModelError(
             translatable("{error} Its response: {detail}", error=error, detail=detail)
@@ -257,7 +257,7 @@ async def _probe(config: EndpointConfig) -> EndpointConfig:
             async for chunk in chunks:
                 if chunk.text.strip():
                     return config
-    except RequestRejectedError:
+    except HttpStatusError:
         if not config.template_options:
             raise
         return await _probe(replace(config, template_options=False))
