@@ -103,9 +103,8 @@ class TransformersBackend(Backend):
         if len(tokens) > self._max_prompt_tokens:
             raise PromptTooLongError
         request_id, outputs, emitted = uuid.uuid4().hex, asyncio.Queue[Any](), 0
-        self._listeners[request_id] = partial(
-            asyncio.get_running_loop().call_soon_threadsafe, outputs.put_nowait
-        )
+        loop = asyncio.get_running_loop()
+        self._listeners[request_id] = lambda result: loop.call_soon_threadsafe(outputs.put_nowait, result)
         is_finished = False
         try:
             self._manager.add_request(tokens, request_id, streaming=True)
