@@ -134,11 +134,11 @@ def test_an_empty_course_can_be_searched(index: IndexStore) -> None:
     assert course.passage_vectors.shape == course.sentence_vectors.shape == (0, 384)
 
 
-def test_markdown_is_stripped(index: IndexStore) -> None:
+def test_markdown_is_stripped_but_lists_are_kept(index: IndexStore) -> None:
     text = "## Tides\n\nThe **moon** pulls\nat the [sea](https://example.org).\n\n- Twice a day"
     build(index, COURSE, Document(1, "material", "The sea", text))
     indexed = " ".join(text for _, _, text in texts(index.load_course(COURSE)))
-    assert indexed == "The sea Tides The moon pulls at the sea. Twice a day"
+    assert indexed == "The sea Tides The moon pulls at the sea. • Twice a day"
 
 
 def test_indexed_content_is_not_embedded_again(
