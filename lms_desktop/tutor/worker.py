@@ -675,6 +675,7 @@ def build_grounding(
     is_about_task = (
         decision.reason == RelevanceReason.TASK
         or (decision.reason == RelevanceReason.FOLLOW_UP and routed.task is not None)
+        or bool(request.assignment and request.confirmed)  # an unclear request for a solution is borderline
         or bool(request.assignment and request.attached_text and decision.reason != RelevanceReason.TRACEBACK)
         or float((vectors @ question_vectors.T).max(initial=0.0)) >= PASTED_TASK_THRESHOLD
     )

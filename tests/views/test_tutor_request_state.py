@@ -72,6 +72,11 @@ def test_tokens_accumulate_and_restart_clears_them() -> None:
     assert (restarted.text, restarted.note, restarted.sources) == ("", "It begins again.", state.sources)
 
 
+def test_unsupported_sentence_is_flagged_while_streaming() -> None:
+    state = ExchangeState("?").with_update(api.TextDelta("It is 42.", ((0, 9),)))
+    assert state.unsupported == ((0, 9),)
+
+
 def test_signed_answer_replaces_streamed_text() -> None:
     state = ExchangeState("?").with_update(api.TextDelta("something else"))
     ended = state.with_update(api.TutorAnswered(sample_conversations.exchange(), None, "The disk is full."))
