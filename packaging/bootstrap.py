@@ -27,6 +27,7 @@ import signal
 import subprocess
 import sys
 import time
+import urllib.request
 from collections.abc import Callable
 from pathlib import Path
 from subprocess import PIPE, STDOUT
@@ -209,15 +210,21 @@ def install(extras: frozenset[str]) -> None:
     pip_install("-c", str(CONSTRAINTS), *(torch_options() if "gpu" in extras else ()), "-e", project)
 
 
-def torch_options() -> tuple[str, ...]:
+def torch_options(wheels_url: str = TORCH_CPU_WHEELS) -> tuple[str, ...]:
     """Return pip options that prefer torch's CPU build on Linux without an NVIDIA GPU.
 
     PyPI's Linux build includes gigabytes of CUDA libraries. "2.0+cpu" satisfies the pin "==2.0" and sorts
-    above it, and pip falls back to PyPI if the page is unreachable.
+    above it. The page is probed first, because pip retries an unreachable one for every package.
     """
     from lms_desktop.system.gpu import gpu_memory
 
-    return ("--find-links", TORCH_CPU_WHEELS) if sys.platform == "linux" and not gpu_memory() else ()
+    if sys.platform != "linux" or gpu_memory():
+        return ()
+    try:
+        urllib.request.urlopen(wheels_url, timeout=10).close()
+    except OSError:
+        return ()
+    return ("--find-links", wheels_url)
 
 
 def get_encoder() -> bool:

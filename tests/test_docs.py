@@ -27,7 +27,7 @@ def commands(text: str) -> Iterator[list[str]]:
     for block in blocks:
         yield from (line.split() for line in block.splitlines() if line.strip())
     rest = re.sub(r"^```.*?^```", "", text, flags=re.DOTALL | re.MULTILINE)
-    yield from (span.split() for span in re.findall(r"`([^`]+)`", rest))
+    yield from (span.split() for span in re.findall(r"`([^`]+)`", rest) if span.strip())
 
 
 def anchors(document: Path) -> set[str]:

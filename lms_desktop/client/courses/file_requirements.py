@@ -21,7 +21,7 @@ from lms_desktop.school.machines import MachineRow
 from lms_desktop.trust.receipts import MAX_FILES, FileEntry
 
 
-class FileType(NamedTuple):
+class FileCategory(NamedTuple):
     """A predefined file type that instructors can require.
 
     Attributes:
@@ -36,20 +36,20 @@ class FileType(NamedTuple):
 
 
 FILE_TYPES = (
-    FileType(
+    FileCategory(
         N_("Scratch project (.sb3)"),
         ("*.sb3",),
         N_("In Scratch, choose “File”, then “Save to your computer”."),
     ),
-    FileType(N_("Python file (.py)"), ("*.py",)),
-    FileType(N_("PDF"), ("*.pdf",)),
-    FileType(
+    FileCategory(N_("Python file (.py)"), ("*.py",)),
+    FileCategory(N_("PDF"), ("*.pdf",)),
+    FileCategory(
         N_("Image"),
         ("*.png", "*.jpg", "*.jpeg", "*.gif", "*.webp", "*.bmp", "*.svg", "*.tif", "*.tiff", "*.heic"),
     ),
-    FileType(N_("Spreadsheet"), ("*.xlsx", "*.xls", "*.ods", "*.csv", "*.numbers")),
-    FileType(N_("Text document"), ("*.docx", "*.doc", "*.odt", "*.rtf", "*.pages", "*.txt")),
-    FileType(N_("Any file"), ("*",)),
+    FileCategory(N_("Spreadsheet"), ("*.xlsx", "*.xls", "*.ods", "*.csv", "*.numbers")),
+    FileCategory(N_("Text document"), ("*.docx", "*.doc", "*.odt", "*.rtf", "*.pages", "*.txt")),
+    FileCategory(N_("Any file"), ("*",)),
 )
 _COUNT_PREFIX = re.compile(r"(\d{1,3}) ?[x×] (.+)")
 _ITEM = re.compile(r'(?:"[^"]*"|[^,])+')
@@ -84,7 +84,7 @@ def _quote_if_ambiguous(name: str) -> str:
     return f'"{name}"' if is_ambiguous else name
 
 
-def _find_type(requirement: RequiredFile) -> FileType | None:
+def _find_type(requirement: RequiredFile) -> FileCategory | None:
     return next((file_type for file_type in FILE_TYPES if file_type.patterns == requirement.names), None)
 
 
@@ -118,7 +118,7 @@ def parse_requirements(text: str) -> tuple[RequiredFile, ...]:
     return tuple(RequiredFile(names, count) for names, count in counts.items())
 
 
-def _find_type_by_label(text: str) -> FileType | None:
+def _find_type_by_label(text: str) -> FileCategory | None:
     for file_type in FILE_TYPES:
         if fold_name(text) in (
             fold_name(_(file_type.label)),

@@ -43,7 +43,7 @@ def read_gguf_header(path: Path) -> GgufHeader:
         OSError: It cannot be read.
     """
     with path.open("rb") as file:
-        reader = _Reader(file.read(MAX_HEADER_BYTES))
+        reader = _HeaderReader(file.read(MAX_HEADER_BYTES))
     if reader.take(4) != b"GGUF" or reader.scalar("I") not in (2, 3):
         raise ValueError("not a GGUF file")
     tensors, entries = reader.count("Q", MAX_ENTRIES), reader.count("Q", MAX_ENTRIES)
@@ -63,7 +63,7 @@ def read_gguf_header(path: Path) -> GgufHeader:
     return GgufHeader(metadata, parameters)
 
 
-class _Reader:
+class _HeaderReader:
     def __init__(self, data: bytes) -> None:
         self._data = data
         self.offset = 0

@@ -90,7 +90,7 @@ class FileRequirementFields(QWidget):
         self._on_files_changed()
         self._on_size_changed()
 
-    def _add_file_type(self, file_type: api.FileType) -> None:
+    def _add_file_type(self, file_type: api.FileCategory) -> None:
         before = self.files.text().strip().rstrip(",")
         text = ", ".join(filter(None, (before, _(file_type.label))))
         self.files.setText(api.format_requirements(api.parse_requirements(text)))
