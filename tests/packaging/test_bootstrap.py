@@ -147,10 +147,13 @@ def test_demo_installs_the_backend_of_its_model(bootstrap: ModuleType) -> None:
 
 @pytest.mark.parametrize("gpu_bytes", [0, 8 << 30])
 def test_torch_cpu_build_is_preferred_without_a_gpu(
-    bootstrap: ModuleType, monkeypatch: pytest.MonkeyPatch, gpu_bytes: int
+    bootstrap: ModuleType, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, gpu_bytes: int
 ) -> None:
     monkeypatch.setattr("lms_desktop.system.gpu.gpu_memory", lambda: gpu_bytes)
-    assert bool(bootstrap.torch_options()) == (sys.platform == "linux" and not gpu_bytes)
+    page = tmp_path / "wheels.html"
+    assert not bootstrap.torch_options(page.as_uri()), "an unreachable page must not be passed to pip"
+    page.touch()
+    assert bool(bootstrap.torch_options(page.as_uri())) == (sys.platform == "linux" and not gpu_bytes)
 
 
 def test_low_disk_space_is_reported_with_both_sizes(bootstrap: ModuleType, tmp_path: Path) -> None:

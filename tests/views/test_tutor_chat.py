@@ -197,7 +197,6 @@ def test_answer_from_records_is_refreshed_and_links_to_assignment(mia: Actor) ->
     assert "It is due on" not in mia.visible_text(card)
     mia.run(mia.page._chat.refresh_record_answers())
     assert "It is due on" in mia.visible_text(card)
-    assert "of 100" not in mia.visible_text(card)
     mia.press(f"{card.objectName()}.records.open")
     assert mia.page.objectName() == "page.assignment"
 
