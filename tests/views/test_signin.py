@@ -118,7 +118,7 @@ def test_pin_is_disabled_after_five_failures_but_passphrase_works(open_app) -> N
     omar: Actor = open_app("C").sign_in("omar")
     omar.window.session.set_pin(PIN)
     view = lock_session(omar)
-    for expected in ("4 more tries", "3 more tries", "2 more tries", "1 more try", "forgotten"):
+    for expected in ("4 attempts left", "3 attempts left", "2 attempts left", "1 attempt left", "removed"):
         view.passphrase.setText("5831")
         view.unlock_button.click()
         omar.wait_until(lambda expected=expected: expected in view.problem.text())

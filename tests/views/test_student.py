@@ -125,7 +125,7 @@ def open_due(actor: Actor) -> None:
     [
         (b"", "The file is empty (work.pdf)."),
         (b"just text, no PDF", "The file is not a PDF (work.pdf)."),
-        (SAMPLE.read_bytes()[:2000], "cut off"),
+        (SAMPLE.read_bytes()[:2000], "The PDF is incomplete"),
     ],
     ids=["empty", "text", "truncated"],
 )

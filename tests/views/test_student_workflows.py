@@ -269,7 +269,7 @@ def test_viewer_prints_and_opens_document_externally(open_app, tmp_path: Path) -
     dialog.printer().setOutputFileName(str(tmp_path / "printed.pdf"))
     dialog.printer().setResolution(80)
     dialog.done(QPrintDialog.DialogCode.Accepted)
-    mia.wait_until(lambda: any("printed" in message.text for message in mia.window.messages.history))
+    mia.wait_until(lambda: any("Printed" in message.text for message in mia.window.messages.history))
     assert (tmp_path / "printed.pdf").read_bytes().startswith(b"%PDF")
 
     viewer = FakeExternalViewer()
@@ -337,7 +337,7 @@ def test_search_palette_filters_pages_and_supports_arrow_keys(open_app) -> None:
     first = palette.selected.route
     QTest.keyClick(palette.field, Qt.Key.Key_Down)
     assert palette.selected.route != first
-    QTest.keyClicks(palette.field, "my work")
+    QTest.keyClicks(palette.field, "my submissions")
     assert palette.selected.route == Route("my_submissions")
     QTest.keyClicks(palette.field, " <img src=x> nothing has this")
     assert palette.selected is None

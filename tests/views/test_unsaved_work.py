@@ -35,12 +35,12 @@ from tests.views.school import get_demo_person
 OpenApp = Callable[[str], Actor]
 
 WITHOUT_AUTOSAVE = {
-    **dict.fromkeys(("BankDialog", "DoctorDialog", "PaletteDialog"), "a search box"),
+    **dict.fromkeys(("CommentBankDialog", "DiagnosticsDialog", "PaletteDialog"), "a search box"),
     "CrashDialog": "read-only",
     "LostChangesDialog": "read-only",
     "PlacementDialog": "a question about the files just dropped",
-    "RestartDialog": "a confirmation, which must be typed each time",
-    "SameFilesDialog": "chooses what to view",
+    "DisasterRecoveryDialog": "a confirmation, which must be typed each time",
+    "DuplicateFilesDialog": "chooses what to view",
     "InvitationsDialog": "print options",
     "_EraseDialog": "its subclasses save the reason",
 }
@@ -110,14 +110,18 @@ def escape(dialog: Dialog) -> None:
 
 
 def test_every_dialog_with_input_fields_autosaves() -> None:
-    fields = r"\b(Q(LineEdit|PlainTextEdit|SpinBox|CheckBox)|(line|text)_edit|CheckList|Drop\w+|DueEdit)\("
+    fields = (
+        r"\b(Q(LineEdit|PlainTextEdit|SpinBox|CheckBox)|(line|text)_edit|PeoplePicker|Drop\w+|DueDateEdit)\("
+    )
     sources = {
         node.name: (ast.unparse(node), ast.unparse(node.bases[0]))
         for path in Path(views.__file__).parent.rglob("*.py")
         for node in ast.parse(path.read_text("utf-8")).body
         if isinstance(node, ast.ClassDef) and node.bases and ast.unparse(node.bases[0]).endswith("Dialog")
     }
-    saving = {name for name, (source, _base) in sources.items() if re.search(r"Kept(Form|Text)\(", source)}
+    saving = {
+        name for name, (source, _base) in sources.items() if re.search(r"(Form|Text)Autosave\(", source)
+    }
     unsaved = {
         name
         for name, (source, base) in sources.items()
