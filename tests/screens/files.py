@@ -104,6 +104,9 @@ class FakeSubmission:
     async def read(self, file: FileEntry) -> bytes:
         return self._data[file.name]
 
+    async def read_preview(self, _file: FileEntry) -> None:
+        return None
+
 
 async def graded_file_screens(camera: Camera, window: AppWindow) -> None:
     """Capture each file type on the grading page."""
