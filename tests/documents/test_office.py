@@ -63,7 +63,7 @@ def test_viewer_and_tutor_get_the_same_pages_without_hidden_content(
 ) -> None:
     monkeypatch.setenv("LMS_DESKTOP_LIBREOFFICE", program)
     name = f"Lesson.{build.__name__.upper()}"
-    result = convert_document(name, build())
+    result = convert_document(name, build(), use_libreoffice=True)
     assert (result.problem, result.hidden) == ("", hidden)
     assert ("LibreOffice".encode("utf-16-be").hex().upper().encode() in result.pdf) == (program == "soffice")
     (tmp_path / "preview.pdf").write_bytes(result.pdf)
@@ -129,7 +129,7 @@ def test_next_engine_is_used_when_libreoffice_makes_no_pdf(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     install_libreoffice(tmp_path, monkeypatch, "exit 0")  # as it does when Impress is not installed
-    assert len(displayed_pages("", convert_document("a.pptx", files.pptx()).pdf)) == 3
+    assert len(displayed_pages("", convert_document("a.pptx", files.pptx(), use_libreoffice=True).pdf)) == 3
 
 
 @needs_shell
@@ -140,7 +140,7 @@ def test_cancelling_stops_libreoffice_and_deletes_its_files(
     install_libreoffice(tmp_path, monkeypatch, f'echo $$ "$TMPDIR" > "{tmp_path}/started"; exec sleep 600')
     stop = threading.Event()
     with ThreadPoolExecutor() as pool:
-        conversion = pool.submit(convert_document, "a.odt", files.odt(), stop)
+        conversion = pool.submit(convert_document, "a.odt", files.odt(), stop, use_libreoffice=True)
         pid, folder = (tmp_path / "started").read_text().strip().split(maxsplit=1)
         process = psutil.Process(int(pid))
         stop.set()
@@ -150,3 +150,15 @@ def test_cancelling_stops_libreoffice_and_deletes_its_files(
         while process.status() != psutil.STATUS_ZOMBIE:
             with suppress(psutil.TimeoutExpired):
                 process.wait(0.1)
+
+
+@needs_shell
+def test_viewer_never_starts_libreoffice_and_says_what_it_omits(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    install_libreoffice(tmp_path, monkeypatch, f'touch "{tmp_path}/started"')
+    body = "<text:p>My sketch<draw:frame><draw:image/></draw:frame></text:p>"
+    (page,) = displayed_pages("work.odt", files.odf("text", body))
+    assert page.split()[:2] == ["[Text-only", "preview."]
+    assert "sketch" in page
+    assert not (tmp_path / "started").exists()

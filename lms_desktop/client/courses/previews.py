@@ -33,7 +33,7 @@ async def make_previews(
     stop = threading.Event()
 
     def convert(entry: CheckedFile) -> tuple[bytes, bytes]:
-        pdf = convert_document(entry.file.name, b"".join(read_checked(entry)), stop).pdf
+        pdf = convert_document(entry.file.name, b"".join(read_checked(entry)), stop, use_libreoffice=True).pdf
         return pdf, hashlib.sha256(pdf).digest()
 
     try:

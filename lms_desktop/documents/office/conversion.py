@@ -10,6 +10,7 @@ from typing import Final, Literal
 import msgspec
 
 from lms_desktop.formats.file_types import FileType, file_extension, file_type
+from lms_desktop.i18n import _
 from lms_desktop.system.limited_process import ResourceLimitError, ResourceLimits, run_limited
 
 CONVERSION_LIMITS: Final = ResourceLimits(seconds=60.0, memory=1_500_000_000)
@@ -23,12 +24,18 @@ class OfficeError(Exception):
 
 
 class ConversionRequest(msgspec.Struct):
-    """One attempt. `folder` is LibreOffice's working directory. The engine "inspect" makes no PDF."""
+    """One attempt. The engine "inspect" makes no PDF.
+
+    Attributes:
+        folder: LibreOffice's working directory.
+        notice: The translated first line of a text-only preview that omits pictures or objects.
+    """
 
     name: str
     data: bytes
     engine: Engine
     folder: str = ""
+    notice: str = ""
 
 
 class ConversionResult(msgspec.Struct):
@@ -67,13 +74,13 @@ def convert_document(
     data: bytes,
     stop: threading.Event | None = None,
     *,
-    prefer_in_memory: bool = False,
+    use_libreoffice: bool = False,
     limits: ResourceLimits = CONVERSION_LIMITS,
 ) -> ConversionResult:
     """Make a preview with the first engine that succeeds: LibreOffice, office2pdf or text only. Blocking.
 
     Args:
-        prefer_in_memory: Use LibreOffice, which needs a temporary file, only for OpenDocument.
+        use_libreoffice: Only for staff uploads, because it has no sandbox and needs an unencrypted file.
         limits: For each attempt.
 
     Raises:
@@ -81,7 +88,7 @@ def convert_document(
     """
     is_odf = file_extension(name).startswith("od")
     result = ConversionResult(problem="limits")
-    if find_libreoffice() and (is_odf or not prefer_in_memory):
+    if use_libreoffice and find_libreoffice():
         parent = _RAM_DISK if os.access(_RAM_DISK, os.W_OK) else None
         try:
             with tempfile.TemporaryDirectory(prefix="lms-", dir=parent, ignore_cleanup_errors=True) as folder:
@@ -91,7 +98,8 @@ def convert_document(
     if result.problem == "limits" and not is_odf:
         result = _run(ConversionRequest(name, data, "office2pdf"), limits, stop)
     if result.problem == "limits":
-        result = _run(ConversionRequest(name, data, "text"), limits, stop)
+        notice = _("Text-only preview. Open the file to see its pictures, charts and formulas.")
+        result = _run(ConversionRequest(name, data, "text", notice=notice), limits, stop)
     return result
 
 

@@ -77,7 +77,8 @@ def _convert(request: ConversionRequest) -> ConversionResult:
     elif request.engine == "office2pdf":
         pdf = _run_office2pdf(package)
     else:
-        pdf = _typeset_text(sections, request.name)
+        has_objects = package.find_all("image", "object", "custom-shape", "blip", "chart")
+        pdf = _typeset_text(sections, request.name, request.notice if has_objects else "")
     if any(sections):  # otherwise the tutor reads the PDF's own text
         pdf = _embed_text(pdf, sections, are_slides=package.format in ("pptx", "odp"))
     return ConversionResult(pdf, sorted(package.hidden))
@@ -123,7 +124,7 @@ def _run_office2pdf(package: OfficePackage) -> bytes:
     return office2pdf.convert_bytes(package.to_bytes(), office2pdf.Format(package.format), options).pdf
 
 
-def _typeset_text(sections: Sequence[str], title: str) -> bytes:
+def _typeset_text(sections: Sequence[str], title: str, notice: str) -> bytes:
     from PySide6.QtCore import QBuffer
 
     from lms_desktop.documents import typeset
@@ -133,6 +134,8 @@ def _typeset_text(sections: Sequence[str], title: str) -> bytes:
     output.open(QBuffer.OpenModeFlag.WriteOnly)
     writer = typeset.create_pdf_writer(output, title)
     typesetter = typeset.Typesetter(writer, title, code=False)
+    if notice:
+        typesetter.add_text(f"[{notice}]\n")
     for number, section in enumerate(sections):
         if number:
             typesetter.new_page()

@@ -1,8 +1,7 @@
 """The app's handle to a file that is open in a preview subprocess. The app never parses files itself.
 
 The requests are defined in `messages` and served by `server`. File data stays in memory, because submissions
-are encrypted at rest and must not be written to disk as plaintext. The exception is the temporary file
-that LibreOffice needs to convert an OpenDocument file.
+are encrypted at rest and must not be written to disk as plaintext.
 """
 
 from __future__ import annotations
@@ -75,7 +74,7 @@ class PreviewDocument:
     def _open(self) -> OpenResult:
         if (data := self._data) is not None and needs_conversion(self.name, data):
             try:
-                converted = convert_document(self.name, data, self._closed, prefer_in_memory=True)
+                converted = convert_document(self.name, data, self._closed)
             except ProcessCancelledError as error:
                 raise ResourceLimitError from error
             if converted.problem:

@@ -177,9 +177,7 @@ class FileActions:
         title = name if isinstance(name, str) else name.name
         filename, data = portable_file_name(name), await fetch()
         if needs_conversion(filename, data):
-            data = (
-                await asyncio.to_thread(convert_document, filename, data, prefer_in_memory=True)
-            ).pdf or data
+            data = (await asyncio.to_thread(convert_document, filename, data)).pdf or data
         if not (filename.lower().endswith(".pdf") or data.startswith(b"%PDF-")):
             path = await write_temp_file(self._context.session, data, filename)
             pdf = await convert_to_pdf([path], name=filename, folder=path.parent)
