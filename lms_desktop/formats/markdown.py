@@ -30,6 +30,7 @@ TEX: Final = re.compile(
 _MATHML: Final = re.compile(r"<math[\s>].{1,20000}?</math>", re.DOTALL)
 _OPERATOR: Final = re.compile(r"(?<=[A-Za-z0-9)\]²³])\*\*?(?=-?[A-Za-z0-9(])")
 _DUNDER: Final = re.compile(r"__[a-z_]{2,30}__")
+_HIDDEN_DIV: Final = re.compile(r":{3,} *(?:\{[^}]*\.)?(notes|hidden)(?![\w-])")
 _INDENT: Final = re.compile(r"\n([ \t]+)")
 _FORMATTING_TAG: Final = re.compile(
     r"<!--|</?(a|b|big|br|center|code|del|details|div|em|font|h[1-6]|hr|i|img|ins|kbd|li|mark|[ou]l|p|pre|s"
@@ -72,6 +73,8 @@ def _parser(is_message: bool) -> MarkdownIt:
         parser.disable(["lheading", "reference"])  # "[1]: Halving" is a citation
         parser.inline.ruler.before("newline", "indent", _indent)
         parser.core.ruler.push("open_fence", _unlabel_open_fence)
+    else:
+        parser.block.ruler.before("table", "hidden_div", _hidden_div, {"alt": ["paragraph"]})
     return parser
 
 
@@ -107,6 +110,23 @@ def _formula_block(state: StateBlock, first: int, end: int, silent: bool) -> boo
         inline.content, inline.children = state.getLines(first, last + 1, state.blkIndent, False).strip(), []
         state.push("paragraph_close", "p", -1)
         state.line = last + 1
+    return True
+
+
+def _hidden_div(state: StateBlock, first: int, end: int, silent: bool) -> bool:
+    """Parse the `::: notes` and `::: {.hidden}` blocks of Pandoc and Quarto, which may nest other divs."""
+    match = _HIDDEN_DIV.match(state.src, state.bMarks[first] + state.tShift[first], state.eMarks[first])
+    if match is None or state.is_code_block(first):
+        return False
+    if not silent:
+        state.line, depth = first + 1, 1
+        while depth and state.line < end:
+            line = state.src[state.bMarks[state.line] : state.eMarks[state.line]].strip()
+            if line.startswith(":::"):
+                depth += 1 if line.strip(":") else -1
+            state.line += 1
+        text = escape(state.getLines(first + 1, state.line, 0, False))
+        state.push("html_block", "", 0).content = f'<div hidden class="{match[1]}">{text}</div>'
     return True
 
 

@@ -45,7 +45,7 @@ from lms_desktop.documents.preview.messages import (
 )
 from lms_desktop.documents.preview.sanitizer import render_html, render_markdown
 from lms_desktop.documents.text.encoding import decode_text
-from lms_desktop.documents.text.markup import hidden_cell_kind
+from lms_desktop.documents.text.markup import hidden_cell_parts
 from lms_desktop.formats.csv_table import csv_reader
 from lms_desktop.formats.file_types import LEXERS, FileType, file_extension, file_type
 
@@ -271,17 +271,18 @@ def _notebook_parts(notebook: dict[str, Any]) -> Iterator[RichTextPart]:
     extension = str(notebook["metadata"].get("language_info", {}).get("file_extension", ".py"))
     images = _EmbeddedImages()
     for cell in notebook["cells"]:
-        if hidden_cell_kind(cell):
+        source, hidden = _join_lines(cell["source"]), hidden_cell_parts(cell)
+        if "source" in hidden:
             yield OmittedContent("hidden")
-            continue
-        source = _join_lines(cell["source"])
-        if cell["cell_type"] == "markdown":
+        elif cell["cell_type"] == "markdown":
             decode_image = partial(images.from_url, attachments=cell.get("attachments"))
             yield from _cell_parts(render_markdown(source, decode_image))
-            continue
-        label = f"[{cell.get('execution_count') or ' '}]" if cell["cell_type"] == "code" else ""
-        yield _plain_text(f"cell{extension}", source, label=label)
-        for output in cell.get("outputs", ()):
+        else:
+            label = f"[{cell.get('execution_count') or ' '}]" if cell["cell_type"] == "code" else ""
+            yield _plain_text(f"cell{extension}", source, label=label)
+            if "outputs" in hidden:
+                yield OmittedContent("output")
+        for output in () if "outputs" in hidden else cell.get("outputs", ()):
             yield from _decode_output(output, images)
 
 

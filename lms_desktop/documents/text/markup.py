@@ -2,7 +2,7 @@
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 import lxml.html
@@ -19,6 +19,7 @@ _BLOCK: Final = re.compile(
 _NOT_TEXT: Final = re.compile(
     r"head|title|script|style|template|noscript|svg|iframe|object|annotation(-xml)?"
 )
+_OBJECT_REPR: Final = re.compile(r"\[?<(Figure size .*|.* at 0x\w+|[\w.]+ object)>\]?")
 _HIDING_STYLE: Final = re.compile(r"display\s*:\s*none|visibility\s*:\s*hidden", re.IGNORECASE)
 
 
@@ -44,40 +45,56 @@ def read_markdown(text: str) -> str:
 
 
 def find_hidden_content(name: str, text: str) -> list[str]:
-    """Return the kinds of hidden content, notes or text, in a notebook, Markdown or HTML file."""
+    """Return the kinds of hidden content (notes, cells or text) in a notebook, Markdown or HTML file."""
     if file_type(name) is FileType.NOTEBOOK:
-        return sorted({hidden_cell_kind(cell) for cell in json.loads(text)["cells"]} - {""})
+        kinds = set()
+        for cell in json.loads(text)["cells"]:
+            if hidden_cell_parts(cell):
+                kinds.add("notes" if _slide_type(cell) == "notes" else "cells")
+            elif cell["cell_type"] == "markdown":
+                kinds.update(find_hidden_content("cell.md", "".join(cell["source"])))
+        return sorted(kinds)
     root = parse_html(text if file_type(name) is FileType.HTML else markdown_to_html(text))
-    return ["text"] * any(is_hidden(element) and element.text_content().strip() for element in root.iter("*"))
+    hidden = (element for element in root.iter("*") if is_hidden(element) and element.text_content().strip())
+    return sorted({"notes" if "notes" in element.classes else "text" for element in hidden})
 
 
-def hidden_cell_kind(cell: dict[str, Any]) -> str:
-    """Return "notes" or "cells" if a notebook cell is flagged as not for display, otherwise ""."""
-    metadata = cell.get("metadata", {})
-    slide_type = metadata.get("slideshow", {}).get("slide_type")
-    if slide_type == "notes":
-        return "notes"
-    return (
-        "cells"
-        if slide_type == "skip" or {"remove-cell", "remove_cell"} & {*metadata.get("tags", ())}
-        else ""
-    )
+def hidden_cell_parts(cell: dict[str, Any]) -> set[str]:
+    """Return which of a notebook cell's "source" and "outputs" are flagged as not for display."""
+    return {"source", "outputs"} if _slide_type(cell) in ("notes", "skip") else _tagged_parts(cell, "remove")
+
+
+def _collapsed_cell_parts(cell: dict[str, Any]) -> set[str]:
+    """These often hold solutions, so they are not quoted. They are previewed, as graders must see them."""
+    flags = cell.get("metadata", {}).get("jupyter", {})
+    return _tagged_parts(cell, "hide") | {
+        part for part in ("source", "outputs") if flags.get(f"{part}_hidden")
+    }
+
+
+def _slide_type(cell: dict[str, Any]) -> str:
+    return str(cell.get("metadata", {}).get("slideshow", {}).get("slide_type", ""))
+
+
+def _tagged_parts(cell: dict[str, Any], action: str) -> set[str]:
+    """Interpret Jupyter Book's tags, such as "remove-input"."""
+    tags = {tag.replace("_", "-") for tag in cell.get("metadata", {}).get("tags", ())}
+    names = {"source": "input", "outputs": "output"}
+    return {part for part, name in names.items() if tags & {f"{action}-cell", f"{action}-{name}"}}
 
 
 def _read_notebook(notebook: dict[str, Any]) -> Iterator[str]:
+    readers: dict[str, Callable[[str], str]] = {"markdown": read_markdown, "code": code_block}
     for cell in notebook["cells"]:
-        if hidden_cell_kind(cell):
-            continue
-        if cell["cell_type"] == "markdown":
-            yield read_markdown("".join(cell["source"]))
-        elif cell["cell_type"] == "code":
-            yield code_block("".join(cell["source"]))
-            for output in cell.get("outputs", ()):
-                text = "".join(output.get("text") or output.get("data", {}).get("text/plain", ""))
-                if output["output_type"] == "error":
-                    text = f"{output['ename']}: {output['evalue']}"
-                if 0 < len(text) <= _MAX_OUTPUT_CHARS and "\x1b" not in text:
-                    yield code_block(text)
+        hidden = hidden_cell_parts(cell) | _collapsed_cell_parts(cell)
+        if "source" not in hidden and cell["cell_type"] in readers:
+            yield readers[cell["cell_type"]]("".join(cell["source"]))
+        for output in () if "outputs" in hidden else cell.get("outputs", ()):
+            text = "".join(output.get("text") or output.get("data", {}).get("text/plain", ""))
+            if output["output_type"] == "error":
+                text = f"{output['ename']}: {output['evalue']}"
+            if 0 < len(text) <= _MAX_OUTPUT_CHARS and "\x1b" not in text and not _OBJECT_REPR.fullmatch(text):
+                yield code_block(text)
 
 
 def parse_html(html: str) -> Any:
@@ -87,8 +104,13 @@ def parse_html(html: str) -> Any:
 
 
 def is_hidden(element: Any) -> bool:
-    """Return whether an HTML element's own attributes hide it."""
-    return "hidden" in element.attrib or bool(_HIDING_STYLE.search(element.get("style", "")))
+    """Return whether an HTML element's own attributes hide it, in a browser or in reveal.js slides."""
+    return (
+        "hidden" in element.attrib
+        or element.get("data-visibility") == "hidden"
+        or (element.tag == "aside" and "notes" in element.classes)
+        or bool(_HIDING_STYLE.search(element.get("style", "")))
+    )
 
 
 def _read_html(html: str) -> str:
