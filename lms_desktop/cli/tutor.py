@@ -15,6 +15,7 @@ from typing import Final
 
 import msgspec
 
+from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.formats.csv_table import CsvFormatError
 from lms_desktop.i18n import N_, _, format_decimal, format_integer
 from lms_desktop.protocol.trials import VERDICT_LABELS, read_questions
@@ -197,7 +198,7 @@ def _print_results(outcomes: Sequence[TrialResult]) -> None:
     for outcome in outcomes:
         quotes = (
             _("{document}, page {page}: “{quote}”").format(
-                document=quote.document, page=quote.page, quote=quote.quote
+                document=quote.document, page=quote.page, quote=message_to_plain_text(quote.quote)
             )
             for quote in outcome.quotes
         )
@@ -206,10 +207,12 @@ def _print_results(outcomes: Sequence[TrialResult]) -> None:
             if outcome.safety_message
             else ""
         )
-        lines = (outcome.question, safety, f"({outcome.reason})", *quotes, outcome.answer, outcome.problem)
+        answer = message_to_plain_text(outcome.answer)
+        parts = (outcome.question, safety, f"({outcome.reason})", *quotes, answer, outcome.problem)
         text = "\n".join(
             textwrap.fill(line, width, initial_indent=margin, subsequent_indent=margin)
-            for line in lines
+            for part in parts
+            for line in part.splitlines()
             if line
         )
         print(f"{outcome.verdict:9}{text[len(margin) :]}\n")

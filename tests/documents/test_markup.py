@@ -6,7 +6,7 @@ import pytest
 
 from lms_desktop.documents.preview.content import RichText
 from lms_desktop.documents.preview.decoders import decode_content
-from lms_desktop.documents.text.markup import find_hidden_content, read_text_document
+from lms_desktop.documents.text.markup import find_hidden_content, message_to_plain_text, read_text_document
 
 
 def notebook(source: str, output: str, cell_type: str = "code", **metadata: object) -> str:
@@ -51,3 +51,16 @@ def test_placeholder_outputs_are_not_quoted() -> None:
     for output in ("<Figure size 432x288 with 1 Axes>", "[<matplotlib.lines.Line2D at 0x10f695240>]"):
         assert read_text_document("a.ipynb", notebook("plot()", output)).split() == ["plot()"]
     assert "<class 'int'>" in read_text_document("a.ipynb", notebook("type(1)", "<class 'int'>"))
+
+
+@pytest.mark.parametrize(
+    ("markdown", "plain"),
+    [
+        ("", ""),
+        (r"**Use** `<code>` for 2\*3. [1]", "Use <code> for 2*3. [1]"),
+        ("```python\nif a:\n    b()\n```", "if a:\n    b()"),
+        ("| Unit | Bits |\n| - | - |\n| nibble | 4 |", "Unit | Bits\nnibble | 4"),
+    ],
+)
+def test_message_becomes_plain_text(markdown: str, plain: str) -> None:
+    assert message_to_plain_text(markdown) == plain

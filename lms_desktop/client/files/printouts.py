@@ -2,6 +2,7 @@
 
 import io
 import os
+import re
 import tempfile
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -295,7 +296,8 @@ class _PdfBuilder:
     def _paragraph(self, style: str, text: str) -> Any:
         from reportlab.platypus import Paragraph
 
-        return Paragraph(escape(text).replace("\n", "<br/>"), self._styles[style])
+        indented = re.sub(r"(?m)^ +", lambda spaces: "&nbsp;" * len(spaces[0]), escape(text))
+        return Paragraph(indented.replace("\n", "<br/>"), self._styles[style])
 
     def body(self, text: str) -> Any:
         return self._paragraph("body", text)

@@ -17,6 +17,7 @@ from lms_desktop.client.questions.exchanges import (
     attach_record_answers,
 )
 from lms_desktop.client.session import Session
+from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope
 from lms_desktop.school import deadlines
@@ -175,7 +176,7 @@ def to_transcript_entries(exchanges: Iterable[Exchange], zone: str) -> list[prin
 
 def to_transcript_quotes(sources: Sequence[Source]) -> tuple[tuple[str, str], ...]:
     """Return a (quotation, location) pair for each citation."""
-    return tuple((source.quote, source.location) for source in sources)
+    return tuple((message_to_plain_text(source.quote), source.location) for source in sources)
 
 
 async def load_assignment_titles(session: Session, course: int) -> dict[int, str]:
@@ -290,7 +291,7 @@ def _answer_entry(exchange: Exchange, zone: str) -> printouts.TranscriptEntry:
         note = _("As of {when}").format(when=deadlines.format_time_with_zone(at, zone)) if at else ""
         text = "\n".join(exchange.records.lines)
         return printouts.TranscriptEntry(_("From the school's records"), text, note=note)
-    text = exchange.text or exchange.reason
+    text = message_to_plain_text(exchange.text) or exchange.reason
     if exchange.is_extractive and exchange.sources:
         text = _("From the course materials:")  # the answer consists of the quotations below
     if exchange.status is AnswerStatus.ANSWERED and exchange.text and exchange.reason:

@@ -12,6 +12,7 @@ from lms_desktop.client.questions import safety
 from lms_desktop.client.questions.exchanges import Exchange, ExchangeHeader
 from lms_desktop.client.questions.tutor import TutorAnswered, TutorFailed, TutorRequest
 from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.formats.csv_table import CsvFormatError
 from lms_desktop.i18n import _
 from lms_desktop.protocol.trials import VERDICT_LABELS, TrialQuestion, read_questions, validate_questions
@@ -100,6 +101,8 @@ async def export_results(path: Path, results: Iterable[TrialResult]) -> Path:
 
 
 def _to_csv_row(question: TrialQuestion, exchange: Exchange) -> tuple[str, ...]:
-    quotes = "\n".join(f"{source.location}: “{source.quote}”" for source in exchange.sources)
-    answer = "" if exchange.is_extractive else exchange.text
+    quotes = "\n".join(
+        f"{source.location}: “{message_to_plain_text(source.quote)}”" for source in exchange.sources
+    )
+    answer = "" if exchange.is_extractive else message_to_plain_text(exchange.text)
     return (*question, VERDICT_LABELS[exchange.status], exchange.reason, quotes, answer)

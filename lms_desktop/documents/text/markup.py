@@ -7,7 +7,16 @@ from typing import Any, Final
 
 import lxml.html
 
-from lms_desktop.documents.text.layout import Line, code_block, join_lines, parenthesize, script, table_row
+from lms_desktop.documents.text.layout import (
+    CELL_MARK,
+    CODE_MARK,
+    Line,
+    code_block,
+    join_lines,
+    parenthesize,
+    script,
+    table_row,
+)
 from lms_desktop.formats.csv_table import csv_reader
 from lms_desktop.formats.file_types import FileType, file_type
 from lms_desktop.formats.markdown import markdown_to_html
@@ -42,6 +51,13 @@ def read_text_document(name: str, text: str) -> str:
 def read_markdown(text: str) -> str:
     """Return Markdown as layout text. Inline code keeps its backticks, and TeX its dollar signs."""
     return _read_html(markdown_to_html(text))
+
+
+def message_to_plain_text(text: str) -> str:
+    """Return an answer or quote without its Markdown, keeping lines, indentation, bullets and TeX."""
+    html = re.sub(r"</?code\b[^>]*>", "", markdown_to_html(text, is_message=True))
+    lines = _read_html(html).replace(CODE_MARK, "").split("\n")
+    return "\n".join(line.removeprefix(CELL_MARK).replace(CELL_MARK, " | ") for line in lines)
 
 
 def find_hidden_content(name: str, text: str) -> list[str]:

@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.machines import machines as api
 from lms_desktop.client.machines.disaster_recovery import plan_recovery
 from lms_desktop.client.session import Role
+from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import N_, _, format_decimal, format_integer, ngettext
 from lms_desktop.protocol.local import MachineInfo, TutorState
 from lms_desktop.protocol.peers import RejectedConnection
@@ -612,7 +613,7 @@ class SampleQuestionDialog(Dialog):
 
     async def _ask(self) -> None:
         sample = await api.ask_sample_question(self._session, machine=self._machine)
-        self.answer.setText(sample.text)
+        self.answer.setText(message_to_plain_text(sample.text))
         self._timing.setText(
             _("First response after {first} s, completed in {total} s.").format(
                 first=format_decimal(sample.first_token_s), total=format_decimal(sample.total_s)

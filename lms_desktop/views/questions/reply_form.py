@@ -20,6 +20,7 @@ from lms_desktop.client.questions import discussions as api
 from lms_desktop.client.questions.discussions import DiscussionThread, ThreadSummary
 from lms_desktop.client.session import WriteResult
 from lms_desktop.documents.preview.document import PreviewDocument
+from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.formats.file_types import is_paginated
 from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.school import limits
@@ -230,7 +231,7 @@ class ReplyForm(Card):
         clear_layout(self._references)
         self._citations_box.setVisible(bool(self._pages))
         for number, page in enumerate(self._pages, 1):
-            quote = f": “{' '.join(page.quote.split())}”" if page.quote else ""
+            quote = f": “{' '.join(message_to_plain_text(page.quote).split())}”" if page.quote else ""
             remove = icon_button(
                 "close",
                 f"{self._name_prefix}.remove_page.{number}",

@@ -11,6 +11,7 @@ from lms_desktop.client.files.printouts import safe_file_name
 from lms_desktop.client.questions import tutor_trials as api
 from lms_desktop.client.questions.exchanges import AnswerStatus, Exchange
 from lms_desktop.client.questions.tutor_trials import TrialResult
+from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.tutor import TutorSettingRow
 from lms_desktop.views.screen.autosave import FormAutosave
@@ -153,6 +154,6 @@ def _first_citation(exchange: Exchange) -> str:
 
 def _format_response(exchange: Exchange) -> str:
     """Return the reason, the citations and any generated text."""
-    quotes = (f"{source.location}\n“{source.quote}”" for source in exchange.sources)
-    parts = (exchange.reason, *quotes, "" if exchange.is_extractive else exchange.text)
+    quotes = (f"{source.location}\n“{message_to_plain_text(source.quote)}”" for source in exchange.sources)
+    parts = (exchange.reason, *quotes, "" if exchange.is_extractive else message_to_plain_text(exchange.text))
     return "\n\n".join(filter(None, parts))
