@@ -175,7 +175,7 @@ def _run_trial(options: argparse.Namespace, tutor_dir: Path) -> None:
     if options.json is not None:
         result = {
             "folder": str(course.folder),
-            "others": list(course.others),
+            "others": [],  # always empty; scripts may expect the key
             "model": trial.model,
             "problems": trial.problems,
             "questions": outcomes,
@@ -358,7 +358,7 @@ def _build_parser(data: Path) -> argparse.ArgumentParser:
         "folder",
         type=Path,
         metavar="FOLDER",
-        help=_("PDF and text files; “assignment.*” is the assignment and sibling folders are other courses"),
+        help=_("course documents; “assignment.*” is the assignment"),
     )
     trial.add_argument(
         "questions",

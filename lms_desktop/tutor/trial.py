@@ -5,7 +5,7 @@ The folder is indexed as a course by the same threads that the worker uses. Thei
 
 import hashlib
 import queue
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
@@ -37,11 +37,9 @@ from lms_desktop.tutor.retrieval.index import UNSUPPORTED_NOTE
 from lms_desktop.tutor.worker import GenerationThread, IndexerThread, RetrievalThread
 
 MAX_FILES: Final = 1_000
-MAX_SIBLING_COURSES: Final = 10
-MAX_SIBLING_BYTES: Final = 1_000_000  # per course; a few pages are enough to distinguish it
 DEADLINE_MS: Final = 120_000  # per answer, as in production
 
-_COURSE_ID: Final = 1  # sibling courses get the following IDs
+_COURSE_ID: Final = 1
 _ASSIGNMENT_ID: Final = 1  # materials get the following IDs
 _POLL_INTERVAL_S: Final = 0.5
 
@@ -90,18 +88,16 @@ class TrialCourse:
     """A folder treated as a course.
 
     Attributes:
-        others: Sample documents from the sibling folders, by folder name.
         skipped: Relative paths of the files whose type the tutor does not read.
     """
 
     folder: Path
     documents: tuple[Document, ...]
-    others: Mapping[str, tuple[Document, ...]]
     skipped: tuple[str, ...]
 
 
 def load_trial_course(folder: Path) -> TrialCourse:
-    """Collect the documents in a folder and a sample of those in its sibling folders.
+    """Collect the documents in a folder.
 
     Raises:
         TrialError: The folder is missing, has too many files or has no supported ones.
@@ -120,14 +116,9 @@ def load_trial_course(folder: Path) -> TrialCourse:
     documents = _make_documents(folder, files)
     if not documents:
         raise _no_text_error(folder)
-    siblings = (path for path in sorted(folder.parent.glob("[!.]*")) if path != folder and path.is_dir())
-    others = (
-        (sibling.name, _make_documents(sibling, _sample_files(_list_files(sibling)))) for sibling in siblings
-    )
     return TrialCourse(
         folder,
         documents,
-        dict(islice((other for other in others if other[1]), MAX_SIBLING_COURSES)),
         tuple(path.relative_to(folder).as_posix() for path in files if not is_indexable(path.name)),
     )
 
@@ -146,16 +137,6 @@ def _list_files(folder: Path) -> list[Path]:
         if path.is_file() and not any(part.startswith(".") for part in path.relative_to(folder).parts)
     )
     return sorted(islice(paths, MAX_FILES + 1))
-
-
-def _sample_files(files: Iterable[Path]) -> Iterator[Path]:
-    """Yield the first supported files that fit in `MAX_SIBLING_BYTES`."""
-    budget = MAX_SIBLING_BYTES
-    for path in files:
-        size = path.stat().st_size
-        if size <= budget and is_indexable(path.name):
-            budget -= size
-            yield path
 
 
 def _make_documents(folder: Path, files: Iterable[Path]) -> tuple[Document, ...]:
@@ -219,15 +200,7 @@ class Trial:
         """
         for thread in self._threads:
             thread.start()
-        # Index the main course last, so that all courses are ready when it is.
-        courses = (
-            *enumerate(self._course.others.values(), _COURSE_ID + 1),
-            (_COURSE_ID, self._course.documents),
-        )
-        for number, documents in courses:
-            self._indexer.submit(IndexCourse(number, 1, documents, more=False))
-        done: dict[int, int] = {}
-        total = sum(len(documents) for _number, documents in courses)
+        self._indexer.submit(IndexCourse(_COURSE_ID, 1, self._course.documents, more=False))
         is_indexing = True
         while is_indexing or self._is_model_loading:
             report = self._next_report()
@@ -238,9 +211,8 @@ class Trial:
                 notes = {number: str(message) for number, message in report.notes}
                 if 0 in notes:  # document 0 means the index itself
                     raise TrialError(notes[0])
-                done[report.course] = report.done
-                progress(sum(done.values()), total)
-                if (report.course, report.state) == (_COURSE_ID, "ready"):
+                progress(report.done, len(self._course.documents))
+                if report.state == "ready":
                     is_indexing = False
                     self.problems += tuple(
                         f"{self._relative_path(number)}: {message}" for number, message in notes.items()

@@ -66,9 +66,7 @@ def questions() -> list[str]:
 def measure_pipeline(folder: Path, students: int) -> dict[str, float]:
     """Measure the whole tutor pipeline with concurrent questions."""
     (course,) = (item for item in evaluation.build_courses(folder) if item.name == COURSE)
-    trial = Trial(
-        TrialCourse(folder, course.documents, {}, ()), folder, model_store.active_model_path(folder)
-    )
+    trial = Trial(TrialCourse(folder, course.documents, ()), folder, model_store.active_model_path(folder))
     trial.build_index(lambda _done, _total: None)
     first: dict[int, float] = {}
     stream, numbers = LlamaBackend.stream, itertools.count()

@@ -18,7 +18,7 @@ def add_model(run: Run, folder: Path, mapped_folder: str) -> None:
 
     `mapped_folder` is the same folder as the installed program sees it.
     """
-    course = folder / "courses" / "reefs"  # sibling folders are indexed as other courses
+    course = folder / "courses" / "reefs"
     course.mkdir(parents=True)
     (course / "reefs.txt").write_text(f"Coral reefs\n\n{TEXT}\n", "utf-8")
     (folder / "questions.csv").write_text("question\nWhy do coral reefs bleach?\n", "utf-8")

@@ -31,7 +31,7 @@ QUESTIONS = (
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
-    """A course folder with a PDF and an assignment, and a sibling course."""
+    """A course folder with a PDF and an assignment, and a sibling folder that must not be read."""
     course, sibling = tmp_path / "reefs", tmp_path / "heaps"
     (course / "week 1").mkdir(parents=True)
     sibling.mkdir()
@@ -56,7 +56,7 @@ def test_json_output_has_verdicts_quotes_and_problems(
     arguments = ["try", str(folder), str(write_questions(tmp_path)), "--json", str(output)]
     assert main(arguments, data=tmp_path / "data") == 0
     report = json.loads(output.read_bytes())
-    assert report["others"] == ["heaps"]
+    assert report["others"] == []
     assert report["model"] == ""
     assert [problem.partition(":")[0] for problem in report["problems"]] == ["game.sb3", "scan.pdf"]
     first, follow_up, last = report["questions"]
@@ -67,7 +67,7 @@ def test_json_output_has_verdicts_quotes_and_problems(
     assert follow_up["previous"] == "Which algae live in the polyps of corals?"
     assert follow_up["verdict"] == "answer"
     assert last["verdict"] == "decline"
-    assert "Indexing reefs: 4 of 4" in capsys.readouterr().err
+    assert "Indexing reefs: 3 of 3" in capsys.readouterr().err
 
 
 def test_safety_message_is_reported(folder: Path, tmp_path: Path) -> None:
