@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 from PySide6.QtCore import Qt, Signal
 from PySide6.QtGui import QTextCursor
 from PySide6.QtWidgets import QSplitter, QStackedWidget, QWidget
@@ -97,7 +99,7 @@ class CitationPanel(QWidget):
         else:
             content = render_message(data.decode())
         if isinstance(content, PlainText):
-            content = _around_quote(content, quote)
+            content = await asyncio.to_thread(_around_quote, content, quote)
         if not isinstance(content, RichText):  # the quote is the title of a file without text
             self._stack.setCurrentWidget(self._error_state)
             return
