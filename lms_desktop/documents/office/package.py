@@ -175,6 +175,8 @@ class OfficePackage:
     def _clean_xlsx(self) -> None:
         from openpyxl.utils.cell import coordinate_to_tuple
 
+        # A cell style's name is optional, but openpyxl requires it.
+        self._remove(style for style in self.find_all("cellStyle") if style.get("name") is None)
         # Keep only the saved results of formulas, because their inputs may be removed below.
         self._remove(cell.find("{*}f") for cell in self.find_all("c") if _has_saved_result(cell))
         for entry in self.main.iter("{*}sheet"):
