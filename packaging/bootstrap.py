@@ -42,8 +42,8 @@ MIN_PYTHON, MAX_PYTHON = (3, 11), (3, 13)
 TORCH_CPU_WHEELS = "https://download.pytorch.org/whl/cpu/torch/"
 MEGABYTE = 1_000_000
 # Approximate sizes by extra; "" is the application. On Linux, PyPI's torch includes CUDA.
-DOWNLOAD_MB = {"": 290, "dev": 30, "tutor": 50, "gpu": 3_000, "served": 10}
-DISK_MB = {"": 1_700, "dev": 200, "tutor": 150, "gpu": 6_000, "served": 50}
+DOWNLOAD_MB = {"": 365, "dev": 30, "tutor": 35, "gpu": 3_000, "served": 10}
+DISK_MB = {"": 1_900, "dev": 200, "tutor": 150, "gpu": 6_000, "served": 50}
 FULL_TIER_PACKAGES = {
     # Real windows on a virtual display
     "xvfb": "/usr/bin/Xvfb",
