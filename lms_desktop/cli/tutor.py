@@ -18,7 +18,7 @@ import msgspec
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.formats.csv_table import CsvFormatError
 from lms_desktop.i18n import N_, _, format_decimal, format_integer
-from lms_desktop.protocol.trials import VERDICT_LABELS, read_questions
+from lms_desktop.protocol.question_lists import VERDICT_LABELS, read_questions
 from lms_desktop.system import filesystem
 from lms_desktop.tutor.llm import download, model_setup, model_store
 from lms_desktop.tutor.llm.loader import missing_requirement
@@ -26,7 +26,7 @@ from lms_desktop.tutor.llm.model_store import ModelError, ModelInfo
 from lms_desktop.tutor.llm.remote import activate_endpoint, probe_endpoint, read_endpoint_config
 from lms_desktop.tutor.model_catalog import LANGUAGE_MODELS, MINILM, MINILM_FOLDER, PinnedModel
 from lms_desktop.tutor.retrieval.encoder import EncoderError, install_encoder, is_encoder_installed
-from lms_desktop.tutor.trial import Trial, TrialError, TrialResult, load_trial_course
+from lms_desktop.tutor.standalone import Trial, TrialError, TrialResult, load_trial_course
 
 EXTRACTIVE: Final = "extractive"
 _MODEL_READY_MESSAGE: Final = N_(

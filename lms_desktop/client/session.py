@@ -21,8 +21,8 @@ from lms_desktop.client.errors import (
     SignedOutError,
     SignInError,
 )
+from lms_desktop.client.key_unlock import unwrap_keys
 from lms_desktop.client.node_client import ConnectionChanged, Event, NodeClient, R
-from lms_desktop.client.passphrase import unwrap_keys
 from lms_desktop.client.pin import PinLock
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import (

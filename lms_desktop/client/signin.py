@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from lms_desktop.client.errors import NodeRequestError, SignInError
+from lms_desktop.client.key_unlock import select_account
 from lms_desktop.client.node_client import NodeClient
-from lms_desktop.client.passphrase import select_account
 from lms_desktop.client.session import Person, School, Session, rejection_error
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState, Submit

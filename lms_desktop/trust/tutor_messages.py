@@ -43,7 +43,7 @@ class TutorQuestion(SignedRecord):
         assignment: 0 if the question is about the whole course.
         question_id: Idempotency key. Requests with the same ID are the same question.
         history: Earlier (question, answer) pairs, oldest first.
-        confirmed: The author answered yes to the tutor's "Is this about ...?" prompt.
+        confirmed: The author answered yes to the tutor's "Are you asking about ...?" prompt.
         attached_text: A draft or error message that the question refers to.
     """
 

@@ -45,7 +45,7 @@ class InstrumentedWindow(AppWindow):
         if "first_window" not in self._timings and self.sign_in_view in self._painted:
             self._timings["first_window"] = time.time()
             self.sign_in_view.username.setText(sys.stdin.readline().strip())
-            self.sign_in_view.passphrase.setText(sys.stdin.readline().strip())
+            self.sign_in_view.key_unlock.setText(sys.stdin.readline().strip())
             self._typing = bool(sys.stdin.readline().strip())
         if (
             "first_window" in self._timings
@@ -76,9 +76,9 @@ class InstrumentedWindow(AppWindow):
 
 def _time_argon2(timings: dict[str, float]) -> None:
     """Record how long unwrapping the keys takes."""
-    from lms_desktop.client import passphrase  # must not delay the first window
+    from lms_desktop.client import key_unlock  # must not delay the first window
 
-    unwrap = vars(passphrase)["unwrap_person_keys"]
+    unwrap = vars(key_unlock)["unwrap_person_keys"]
 
     def timed(*arguments: Any, **kwargs: Any) -> Any:
         started = time.time()
@@ -87,7 +87,7 @@ def _time_argon2(timings: dict[str, float]) -> None:
         finally:
             timings["argon2"] = time.time() - started
 
-    vars(passphrase)["unwrap_person_keys"] = timed
+    vars(key_unlock)["unwrap_person_keys"] = timed
 
 
 def _peak_rss(memory: object) -> int:

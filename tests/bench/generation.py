@@ -30,7 +30,7 @@ from lms_desktop.protocol.tutor import AnswerFailed, AnswerFinished, AuthorisedQ
 from lms_desktop.tutor.llm import loader, model_store
 from lms_desktop.tutor.llm.backend import Backend, Chunk, Prompt
 from lms_desktop.tutor.llm.llama_backend import LlamaBackend
-from lms_desktop.tutor.trial import Trial, TrialCourse
+from lms_desktop.tutor.standalone import Trial, TrialCourse
 from tests.tutor import evaluation
 from tests.tutor.evaluation import Category
 

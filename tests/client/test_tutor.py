@@ -26,7 +26,7 @@ from lms_desktop.client.questions.tutor import (
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.protocol import tutor as tutor_protocol
-from lms_desktop.protocol.trials import TrialQuestion
+from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.school import deadlines
 from lms_desktop.school.tutor import ExchangeRow, TutorExchange, TutorMode
 from lms_desktop.trust import tutor_messages

@@ -32,7 +32,7 @@ from lms_desktop.client.submissions import submit as submit_api
 from lms_desktop.demo.launcher import DemoLauncherWindow
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.protocol.local import ItemState, QuorumShortfall
-from lms_desktop.protocol.trials import TrialQuestion
+from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.resources import resource
 from lms_desktop.school.discussions import ThreadState
 from lms_desktop.school.tutor import TutorMode, TutorPolicyRow

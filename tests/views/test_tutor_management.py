@@ -12,7 +12,7 @@ from lms_desktop.client.machines import machines as machines_api
 from lms_desktop.client.questions import conversations as conversations_api
 from lms_desktop.client.questions.exchanges import AnswerStatus
 from lms_desktop.protocol.local import MachineInfo, TutorState
-from lms_desktop.protocol.trials import read_questions
+from lms_desktop.protocol.question_lists import read_questions
 from lms_desktop.school.tutor import TutorMode
 from lms_desktop.views.machines.machines import tutor_badge
 from lms_desktop.views.screen.page import Route

@@ -176,7 +176,7 @@ def describe_due_date_change(roster: AssignmentRoster, due_ms: int, now_ms: int)
             names_by_effect[effect].append(status.name)
     n = len(affected)
     more = ngettext("{n} student has more time", "{n} students have more time", n)
-    less = ngettext("{n} student has less time", "{n} students have less time", n)
+    less = ngettext("{n} student has an earlier due date", "{n} students have an earlier due date", n)
     summary = [(more if due_ms > old_due_ms else less, affected)]
     details = [(_get_template(effect, len(names)), names) for effect, names in names_by_effect.items()]
     return tuple(_format_effect(template, names) for template, names in (*summary, *details) if names)

@@ -222,7 +222,7 @@ class Rewrapper:
             wrapped_keys = await self._session.decryptor.rewrap(batch, recipient)
             if wrapped_keys:
                 with suppress(CommandRejectedError):
-                    label = _("Access to earlier work for {name}").format(name=name)
+                    label = _("Restore access to previous work ({name})").format(name=name)
                     await self._session.send(command(wrapped_keys), label=label)
             self._rewrapped |= {(item.item, recipient) for item in batch}
 

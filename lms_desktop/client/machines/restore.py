@@ -16,9 +16,9 @@ from lms_desktop.backup import format as layout
 from lms_desktop.backup.errors import BackupError
 from lms_desktop.backup.format import BackupHeader, BackupIndex, BackupPart, PartKind
 from lms_desktop.client.errors import InvalidFileError, InvalidInputError, SignInError
+from lms_desktop.client.key_unlock import select_account, unwrap_keys
 from lms_desktop.client.machines.disaster_recovery import build_recovery_command
 from lms_desktop.client.node_client import NodeClient
-from lms_desktop.client.passphrase import select_account, unwrap_keys
 from lms_desktop.client.session import CommandRef, sign_command
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import (

@@ -15,7 +15,12 @@ from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.formats.csv_table import CsvFormatError
 from lms_desktop.i18n import _
-from lms_desktop.protocol.trials import VERDICT_LABELS, TrialQuestion, read_questions, validate_questions
+from lms_desktop.protocol.question_lists import (
+    VERDICT_LABELS,
+    TrialQuestion,
+    read_questions,
+    validate_questions,
+)
 from lms_desktop.trust.tutor_messages import TutorQuestion
 
 TrialResult = tuple[TrialQuestion, Exchange]

@@ -139,7 +139,7 @@ class Progress:
         self.next_index = base_index + 1
 
     def on_restart(self, min_match: MatchIndex) -> None:
-        """Reset progress after a restart of the peer, which had acknowledged `min_match`."""
+        """Probe a restarted peer from match index 0. It is intact only if it still has `min_match`."""
         self.min_match = min_match
         self.round = 0
         self.match_index = 0

@@ -156,7 +156,7 @@ class AnnouncementList(QWidget):
             EmptyState(
                 "inbox",
                 _("No announcements yet"),
-                _("Announcements appear here and on the Dashboard."),
+                _("Announcements will appear here and on the Dashboard."),
             )
         )
         self._shown: tuple[Sequence[AnnouncementRow], bool] | None = None

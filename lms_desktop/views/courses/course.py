@@ -163,7 +163,9 @@ class AssignmentsTab(CourseTab):
         self._drafts.show_course(details)
         self.add_button.setVisible(details.can_edit)
         rows = [self._build_row(details, item) for item in details.assignments]
-        empty = EmptyState("assignment", _("No assignments yet"), _("Published assignments appear here."))
+        empty = EmptyState(
+            "assignment", _("No assignments yet"), _("Published assignments will appear here.")
+        )
         self._rows.show_rows(rows, empty)
 
     def _build_row(self, details: courses_api.CourseDetails, item: AssignmentRow) -> Any:

@@ -138,7 +138,7 @@ class MaterialsTab(CourseTab):
             if isinstance(item, MaterialRow):
                 rows.box.addWidget(self._build_row(details, item))
         if not self._outline:
-            message = _("Files, pages and links for this course appear here.")
+            message = _("Files, pages and links for this course will appear here.")
             if details.can_edit:
                 message = _("Drop slides, projects, images or any other files here.")
             self._cards.addWidget(Card(EmptyState("file", _("No materials yet"), message)))

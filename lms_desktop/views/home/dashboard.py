@@ -286,7 +286,7 @@ class TeachingDashboard(DashboardPage):
                     "danger" if any(has_passed(item.due, now_ms()) for item in items) else "accent",
                 ),
             ),
-            accessible_name=_("{title}: not submitted by {students}: {names}").format(
+            accessible_name=_("{title}: no submission from {students} ({names})").format(
                 title=first.title, students=students, names=names
             ),
             on_click=lambda: self.navigate_to("roster", first.assignment, first.title),
@@ -343,7 +343,7 @@ class StudentDashboard(DashboardPage):
                     )
                 )
         if not overview.progress:
-            message = _("Your courses appear here once an instructor enrols you.")
+            message = _("Your courses will appear here once an instructor enrols you.")
             main.append(Card(EmptyState("book", _("You are not enrolled in any courses"), message)))
         elif not overview.due:
             main.append(Card(EmptyState("check-circle", _("Nothing due"), _("You are all caught up."))))

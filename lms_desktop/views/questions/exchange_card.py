@@ -314,7 +314,7 @@ class ExchangeCard(QFrame):
             heading = (
                 _("Closest match")
                 if declined
-                else _("Is this about “{place}”?").format(place=state.nearest.location)
+                else _("Are you asking about “{place}”?").format(place=state.nearest.location)
             )
             self._relevance.addWidget(label(heading, "strong", wrap=True))
             nearest = state.nearest

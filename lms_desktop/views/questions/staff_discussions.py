@@ -42,7 +42,7 @@ class StaffDiscussionsPage(ThreadPage):
     )
 
     def __init__(self, context: PageContext, route: Route) -> None:
-        placeholder = EmptyState("question", _("Select a question"), _("The discussion appears here."))
+        placeholder = EmptyState("question", _("Select a question"), _("The discussion will appear here."))
         super().__init__(context, "staff_questions", placeholder, staff=True)
         self._requested: int | None = route.item
         self._summaries: tuple[ThreadSummary, ...] = ()
@@ -81,7 +81,7 @@ class StaffDiscussionsPage(ThreadPage):
         )
         self.list.row_selected.connect(self._on_selected)
         self._empty_state = EmptyState(
-            "check-circle", _("No questions to show"), _("Your students' questions appear here.")
+            "check-circle", _("No questions to show"), _("Your students' questions will appear here.")
         )
         self.list.row_activated.connect(lambda _: self.reply.text.setFocus())
         left = wrap_layout(

@@ -33,7 +33,7 @@ class StudentDiscussionsPage(ThreadPage):
     shortcut_help = (("Enter", N_("Open the question")), ("Esc", N_("Close the cited page")))
 
     def __init__(self, context: PageContext, route: Route) -> None:
-        placeholder = EmptyState("question", _("Select a question"), _("The discussion appears here."))
+        placeholder = EmptyState("question", _("Select a question"), _("The discussion will appear here."))
         super().__init__(context, "questions", placeholder, staff=False)
         self._requested: int | None = route.item
         zone = context.zone
@@ -87,7 +87,7 @@ class StudentDiscussionsPage(ThreadPage):
         self._no_answers = EmptyState(
             "people",
             _("No class answers yet"),
-            _("Answers that your instructors share with the whole class appear here."),
+            _("Answers that your instructors share with the whole class will appear here."),
         )
         self.tabs = named(QTabWidget(), "questions.tabs", _("Discussions"))
         self.tabs.tabBar().setObjectName("questions.tab_bar")

@@ -604,7 +604,7 @@ class ConversationHistoryDialog(Dialog):
         empty = EmptyState(
             "tutor",
             _("No conversations yet"),
-            _("Your conversations with the tutor appear here. Course staff can also read them."),
+            _("Your conversations with the tutor will appear here. Course staff can also read them."),
         )
         self.table.setVisible(bool(conversations))
         empty.setVisible(not conversations)

@@ -267,7 +267,7 @@ class _ConversationsTab(QWidget):
         )
         self.table.row_selected.connect(self._on_selected)
         self._empty_state = EmptyState(
-            "tutor", _("No conversations"), _("Students' conversations with the tutor appear here.")
+            "tutor", _("No conversations"), _("Students' conversations with the tutor will appear here.")
         )
         self.cited = CitationPanel("tutor", context.session, page.tasks)
         self._exchanges: QVBoxLayout = vbox(gap=24)
@@ -477,7 +477,7 @@ class TutorSettingDialog(Dialog):
         self.add(
             label(
                 _(
-                    "Time zone: {zone}. The tutor is on outside this period. With no times set, the "
+                    "Time zone: {zone}. The tutor is available at all other times. Without dates, the "
                     "setting applies from now until you change it."
                 ).format(zone=zone.replace("_", " ")),
                 "small",

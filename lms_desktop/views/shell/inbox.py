@@ -132,7 +132,7 @@ class InboxDialog(Dialog):
         self._empty = EmptyState(
             "inbox",
             _("You're all caught up"),
-            _("New activity and items that need your attention appear here."),
+            _("New activity and items that need your attention will appear here."),
         )
         self.tabs = named(QTabWidget(), "inbox.tabs", _("Inbox tabs"))
         self.tabs.tabBar().setObjectName("inbox.tab_bar")
@@ -204,7 +204,9 @@ def _build_message_history(messages: Notifier, zone: str) -> tuple[QWidget, QWid
     )
     table.set_rows(tuple(reversed(messages.history)))
     table.fit_to_rows(VISIBLE_ROWS)
-    empty = EmptyState("inbox", _("No messages"), _("Messages from the app appear here until you sign out."))
+    empty = EmptyState(
+        "inbox", _("No messages"), _("Messages from the app will appear here until you sign out.")
+    )
     table.setVisible(bool(messages.history))
     empty.setVisible(not messages.history)
     return table, empty

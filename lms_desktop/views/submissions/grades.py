@@ -130,7 +130,9 @@ class GradesPage(Page):
         else:
             clear_layout(self._detail)
             self._detail.addWidget(
-                Card(EmptyState("grades", _("No assignments yet"), _("Grades appear here once released.")))
+                Card(
+                    EmptyState("grades", _("No assignments yet"), _("Grades will appear here once released."))
+                )
             )
 
     def _on_select(self, item: api.StudentGradeEntry | None) -> None:

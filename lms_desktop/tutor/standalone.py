@@ -13,7 +13,7 @@ from typing import Final
 
 from lms_desktop.formats.file_types import is_indexable
 from lms_desktop.i18n import _, format_integer
-from lms_desktop.protocol.trials import VERDICT_LABELS, TrialQuestion
+from lms_desktop.protocol.question_lists import VERDICT_LABELS, TrialQuestion
 from lms_desktop.protocol.tutor import (
     AnswerFailed,
     AnswerFinished,

@@ -13,7 +13,6 @@ from PIL import ImageOps
 
 from lms_desktop.cli.tutor import main
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
-from lms_desktop.tutor import trial
 from lms_desktop.tutor.llm import model_store
 from tests.tutor import pdfs, scans
 from tests.tutor.model_folders import write_scripted_gpt2
