@@ -45,7 +45,7 @@ class InstrumentedWindow(AppWindow):
         if "first_window" not in self._timings and self.sign_in_view in self._painted:
             self._timings["first_window"] = time.time()
             self.sign_in_view.username.setText(sys.stdin.readline().strip())
-            self.sign_in_view.key_unlock.setText(sys.stdin.readline().strip())
+            self.sign_in_view.passphrase.setText(sys.stdin.readline().strip())
             self._typing = bool(sys.stdin.readline().strip())
         if (
             "first_window" in self._timings

@@ -13,6 +13,7 @@ from PIL import ImageOps
 
 from lms_desktop.cli.tutor import main
 from lms_desktop.system.subprocesses import subprocess_command, subprocess_environment
+from lms_desktop.tutor import standalone
 from lms_desktop.tutor.llm import model_store
 from tests.tutor import pdfs, scans
 from tests.tutor.model_folders import write_scripted_gpt2
@@ -140,7 +141,7 @@ def test_invalid_input_prints_one_line_error(
 def test_folder_with_too_many_files_is_rejected(
     folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(trial, "MAX_FILES", 2)
+    monkeypatch.setattr(standalone, "MAX_FILES", 2)
     assert main(["try", str(folder), str(write_questions(tmp_path))], data=tmp_path / "data") == 1
     assert "more than 2 files" in capsys.readouterr().err
 
