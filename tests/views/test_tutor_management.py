@@ -211,7 +211,7 @@ def tutor(state: str, message: str = "") -> TutorState:
     [
         (machine(gpu_host=False), None, ("", "")),
         (machine(), None, ("GPU host", "accent")),
-        (machine(online=False), tutor("ready"), ("GPU host, offline", "warning")),
+        (machine(online=False), tutor("ready"), ("Offline", "warning")),
         (machine(), tutor("ready"), ("Running", "success")),
         (machine(), tutor("ready", "No model."), ("Running", "warning")),
         (machine(), tutor("down"), ("Not running", "danger")),

@@ -63,7 +63,7 @@ def tutor_badge(machine: MachineInfo, tutor: TutorState | None) -> tuple[str, st
     if not machine.gpu_host:
         return "", ""
     if not machine.online:
-        return _("GPU host, offline"), "warning"
+        return _("Offline"), "warning"
     if tutor is None or tutor.state not in TUTOR_STATE_LABELS:
         return _("GPU host"), "accent"
     text, tone = TUTOR_STATE_LABELS[tutor.state]

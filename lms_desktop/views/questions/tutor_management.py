@@ -249,7 +249,7 @@ class _ConversationsTab(QWidget):
                 Column(
                     _("Questions"),
                     lambda conversation: str(len(conversation.exchanges)),
-                    62,
+                    92,
                     right=True,
                     key=lambda conversation: len(conversation.exchanges),
                 ),
