@@ -48,6 +48,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import choose_file, choose_folder, set_default_folder
 from lms_desktop.views.widgets.formatting import (
     format_datetime,
+    format_period,
     format_size,
     format_submission_timeline,
     now_ms,
@@ -319,8 +320,7 @@ def describe_submission(version: SubmissionRow, zone: str) -> tuple[str, str, st
     now = now_ms()
     description = format_datetime(version.timestamp, zone, now)
     if version.withdrawn is not None:
-        withdrawn_at = format_datetime(version.withdrawn, zone, now)
-        return f"{description} – {withdrawn_at}", _("Unsubmitted"), ""  # The period in which it was current.
+        return format_period(version.timestamp, version.withdrawn, zone, now), _("Unsubmitted"), ""
     description = f"{description}  ·  {format_size(version.size)}"
     if version.is_late:
         timeline = format_submission_timeline(

@@ -41,6 +41,14 @@ def format_datetime(ms: int, zone: str, now_ms: int) -> str:
     return _("{day}, {time}").format(day=format_day(ms, zone, now_ms), time=f"{to_local(ms, zone):%H:%M}")
 
 
+def format_period(start_ms: int, end_ms: int, zone: str, now_ms: int) -> str:
+    """Format two timestamps like "today, 17:05 – 17:30", naming the second day only if it differs."""
+    end = to_local(end_ms, zone)
+    is_same_day = end.date() == to_local(start_ms, zone).date()
+    end_text = f"{end:%H:%M}" if is_same_day else format_datetime(end_ms, zone, now_ms)
+    return f"{format_datetime(start_ms, zone, now_ms)} – {end_text}"
+
+
 def format_exact_time(ms: int, zone: str) -> str:
     """Format a timestamp like "Fri 27 Nov 2026, 17:05:09 Europe/Berlin", with a non-breaking zone name."""
     moment = to_local(ms, zone)
