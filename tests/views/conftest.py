@@ -8,7 +8,8 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 
 import pytest
-from PySide6.QtCore import QEvent, QLocale, QTranslator
+from PySide6.QtCore import QEvent, QLocale, Qt, QTranslator
+from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QWidget
 from pytestqt.qtbot import QtBot
 
@@ -60,6 +61,8 @@ def loop(themed_app: QApplication) -> Iterator[asyncio.AbstractEventLoop]:
         if window.parent() is None and (window.isVisible() or isinstance(window, AppWindow)):
             window.deleteLater()
     themed_app.sendPostedEvents(None, QEvent.Type.DeferredDelete)
+    # After a simulated shortcut, Qt reports its modifiers as held until the next key event.
+    QTest.keyRelease(QWidget(), Qt.Key.Key_Space)
 
 
 class ThemedBot(QtBot):

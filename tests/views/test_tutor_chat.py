@@ -201,6 +201,11 @@ def test_answer_from_records_is_refreshed_and_links_to_assignment(mia: Actor) ->
     assert mia.page.objectName() == "page.assignment"
 
 
+def test_shortcut_opens_the_message_to_the_instructor(mia: Actor) -> None:
+    mia.press_keys("Ctrl+M")
+    assert mia.dialog("ask_instructor").isVisible()
+
+
 def test_citation_opens_page_with_passage_highlighted(mia: Actor) -> None:
     material = next(item for item in load_course(mia).materials if item.content.title.startswith("Counting"))
     state = ExchangeState("How many?").with_update(

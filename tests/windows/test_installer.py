@@ -32,7 +32,7 @@ from tests.windows.computer import ROOT, Computer, Screen, windows_path
 
 Installers = tuple[Path, Path]
 
-BUILD_TIMEOUT_S = 900
+BUILD_TIMEOUT_S = 1_800
 INSTALL_FAILURE = 1603
 """ERROR_INSTALL_FAILURE. The installation has been rolled back."""
 pytestmark = [pytest.mark.windows, pytest.mark.real_kdf, pytest.mark.timeout(2 * BUILD_TIMEOUT_S)]

@@ -78,7 +78,7 @@ class TutorChatPage(Page):
         ("Shift+Enter", N_("New line")),
         ("Ctrl+N", N_("New conversation")),
         ("Ctrl+H", N_("Conversation history")),
-        ("Ctrl+I", N_("Ask the instructor")),
+        ("Ctrl+M", N_("Ask the instructor")),
         ("Esc", N_("Close the cited page")),
     )
 
@@ -227,7 +227,7 @@ class TutorChatPage(Page):
         for keys, action in {
             "Ctrl+N": self.new_conversation,
             "Ctrl+H": self.show_history,
-            "Ctrl+I": lambda: self.ask_instructor(None),
+            "Ctrl+M": lambda: self.ask_instructor(None),
         }.items():
             shortcut(self, keys, action)
 
