@@ -50,15 +50,14 @@ def server(tmp_path: Path) -> Iterator[tuple[subprocess.Popen[bytes], str, str]]
             release_ports(port)
 
 
-def wait_for_server(address: str, model: str) -> None:
-    deadline = time.monotonic() + WAIT_S
+def wait_for_server(process: subprocess.Popen[bytes], address: str, model: str) -> None:
     while True:
         try:
             probe_endpoint(address, model, outside=False)
             return
         except ModelError:
-            assert time.monotonic() < deadline
-            time.sleep(0.2)
+            assert process.poll() is None, "the server exited"
+            time.sleep(0.5)
 
 
 @pytest.mark.llm
@@ -69,7 +68,7 @@ def test_streams_and_falls_back_when_server_dies(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     process, address, model = server
-    wait_for_server(address, model)
+    wait_for_server(process, address, model)
     assert main(["use", address, "--model", model], data=tmp_path) == 0
     assert main(["models"], data=tmp_path) == 0
     assert f"* {model}, served at {address}" in capsys.readouterr().out
