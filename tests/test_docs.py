@@ -38,7 +38,7 @@ def anchors(document: Path) -> set[str]:
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=name)
 def test_links_resolve(document: Path) -> None:
-    text = document.read_text("utf-8")
+    text = re.sub(r"`[^`\n]+`", "", document.read_text("utf-8"))  # Code spans hold examples, not links.
     for target in re.findall(r"\]\(([^)\s]+)\)", text) + re.findall(r'src(?:set)?="([^"]+)"', text):
         if target.startswith(("http://", "https://", "mailto:")):
             continue

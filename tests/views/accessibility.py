@@ -35,6 +35,7 @@ from lms_desktop.views.widgets.tables import CELL_EXTRA_WIDTH, MEASURED_ROWS, PA
 from lms_desktop.views.widgets.theme import PALETTES, theme
 from tests.views.contrast import MIN_CONTRAST, contrast_ratio
 
+BORDER_PX = 4
 SAMPLES_PER_AXIS = 15  # for finding the background colour of a text
 MAX_TITLE_CHARS = 70  # Longer texts may be elided.
 CLIP_TOLERANCE_PX = 2
@@ -263,6 +264,8 @@ def find_low_contrast_text(root: QWidget, image: QImage) -> list[str]:
             continue
         if isinstance(widget, QLabel) and widget.pixmap() is not None and not widget.pixmap().isNull():
             continue
+        if visible.height() <= BORDER_PX < widget.height():
+            continue  # Scrolled out of view except for its border.
         foreground = widget.palette().color(widget.foregroundRole()).name()
         background = _dominant_colour(image, visible.translated(widget.mapTo(root, QPoint(0, 0))))
         for name, palette in PALETTES.items():
