@@ -203,3 +203,11 @@ def test_preview_survives_drafting_and_copying(omar: Actor, tmp_path: Path) -> N
         assert (await stored.read_preview(stored.files[0])).startswith(b"%PDF-")
 
     omar.run(scenario())
+
+
+def test_back_returns_to_the_materials_tab(omar: Actor) -> None:
+    omar.page.tabs.setCurrentWidget(omar.page.materials)
+    omar.press("course.gradebook")
+    omar.window.shell.go_back()
+    omar.settle()
+    assert omar.page.tabs.currentWidget() is omar.page.materials

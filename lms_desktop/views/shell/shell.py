@@ -8,7 +8,7 @@ from importlib import import_module
 
 from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtGui import QAction, QResizeEvent
-from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QWidget
+from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QTabWidget, QWidget
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.grading.rewrap import Rewrapper
@@ -111,7 +111,7 @@ class Shell(QWidget):
         self._notifier = DesktopNotifier(self, preferences)
         self._notifier.opened.connect(self._on_notification_clicked)
         self._route = Route("")
-        self._history: list[Route] = []
+        self._history: list[tuple[Route, int]] = []  # each page with its selected tab
         self._unsubmitted: dict[int, str] = {}
         self._edited_count = 0  # files whose changes exist only on this computer
         self._connected = True
@@ -222,15 +222,23 @@ class Shell(QWidget):
             self.refresh()
             return
         if self._route.name:
-            self._history = [*self._history, self._route][-MAX_HISTORY:]
+            tabs = self._page_tabs()
+            visit = (self._route, tabs.currentIndex() if tabs is not None else 0)
+            self._history = [*self._history, visit][-MAX_HISTORY:]
         if self.sidebar.has_route(route):
             self._history = []
         self._show_page(route)
 
     def go_back(self) -> None:
-        """Return to the previous page, if any."""
+        """Return to the previous page and its selected tab, if any."""
         if self._history:
-            self._show_page(self._history.pop())
+            route, tab = self._history.pop()
+            self._show_page(route)
+            if (tabs := self._page_tabs()) is not None:
+                tabs.setCurrentIndex(tab)
+
+    def _page_tabs(self) -> QTabWidget | None:
+        return self.page.findChild(QTabWidget) if self.page is not None else None
 
     def _show_page(self, route: Route) -> None:
         module, class_name = PAGES[route.name]
