@@ -421,3 +421,19 @@ def test_new_submission_clears_previous_replica_progress(show_view) -> None:
     assert len(view.findChildren(QProgressBar)) == 3
     view.show_progress(SubmissionProgress(None, 1, 9))
     assert [bar for bar in view.findChildren(QProgressBar) if bar.isVisible()] == [view.bar]
+
+
+def test_growing_dialog_keeps_status_and_buttons_on_screen(show_view) -> None:
+    view = show_view(QWidget())
+    screen = view.screen().availableGeometry()
+    view.setGeometry(screen)
+    dialog, status = Dialog(view, "sample", "Sample", "&Save", Notifier(view)), QLineEdit()
+    dialog.add_status(status)
+    dialog.open()
+    dialog.move(0, screen.center().y())
+    for field in (QLineEdit() for _ in range(40)):
+        dialog.add(field)
+        field.show()
+    dialog.fit_to_content()
+    for widget in (status, dialog.submit_button):
+        assert screen.contains(widget.mapToGlobal(widget.rect().center()))

@@ -113,9 +113,9 @@ class MaterialFilesDialog(PublishDialog):
             self._warnings,
             self._list,
             self._note,
-            self._progress_bar,
             self.solutions,
         )
+        self.add_status(self._progress_bar)
         self.submit_button.setEnabled(False)
         FormAutosave(self, context, self.autosave_key)
 

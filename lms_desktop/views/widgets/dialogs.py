@@ -14,6 +14,7 @@ from PySide6.QtGui import QKeyEvent, QResizeEvent
 from PySide6.QtWidgets import (
     QAbstractButton,
     QAbstractSpinBox,
+    QBoxLayout,
     QComboBox,
     QDialog,
     QFileDialog,
@@ -197,6 +198,11 @@ class Dialog(QDialog):
         """Append widgets, layouts or spacing to the dialog's body."""
         add_to_layout(self.body, items)
 
+    def add_status(self, widget: QWidget) -> None:
+        """Add a widget, such as a progress bar, that stays in view when the body scrolls."""
+        layout = cast(QBoxLayout, self.layout())
+        layout.insertWidget(layout.indexOf(self.error_banner), widget)
+
     def open(self) -> None:
         """Show the dialog and focus its first field or, if it has none and no `risk`, the submit button."""
         focused = self.focusWidget()
@@ -262,8 +268,12 @@ class Dialog(QDialog):
         self._form.updateGeometry()
         layout, width = self.layout(), max(self.width(), self._required_width())
         layout.activate()
-        self.move(self.x() - (width - self.width()) // 2, self.y())
-        self.resize(width, min(layout.totalHeightForWidth(width), self._available_size().height()))
+        height = min(layout.totalHeightForWidth(width), self._available_size().height())
+        screen = self.screen().availableGeometry()
+        frame_height = height + self.frameGeometry().height() - self.height()
+        top = max(screen.top(), min(self.y(), screen.bottom() + 1 - frame_height))
+        self.move(self.x() - (width - self.width()) // 2, top)
+        self.resize(width, height)
 
     def _required_width(self) -> int:
         """Return the width at which no button or table is truncated, capped at the available width."""
