@@ -11,7 +11,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QCalendarWidget, QLineEdit, QListView, QMenu, QTableView, QWidget
 
 import lms_desktop.views
-from lms_desktop.views.widgets.common import menu_button
+from lms_desktop.views.widgets.common import Banner, badge, menu_button, vbox, wrap_layout
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit
 from lms_desktop.views.widgets.fields import DropDown, make_completer, time_zone_combo
 
@@ -149,3 +149,12 @@ def test_menu_items_are_not_clipped(window: QWidget) -> None:
 def test_views_do_not_use_plain_combo_boxes() -> None:
     plain = [path.name for path in VIEWS.rglob("*.py") if "QComboBox()" in path.read_text("utf-8")]
     assert plain == []
+
+
+def test_widgets_without_a_parent_do_not_open_as_windows(window: QWidget) -> None:
+    filled_later = Banner()
+    filled_later.set_message("Saved")
+    widgets = (Banner("Saved"), filled_later, badge(1), Banner(), badge(0))
+    assert not any(widget.isVisible() for widget in widgets)
+    place_widget(window, wrap_layout(vbox(*widgets)), 0)
+    assert [widget.isVisible() for widget in widgets] == [True, True, True, False, False]

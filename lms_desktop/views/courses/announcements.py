@@ -30,6 +30,7 @@ from lms_desktop.views.widgets.common import (
     label,
     pill,
     relabel,
+    set_visible,
     vbox,
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm, form_field, line_edit, text_edit
@@ -60,7 +61,7 @@ class AnnouncementCard(Card):
         badges: list[LayoutItem] = [pill(_("New"), "accent")] if item.new else []
         badges += [pill(_("Unpublished"), "warning")] if item.withdrawn else []
         self._text = label(item.content.text, wrap=True, selectable=True)
-        self._text.setVisible(bool(item.content.text))
+        set_visible(self._text, bool(item.content.text))
         self._last_label: QWidget = self._text if item.content.text else title
         self.body.addLayout(hbox(title, *badges, *corner, stretch=0))
         self.body.addLayout(ProseLayout(self._text))

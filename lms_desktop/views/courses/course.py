@@ -60,6 +60,7 @@ from lms_desktop.views.widgets.common import (
     named,
     pill,
     relabel,
+    set_visible,
     vbox,
     wrap_layout,
 )
@@ -662,7 +663,7 @@ class CoursesPage(Page):
         self._new = button(
             _("&New course"), "courses.new", kind="primary", icon_name="plus", on_click=self._new_course
         )
-        self._new.setVisible(context.session.person.role == Role.INSTRUCTOR)
+        set_visible(self._new, context.session.person.role == Role.INSTRUCTOR)
         self._lists = vbox(gap=16)
         header = hbox(label(_("Courses"), "display"), None, self._new)
         self.set_content(ScrollPage(header, self._lists, None, gap=16))

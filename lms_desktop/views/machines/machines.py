@@ -24,7 +24,16 @@ from lms_desktop.views.machines.machine_dialogs import (
 )
 from lms_desktop.views.machines.models import ModelsDialog
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.widgets.common import Banner, ScrollPage, button, hbox, label, relabel, vbox
+from lms_desktop.views.widgets.common import (
+    Banner,
+    ScrollPage,
+    button,
+    hbox,
+    label,
+    relabel,
+    set_visible,
+    vbox,
+)
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm
 from lms_desktop.views.widgets.formatting import format_size, format_time_ago, now_ms
 from lms_desktop.views.widgets.layouts import FlowLayout
@@ -268,7 +277,7 @@ class MachinesPage(Page):
             self._stop,
             self._upgrade_button,
         ):
-            widget.setVisible(administrator)
+            set_visible(widget, administrator)
         self._on_selected(None)
         self._timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
         self._timer.timeout.connect(self.refresh)

@@ -12,7 +12,7 @@ from lms_desktop.i18n import _, format_integer, ngettext
 from lms_desktop.school import limits
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext, Route
-from lms_desktop.views.widgets.common import Banner, label, named
+from lms_desktop.views.widgets.common import Banner, label, named, set_visible
 from lms_desktop.views.widgets.dialogs import Dialog, form_field
 from lms_desktop.views.widgets.notifications import ToastAction
 
@@ -73,11 +73,11 @@ class AskInstructorDialog(Dialog):
             link_text.replace("&", ""),
         )
         self.link_conversation.setChecked(exchange_count > 0)
-        self.link_conversation.setVisible(exchange_count > 0)
+        set_visible(self.link_conversation, exchange_count > 0)
         self.visibility_note = label(
             _("Your instructors can read that conversation either way."), "small", wrap=True
         )
-        self.visibility_note.setVisible(exchange_count > 0)
+        set_visible(self.visibility_note, exchange_count > 0)
         locations = "; ".join(dict.fromkeys(source.location for source in self._pages))
         self.include_pages = named(
             QCheckBox(_("Include cited &pages")),
@@ -85,9 +85,9 @@ class AskInstructorDialog(Dialog):
             _("Include cited pages: {places}").format(places=locations),
         )
         self.include_pages.setChecked(bool(self._pages))
-        self.include_pages.setVisible(bool(self._pages))
+        set_visible(self.include_pages, bool(self._pages))
         self._pages_label = label(locations, "small", wrap=True)
-        self._pages_label.setVisible(bool(self._pages))
+        set_visible(self._pages_label, bool(self._pages))
         privacy_note = Banner(
             _(
                 "Only you and course staff can read this question. If it is answered for the whole class, "

@@ -52,6 +52,7 @@ from lms_desktop.views.widgets.common import (
     list_row,
     named,
     restyle,
+    set_visible,
     shortcut,
     vbox,
     wrap_layout,
@@ -200,7 +201,7 @@ class TutorChatPage(Page):
             wrap=True,
         )
         self._help_button = button(_("Get help now"), "ask.get_help", kind="link", on_click=self._toggle_help)
-        self._help_button.setVisible(self._is_student)
+        set_visible(self._help_button, self._is_student)
         self.composer.setAccessibleDescription(self.privacy_note.text())
         self.composer.sent.connect(self.ask)
         self.composer.edited.connect(self._on_edit)
@@ -209,7 +210,7 @@ class TutorChatPage(Page):
         self._instructor_button = button(
             _("Ask the &instructor"), "ask.instructor", on_click=lambda: self.ask_instructor(None)
         )
-        self._instructor_button.setVisible(self._is_student)
+        set_visible(self._instructor_button, self._is_student)
         self.attachment = AttachmentEditor(self)
         self.attachment.edited.connect(self._update_controls)
         self.composer.installEventFilter(self.attachment)
@@ -606,8 +607,8 @@ class ConversationHistoryDialog(Dialog):
             _("No conversations yet"),
             _("Your conversations with the tutor will appear here. Course staff can also read them."),
         )
-        self.table.setVisible(bool(conversations))
-        empty.setVisible(not conversations)
+        set_visible(self.table, bool(conversations))
+        set_visible(empty, not conversations)
         self.submit_button.setEnabled(False)
         self.add(self.table, empty)
         if conversations:

@@ -16,7 +16,7 @@ from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, ngettext
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.sidebar import ANNOUNCEMENT_ROUTES
-from lms_desktop.views.widgets.common import EmptyState, named, vbox
+from lms_desktop.views.widgets.common import EmptyState, named, set_visible, vbox
 from lms_desktop.views.widgets.dialogs import Dialog
 from lms_desktop.views.widgets.formatting import format_time_ago, now_ms
 from lms_desktop.views.widgets.notifications import Notification, Notifier
@@ -207,8 +207,8 @@ def _build_message_history(messages: Notifier, zone: str) -> tuple[QWidget, QWid
     empty = EmptyState(
         "inbox", _("No messages"), _("Messages from the app will appear here until you sign out.")
     )
-    table.setVisible(bool(messages.history))
-    empty.setVisible(not messages.history)
+    set_visible(table, bool(messages.history))
+    set_visible(empty, not messages.history)
     return table, empty
 
 

@@ -21,7 +21,17 @@ from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.shell.diagnostics import DiagnosticsDialog
 from lms_desktop.views.shell.shortcuts import ShortcutsDialog
 from lms_desktop.views.signin.signin import secret_field
-from lms_desktop.views.widgets.common import Card, ScrollPage, button, hbox, label, named, relabel, vbox
+from lms_desktop.views.widgets.common import (
+    Card,
+    ScrollPage,
+    button,
+    hbox,
+    label,
+    named,
+    relabel,
+    set_visible,
+    vbox,
+)
 from lms_desktop.views.widgets.dialogs import Dialog, form_field, text_edit
 from lms_desktop.views.widgets.fields import DropDown, time_zone_combo
 from lms_desktop.views.widgets.layouts import MasonryLayout
@@ -93,7 +103,7 @@ class SettingsPage(Page):
             icon_name="edit",
             on_click=self._edit_school,
         )
-        school.setVisible(person.role == Role.ADMINISTRATOR)
+        set_visible(school, person.role == Role.ADMINISTRATOR)
         check = button(
             _("Check this com&puter ..."),
             "settings.doctor",

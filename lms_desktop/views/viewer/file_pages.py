@@ -25,6 +25,7 @@ from lms_desktop.views.widgets.common import (
     hbox,
     icon_button,
     label,
+    set_visible,
     shortcut,
     vbox,
     wrap_layout,
@@ -54,7 +55,9 @@ class FilesPage(Page):
         )
         print_button = icon_button("print", "reader.print", _("Print (Ctrl+P)"), self.print)
         ask_button = button(_("&Ask about this"), "reader.ask", icon_name="tutor", on_click=self._go_to_tutor)
-        ask_button.setVisible(self.tutor_route() is not None and context.session.person.role == Role.STUDENT)
+        set_visible(
+            ask_button, self.tutor_route() is not None and context.session.person.role == Role.STUDENT
+        )
         tools = (save_button, external_button, print_button, ask_button)
         self.file = FileView("reader", self.tasks, tools=tools, on_open_externally=self.open_externally)
         self.reader = self.file.reader

@@ -192,7 +192,7 @@ def badge(count: int) -> QLabel:
     widget = label(str(count), "badge")
     widget.setAlignment(Qt.AlignmentFlag.AlignCenter)
     widget.setSizePolicy(QSizePolicy.Policy.Maximum, QSizePolicy.Policy.Fixed)
-    widget.setVisible(count > 0)
+    set_visible(widget, count > 0)
     return widget
 
 
@@ -256,6 +256,14 @@ def make_splitter(
     box.setHandleWidth(gap)
     box.setChildrenCollapsible(False)
     return box
+
+
+def set_visible(widget: QWidget, visible: bool) -> None:
+    """Show or hide a widget that may have no parent yet, which `setVisible` would open as a window."""
+    if visible and widget.parentWidget() is None:
+        widget.setAttribute(Qt.WidgetAttribute.WA_WState_ExplicitShowHide, False)  # appears with its parent
+    else:
+        widget.setVisible(visible)
 
 
 def clear_layout(box: QLayout) -> None:
@@ -376,7 +384,7 @@ class Banner(QFrame):
         self._text.setText(text)
         self._icon.set_icon(TONE_ICONS.get(tone, "info"), tone)
         restyle(self, tone=tone)
-        self.setVisible(bool(text))
+        set_visible(self, bool(text))
 
 
 class EmptyState(QWidget):
@@ -393,7 +401,7 @@ class EmptyState(QWidget):
             text.setAlignment(Qt.AlignmentFlag.AlignCenter)
         self.message.setMaximumWidth(440)
         self.message.setMinimumWidth(320)
-        self.message.setVisible(bool(message))
+        set_visible(self.message, bool(message))
         middle = hbox(None, self._icon, None)
         body = vbox(None, middle, 8, self.title, hbox(None, self.message, None), margins=(24, 32, 24, 32))
         if action is not None:
