@@ -101,6 +101,7 @@ class StarterFileScenario:
         await omar.click("assignment_dialog.file.choose")
         await omar.choose_file(starter)
         (await omar.find("assignment_dialog")).activateWindow()
+        await omar.settle()  # The dialog may grow to fit the attachment.
         await omar.click("assignment_dialog.ok")
         await omar.wait_for_text(lesson.title)
         await omar.sign_out_and_close()

@@ -253,7 +253,6 @@ class FilesField(QWidget):
     async def _show_warnings(self) -> None:
         with suppress(ClientError):  # unusable files are reported when the form is submitted
             self._warnings.set_message(describe_warnings(await validate_files(self.paths)), "warning")
-            self._dialog.fit_if_visible()
 
     def draft_text(self) -> str:
         """Return the selected paths as JSON, or "" if the existing attachments are unchanged."""
