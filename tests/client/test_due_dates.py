@@ -90,7 +90,7 @@ def test_earlier_due_date_reports_overdue_students_and_extensions() -> None:
         due=due,
     )
     assert text == (
-        "2 students have less time (Mia, Mia). 1 student keeps an extension (Mia). "
+        "2 students have an earlier due date (Mia, Mia). 1 student keeps an extension (Mia). "
         "1 submission will be marked missing (Mia). 1 on-time submission will be marked late (Mia)."
     )
     assert "1 extension ends before the new due date" in describe_change(

@@ -391,7 +391,7 @@ def _classify_by_name(entry: SourceEntry, match: FileMatch) -> ReturnLine:
         state = ReturnState.TOO_LARGE if entry.too_large else ReturnState.UNUSABLE
         return replace(line, state=state, note=entry.problem)
     if not match.students:
-        note = _("The file name does not contain a student's name or username.")
+        note = _("The file name does not identify a student.")
         if entry.name.lower().endswith(".zip"):
             note = _("Nested ZIP files are not opened. Extract it first or choose it separately.")
         return replace(line, state=ReturnState.UNMATCHED, note=note)
