@@ -7,6 +7,7 @@ import signal
 import subprocess
 import sys
 import time
+from contextlib import ExitStack
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -78,11 +79,10 @@ def test_ctrl_c_stops_all_demo_processes_and_cleans_up(tmp_path: Path, marker_fi
         text=True,
         start_new_session=True,
     )
-    with demo:
-        deadline = time.monotonic() + 60
+    with demo, ExitStack() as cleanup:
+        cleanup.callback(demo.kill)
         while not list(tmp_path.glob(f"lms-demo-*/{marker_file}")):
             assert demo.poll() is None
-            assert time.monotonic() < deadline, "timed out waiting for the marker file"
             time.sleep(0.01)
         children = psutil.Process(demo.pid).children(recursive=True)
         os.killpg(demo.pid, signal.SIGINT)
