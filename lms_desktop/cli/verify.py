@@ -18,7 +18,6 @@ import sys
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 from lms_desktop import config
 from lms_desktop.client.errors import ClientError, NodeRequestError, NodeUnreachableError
@@ -29,10 +28,15 @@ from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.storage.segments import SegmentStore, TieredLogReader
 from lms_desktop.protocol.local import CatchUp, CommittedEntry, GetEntry, GetStatus
 from lms_desktop.school import deadlines
-from lms_desktop.school.lifecycle import ClockCorrectionRow, EpochRow, SchoolRow
-from lms_desktop.school.machines import MachineRow
-from lms_desktop.school.people import PersonRow, SigningKeyRow
-from lms_desktop.school.queries import QUERIES, QueryArgument, Row
+from lms_desktop.school.lifecycle import (
+    ClockCorrectionRow,
+    get_school,
+    list_clock_corrections,
+    list_epochs,
+)
+from lms_desktop.school.machines import list_machines
+from lms_desktop.school.people import get_person, list_signing_keys
+from lms_desktop.school.queries import P, QueryFunction, R
 from lms_desktop.school.receipts import (
     ReceiptState,
     ReceiptVerification,
@@ -50,8 +54,6 @@ ATTACHMENT = "receipt.lms"
 EXIT_VALID, EXIT_INVALID, EXIT_UNVERIFIABLE = 0, 1, 2
 MAX_RECEIPT_BYTES = 32 << 20
 RESPONSE_TIMEOUT_S = 5.0
-
-R = TypeVar("R", bound=Row)
 
 
 class UnverifiableError(Exception):
@@ -237,8 +239,8 @@ class _OfflineLedger:
         )
         self.close = self._db.close
 
-    async def query(self, _row: type[R], name: str, *arguments: QueryArgument) -> list[R]:
-        return list(QUERIES[name].run(self._db, *arguments))  # type: ignore[arg-type]
+    async def query(self, query: QueryFunction[P, R], /, *args: P.args, **kwargs: P.kwargs) -> list[R]:
+        return query(self._db, *args, **kwargs)
 
     async def entry(self, index: int) -> CommittedEntry | None:
         result = self._db.execute(
@@ -263,16 +265,16 @@ async def _query_context(
     *,
     complete: bool,
 ) -> ReceiptContext:
-    schools = await ledger.query(SchoolRow, "get_school")
+    schools = await ledger.query(get_school)
     if not schools:
         raise UnverifiableError(_("This computer has no school data yet."))
     keys: dict[int, list[bytes]] = {}
     names: dict[int, str] = {}
     for number in _principals(receipt):
-        keys[number] = [row.public for row in await ledger.query(SigningKeyRow, "list_signing_keys", number)]
-        names |= {row.person: row.name for row in await ledger.query(PersonRow, "get_person", number)}
-    machines = await ledger.query(MachineRow, "list_machines")
-    epochs = [row.position for row in await ledger.query(EpochRow, "list_epochs")]
+        keys[number] = [row.public for row in await ledger.query(list_signing_keys, number)]
+        names |= {row.person: row.name for row in await ledger.query(get_person, number)}
+    machines = await ledger.query(list_machines)
+    epochs = [row.position for row in await ledger.query(list_epochs)]
     entry = await entry_at(last_surviving_index(receipt, epochs))
     facts = VerificationContext(
         schools[0].cluster_id,
@@ -286,9 +288,7 @@ async def _query_context(
         complete,
     )
     names |= {row.machine: row.name for row in machines}
-    return ReceiptContext(
-        facts, schools[0].zone, names, await ledger.query(ClockCorrectionRow, "list_clock_corrections")
-    )
+    return ReceiptContext(facts, schools[0].zone, names, await ledger.query(list_clock_corrections))
 
 
 def _principals(receipt: Receipt) -> set[int]:

@@ -22,8 +22,8 @@ from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEntry, GetStatus, NodeStatus, OutboxItem
-from lms_desktop.school.audit import CheckpointRow
-from lms_desktop.school.lifecycle import EpochRow
+from lms_desktop.school.audit import get_latest_checkpoint
+from lms_desktop.school.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.system import filesystem
 
@@ -85,7 +85,7 @@ class CheckpointTracker:
         """Compare the local ledger with the highest position seen, and record it if it has advanced."""
         status = await self._link.call(GetStatus())
         self._checked_at = self._clock()
-        epoch = max((row.epoch for row in await self._link.query(EpochRow, "list_epochs")), default=1)
+        epoch = max((row.epoch for row in await self._link.query(list_epochs)), default=1)
         self._epoch = epoch
         self.state = await self._compare(epoch, status)
         if self.state is not LedgerState.BEHIND:
@@ -150,7 +150,7 @@ class CheckpointTracker:
 
     async def position_to_sign(self, now_ms: int) -> LedgerPosition | None:
         """Return the position to checkpoint, or None if one is under a day old or the ledger is stale."""
-        last = await self._link.query(CheckpointRow, "get_latest_checkpoint")
+        last = await self._link.query(get_latest_checkpoint)
         if self.state is not LedgerState.CURRENT or (last and now_ms - last[0].timestamp < SIGN_INTERVAL_MS):
             return None
         self._signed = self._highest_seen

@@ -14,17 +14,17 @@ from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.courses import (
-    GroupRow,
     KeyGeneration,
-    KeyGenerationRow,
-    StaffKeyRow,
     StaffWrappedKey,
-    StaffWrappedKeyRow,
+    get_staff_key,
+    list_groups,
+    list_key_generations,
+    list_staff_wrapped_keys,
 )
 from lms_desktop.school.discussions import Citation
 from lms_desktop.school.encrypted_items import EncryptedItem, EncryptedRow, ItemPlaintext, WrappedKey
-from lms_desktop.school.overrides import OverrideRow
-from lms_desktop.school.people import PersonKeysRow
+from lms_desktop.school.overrides import OverrideRow, list_overrides
+from lms_desktop.school.people import get_person_keys
 from lms_desktop.school.rewrap import ItemWrappedKey, StaleItemRow
 from lms_desktop.school.schema import ERASED_CIPHERTEXT, Timestamp
 from lms_desktop.trust import item_encryption
@@ -281,7 +281,7 @@ class Decryptor:
         Raises:
             CannotDecryptError: The course is not in the local ledger.
         """
-        rows = await self._link.query(StaffKeyRow, "get_staff_key", course, student)
+        rows = await self._link.query(get_staff_key, course, student)
         if not rows:
             raise CannotDecryptError(
                 _("This course is not available on this computer yet."),
@@ -295,7 +295,7 @@ class Decryptor:
         Raises:
             CannotDecryptError: The student has never signed in, so has no keys.
         """
-        rows = await self._link.query(PersonKeysRow, "get_person_keys", student)
+        rows = await self._link.query(get_person_keys, student)
         if not rows or rows[0].encryption is None:
             name = rows[0].name if rows else _("This student")
             raise CannotDecryptError(
@@ -408,7 +408,7 @@ class Decryptor:
     ) -> list[tuple[OverrideRow, OverrideContent]]:
         """Return the overrides that the user can decrypt, with their contents. Results are cached."""
         uncached = tuple(override_id for override_id in override_ids if override_id not in self._overrides)
-        rows = await self._link.query(OverrideRow, "list_overrides", uncached) if uncached else []
+        rows = await self._link.query(list_overrides, uncached) if uncached else []
         groups = {}
         if not as_student:
             groups = {
@@ -436,7 +436,7 @@ class Decryptor:
     async def _assisted_group_keys(self, course: int) -> list[EncryptionKey]:
         """Return all key generations of the groups in which the user is a teaching assistant."""
         keys: list[EncryptionKey] = []
-        for row in await self._link.query(GroupRow, "list_groups", course):
+        for row in await self._link.query(list_groups, course):
             if self._person in row.assistants:
                 with contextlib.suppress(CannotDecryptError):
                     await self.course_key(course, row.generation, row.group)
@@ -477,10 +477,8 @@ class Decryptor:
 
     async def _load_staff_keys(self, course: int, group: int | None) -> None:
         owner = group or course
-        wrapped_keys = await self._link.query(
-            StaffWrappedKeyRow, "list_staff_wrapped_keys", owner, self._person
-        )
-        generations = await self._link.query(KeyGenerationRow, "list_key_generations", owner)
+        wrapped_keys = await self._link.query(list_staff_wrapped_keys, owner, self._person)
+        generations = await self._link.query(list_key_generations, owner)
         # Skip generations wrapped for the user's old keys. They are reachable through a newer generation.
         unwrappable = {
             wrapped.generation: (wrapped.ciphertext, self._keys.encryption)

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import count
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 import zmq
@@ -48,10 +48,10 @@ from lms_desktop.protocol.rpc import (
     decode_response,
     encode_call,
 )
-from lms_desktop.school.queries import QueryArgument, Row
+from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
 from lms_desktop.system import filesystem
 from lms_desktop.system.zmq_loop import SocketReader, new_selector_loop
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.trust.wire import WireError, decode
 
 MAX_CALLS_IN_FLIGHT = 256
 RECONNECT_DELAY_S = 0.1
@@ -70,7 +70,6 @@ _HELLO_ID, _SUBSCRIBE_ID, _FIRST_CALL_ID = 1, 2, 3
 _HELLO = Hello(__version__, *PROTOCOLS)
 
 log = logging.getLogger(__name__)
-R = TypeVar("R", bound=Row)
 
 
 @dataclass(frozen=True, slots=True)
@@ -273,21 +272,23 @@ class NodeClient:
             raise outcome
         return outcome
 
-    async def query(self, row_type: type[R], name: str, *arguments: QueryArgument) -> list[R]:
+    async def query(self, query: QueryFunction[P, R], /, *args: P.args, **kwargs: P.kwargs) -> list[R]:
         """Run a query registered in `school.queries` and return all pages from one consistent ledger state.
 
         Raises the same errors as `call`.
         """
+        name = query.__name__
+        arguments = msgspec.Raw(QUERIES[name].encode_arguments(*args, **kwargs))
         rows: list[R] = []
         applied_index: int | None = None
         start: int | None = 0
         while start is not None:
-            page = await self.call(RunQuery(name, msgspec.Raw(encode(arguments)), start))
+            page = await self.call(RunQuery(name, arguments, start))
             if start and page.applied != applied_index:  # the ledger changed between pages
                 rows, start = [], 0
                 continue
             try:
-                rows += page.decode_rows(row_type)
+                rows += page.decode_rows(QUERIES[name].row)
             except WireError as error:
                 raise _bad_reply_error(name) from error
             applied_index, start = page.applied, page.next_start

@@ -22,7 +22,7 @@ from lms_desktop.client.errors import (
     SignInError,
 )
 from lms_desktop.client.key_unlock import unwrap_keys
-from lms_desktop.client.node_client import ConnectionChanged, Event, NodeClient, R
+from lms_desktop.client.node_client import ConnectionChanged, Event, NodeClient
 from lms_desktop.client.pin import PinLock
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import (
@@ -41,10 +41,10 @@ from lms_desktop.protocol.local import (
 from lms_desktop.protocol.peers import MAX_LABEL_LENGTH
 from lms_desktop.school import outcomes
 from lms_desktop.school.audit import Checkpoint
-from lms_desktop.school.lifecycle import SchoolRow, Void
-from lms_desktop.school.people import PersonKeysRow
+from lms_desktop.school.lifecycle import Void, get_school
+from lms_desktop.school.people import PersonKeysRow, get_person_keys
 from lms_desktop.school.people import Role as Role
-from lms_desktop.school.queries import QueryArgument
+from lms_desktop.school.queries import P, QueryFunction, R
 from lms_desktop.school.schema import Command, CommandError, derive_record_id
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
 from lms_desktop.trust.item_encryption import EncryptionContext
@@ -238,7 +238,7 @@ class Session:
         """
         if self._signed_out:
             raise SignedOutError(_("You are signed out."), hint=_("Sign in again."))
-        rows = await self.link.query(PersonKeysRow, "get_person_keys", self.person.number)
+        rows = await self.link.query(get_person_keys, self.person.number)
         if not rows:
             raise SignInError(
                 _("This account has not synced to this computer yet."), hint=_("Wait a moment and try again.")
@@ -278,13 +278,13 @@ class Session:
 
     # Reads
 
-    async def query(self, row_type: type[R], name: str, *arguments: QueryArgument) -> list[R]:
+    async def query(self, query: QueryFunction[P, R], /, *args: P.args, **kwargs: P.kwargs) -> list[R]:
         """Run a query registered in `school.queries` against the local ledger."""
-        return await self.link.query(row_type, name, *arguments)
+        return await self.link.query(query, *args, **kwargs)
 
     async def refresh_settings(self) -> None:
         """Reload the school's name, time zone, PIN policy and safety message from the ledger."""
-        (row,) = await self.query(SchoolRow, "get_school")
+        (row,) = await self.query(get_school)
         self.school, self.zone, self.student_pins, self.safety_message = (
             row.name,
             row.zone,

@@ -12,8 +12,16 @@ from lms_desktop.client.session import Person, School, Session, rejection_error
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState, Submit
 from lms_desktop.school import people
-from lms_desktop.school.lifecycle import SchoolRow
-from lms_desktop.school.people import InvitationAccept, InvitationRow, PersonKeysRow, Role
+from lms_desktop.school.lifecycle import get_school
+from lms_desktop.school.people import (
+    InvitationAccept,
+    InvitationRow,
+    PersonKeysRow,
+    Role,
+    get_invitation,
+    get_person_keys,
+    list_keys_by_username,
+)
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES, Envelope
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.keyring import (
@@ -51,7 +59,7 @@ async def sign_in(
         NodeUnreachableError: The node did not respond.
     """
     school, rows = await asyncio.gather(
-        load_school(link), link.query(PersonKeysRow, "list_keys_by_username", username.strip().lower())
+        load_school(link), link.query(list_keys_by_username, username.strip().lower())
     )
     if not rows:
         raise SignInError(
@@ -107,9 +115,7 @@ async def _reject_invitation_code(
 
 async def _find_invitation(link: NodeClient, school: School, code: str) -> InvitationRow | None:
     """Look up an invitation by its code. Raises `TrustError` if the code is malformed."""
-    rows = await link.query(
-        InvitationRow, "get_invitation", derive_invitation_key(school.cluster_id, code).public
-    )
+    rows = await link.query(get_invitation, derive_invitation_key(school.cluster_id, code).public)
     return rows[0] if rows else None
 
 
@@ -175,7 +181,7 @@ async def open_invitation(link: NodeClient, *, code: str, user_data: Path) -> Fi
             else _("Use your latest invitation, or ask for a new one."),
         )
     key = derive_invitation_key(school.cluster_id, code)
-    row = (await link.query(PersonKeysRow, "get_person_keys", invitation.person))[0]
+    row = (await link.query(get_person_keys, invitation.person))[0]
     person = Person(row.person, row.username, row.name, row.role, row.key + 1)
     passphrase = generate_passphrase(
         STUDENT_PASSPHRASE_WORDS if person.role is Role.STUDENT else STAFF_PASSPHRASE_WORDS
@@ -200,7 +206,7 @@ async def load_school(link: NodeClient) -> School:
     Raises:
         NodeRequestError: With code "not_ready" if the machine has not joined a school.
     """
-    rows = await link.query(SchoolRow, "get_school")
+    rows = await link.query(get_school)
     if not rows:
         raise NodeRequestError(
             "not_ready",

@@ -30,7 +30,7 @@ from lms_desktop.protocol.local import (
     NodeInfo,
     NodeStatus,
 )
-from lms_desktop.school.lifecycle import SchoolRow
+from lms_desktop.school.lifecycle import SchoolRow, get_school
 
 CLOCK_SKEW_WARNING_MS = 5_000
 REQUEST_TIMEOUT_S = 5.0
@@ -71,7 +71,7 @@ async def fetch_snapshot(link: NodeClient) -> NodeSnapshot:
     if info.machine is None:
         return NodeSnapshot(info, status, address, None, ())
     members = await link.call(ListMachines(), timeout_s=REQUEST_TIMEOUT_S)
-    schools = await link.query(SchoolRow, "get_school")
+    schools = await link.query(get_school)
     return NodeSnapshot(
         info,
         status,

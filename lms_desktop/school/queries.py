@@ -1,20 +1,19 @@
 """The registry of read-only queries, and the mapping from SQL results to typed rows.
 
 A query takes the database and wire values and returns a list of rows, even if it looks up a single record.
-Domain modules register queries with `query`, and the app calls them by name over the local link. Rows reach
-the views unchanged.
+Domain modules register queries with `query`, and the app passes the function to `Session.query`, so mypy
+checks its arguments and rows. Only its name travels over the local link. Rows reach the views unchanged.
 """
 
+import inspect
 import typing
 from collections.abc import Callable, Mapping, Sequence
 from enum import Enum
 from functools import cache
-from sqlite3 import Cursor
-from typing import Any, NamedTuple, TypeVar
+from sqlite3 import Connection, Cursor
+from typing import Any, Concatenate, NamedTuple, ParamSpec, TypeVar
 
-from lms_desktop.trust.wire import Record, decode
-
-QueryArgument = int | str | bytes | bool | Record | None | tuple[int | Record, ...]
+from lms_desktop.trust.wire import Record, decode, encode
 
 
 class Row(Record):
@@ -25,14 +24,23 @@ class Query(NamedTuple):
     """A registered query. ``run(db, *arguments)`` returns rows of type ``row``."""
 
     run: Callable[..., Sequence[Row]]
-    row: type[Row]
+    row: type[Any]
     arguments: tuple[type[Any], ...]
+    signature: inspect.Signature
+
+    def encode_arguments(self, *args: object, **kwargs: object) -> bytes:
+        """Encode a call's arguments, without the database, as an array with the defaults filled in."""
+        bound = self.signature.bind(None, *args, **kwargs)
+        bound.apply_defaults()
+        return encode(bound.args[1:])
 
 
 QUERIES: dict[str, Query] = {}
 """All registered queries, keyed by function name."""
 
 R = TypeVar("R", bound=Row)
+P = ParamSpec("P")
+QueryFunction = Callable[Concatenate[Connection, P], list[R]]
 Q = TypeVar("Q", bound=Callable[..., Sequence[Row]])
 
 
@@ -41,7 +49,8 @@ def query(run: Q) -> Q:
     hints = typing.get_type_hints(run, include_extras=True)
     (row,) = typing.get_args(hints.pop("return"))
     _database, *arguments = hints.values()
-    QUERIES[run.__name__] = Query(run, row, tuple(arguments))
+    assert run.__name__ not in QUERIES, f"duplicate query {run.__name__}"
+    QUERIES[run.__name__] = Query(run, row, tuple(arguments), inspect.signature(run))
     return run
 
 

@@ -20,7 +20,7 @@ import psutil
 from lms_desktop.demo.nodes import release_ports, reserve_ports
 from lms_desktop.protocol.local import GetCommandResult, ListMachines, Submit
 from lms_desktop.school import machines
-from lms_desktop.school.machines import MachineJoin, MachineRegistration, TokenAdd, TokenRow
+from lms_desktop.school.machines import MachineJoin, MachineRegistration, TokenAdd, list_tokens
 from lms_desktop.school.people import PersonAdd, Role
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.envelope import Envelope
@@ -221,7 +221,7 @@ def _enrol(school: ProcessCluster, leader: NodeProcess, ports: Sequence[int]) ->
     count = len(ports) // 2
     listed = TokenAdd("bench", signing.public, curve.public, count, expires)
     assert school.write(leader, listed) == 0
-    author = max(row.token for row in leader.rows(TokenRow, "list_tokens"))  # the only usable one
+    author = max(row.token for row in leader.rows(list_tokens))  # the only usable one
     client_sessions, learners = list[bytes](), dict[str, Learner]()
     for number, port_pair in enumerate(zip(ports[::2], ports[1::2], strict=True), start=1):
         key, own, incarnation = SigningKey.generate(), CurveKeys.generate(), random_bytes(16)

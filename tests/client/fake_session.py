@@ -8,7 +8,6 @@ from msgspec.structs import replace
 from lms_desktop.client.encryption import GradeContent, OverrideContent
 from lms_desktop.school.overrides import Override, OverrideRow, list_overrides
 from lms_desktop.school.people import Role
-from lms_desktop.school.queries import QUERIES
 from lms_desktop.trust.wire import decode, encode
 from tests.school.world import PERMIT_SECRET, World, make_override
 
@@ -40,9 +39,9 @@ class FakeSession:
         )
         self._world = world
 
-    async def query(self, _row: type, name: str, *arguments: Any) -> list[Any]:
-        self.queries.append(name)
-        rows = list(QUERIES[name].run(self._world.db, *arguments))
+    async def query(self, query: Any, *arguments: Any) -> list[Any]:
+        self.queries.append(query.__name__)
+        rows = list(query(self._world.db, *arguments))
         self.max_rows = max(self.max_rows, len(rows))
         return rows
 

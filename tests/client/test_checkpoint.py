@@ -11,7 +11,7 @@ from lms_desktop.client.checkpoint import CheckpointTracker, LedgerPosition, Led
 from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.protocol.local import CommittedEntry, GetEntry, GetStatus, ItemState, NodeStatus, OutboxItem
 from lms_desktop.protocol.rpc import Request
-from lms_desktop.school.audit import Checkpoint, CheckpointRow
+from lms_desktop.school.audit import Checkpoint, get_latest_checkpoint
 from lms_desktop.school.lifecycle import EpochRow
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row
@@ -36,8 +36,8 @@ class FakeNode:
         assert isinstance(request, GetEntry)
         return CommittedEntry(self.head(request.index), 0, 0, b"", ()) if self.is_ready else None
 
-    async def query(self, row: type[Row], _name: str) -> list[Row]:
-        if row is CheckpointRow:
+    async def query(self, query: object) -> list[Row]:
+        if query is get_latest_checkpoint:
             return []
         return [EpochRow(number + 1, 1, 0, 1, 2) for number in range(self.epoch)]
 

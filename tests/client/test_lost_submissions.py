@@ -50,7 +50,7 @@ class FakeSession:
         monkeypatch.setattr(lost_submissions, "fetch_raw_receipt", self.fetch_raw_receipt)
         monkeypatch.setattr(claims, "send_claim", self.send_claim)
 
-    async def query(self, _row: type, name: str, *_arguments: object) -> list[Any]:
+    async def query(self, query: Any, *_arguments: object) -> list[Any]:
         return {
             "list_epochs": [SimpleNamespace(position=position) for position in self.epoch_starts],
             "list_student_submissions": [
@@ -58,7 +58,7 @@ class FakeSession:
             ],
             "get_assignment": [SimpleNamespace(content=SimpleNamespace(title="Essay"), course=1)],
             "list_student_claims": [],
-        }[name]
+        }[query.__name__]
 
     async def call(self, request: ListEarlierReceipts) -> tuple[bytes, ...]:
         assert request.author == ALICE

@@ -15,7 +15,7 @@ from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Person, School, Session
 from lms_desktop.client.timeouts import UNATTENDED
 from lms_desktop.doctor.checks import run_checks
-from lms_desktop.school.audit import CheckpointRow
+from lms_desktop.school.audit import CheckpointRow, get_latest_checkpoint
 from lms_desktop.school.lifecycle import SchoolEdit
 from lms_desktop.school.people import Role
 from tests.node.processes import ProcessCluster, process_cluster, until
@@ -51,7 +51,7 @@ def run(work: Awaitable[T]) -> T:
 
 
 def signed(session: Session) -> list[CheckpointRow]:
-    return run(session.query(CheckpointRow, "get_latest_checkpoint"))
+    return run(session.query(get_latest_checkpoint))
 
 
 def test_staff_sign_one_checkpoint_per_day(session: Session) -> None:

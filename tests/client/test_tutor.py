@@ -28,7 +28,12 @@ from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.protocol import tutor as tutor_protocol
 from lms_desktop.protocol.question_lists import TrialQuestion
 from lms_desktop.school import deadlines
-from lms_desktop.school.tutor import ExchangeRow, TutorExchange, TutorMode
+from lms_desktop.school.tutor import (
+    TutorExchange,
+    TutorMode,
+    list_conversation_exchanges,
+    list_course_exchanges,
+)
 from lms_desktop.trust import tutor_messages
 from lms_desktop.trust.primitives import SigningKey, random_bytes
 from lms_desktop.trust.tutor_messages import AnswerStatus, TutorAnswer, TutorQuestion
@@ -92,7 +97,7 @@ async def await_answer(request: TutorRequest) -> Exchange:
 
 async def count_exchanges(room: Classroom) -> int:
     """Return the number of the course's exchanges in the ledger."""
-    return len(await room.instructor.query(ExchangeRow, "list_course_exchanges", room.course, 0, 0))
+    return len(await room.instructor.query(list_course_exchanges, room.course, 0, 0))
 
 
 def test_exchange_is_stored_once_and_readable_only_by_author_and_staff(classroom: Classroom) -> None:
@@ -135,7 +140,7 @@ def test_exchange_is_stored_once_and_readable_only_by_author_and_staff(classroom
                 await conversations.list_course_exchanges(other, course=classroom.course)
             with pytest.raises(InvalidInputError):
                 await conversations.load_conversation(other, conversation=conversation_id)
-            rows = await other.query(ExchangeRow, "list_conversation_exchanges", conversation_id)
+            rows = await other.query(list_conversation_exchanges, conversation_id)
             for read in (conversations.decrypt_own_exchanges, conversations.decrypt_exchanges_as_staff):
                 (unreadable,) = await read(other, rows)
                 assert unreadable.error

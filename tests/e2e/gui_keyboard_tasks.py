@@ -23,7 +23,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool, due_in_days, submit_file
 from lms_desktop.resources import resource
-from lms_desktop.school.assignments import Assignment, AssignmentRow
+from lms_desktop.school.assignments import Assignment, get_assignment
 from lms_desktop.school.courses import Course
 from lms_desktop.school.materials import Material
 from lms_desktop.views.shell.window import AppWindow
@@ -84,7 +84,7 @@ class KeyboardScenario:
         ).record_id
         mia, *others = students
         for number, student in enumerate(others):
-            await eventually(lambda: student.query(AssignmentRow, "get_assignment", self.assignment))  # noqa: B023
+            await eventually(lambda: student.query(get_assignment, self.assignment))  # noqa: B023
             await submit_file(student, self.assignment, (SUBMISSION_PDF, OTHER_PDF)[number % 2])
         self._sign_out(omar, mia, *others)
 

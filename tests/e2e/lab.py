@@ -23,7 +23,7 @@ from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import ADMINISTRATOR, INSTRUCTOR, STUDENTS, DemoSchool
 from lms_desktop.node.blobs.store import stored_path
 from lms_desktop.protocol.local import ItemState, OutboxItem
-from lms_desktop.school.assignments import Assignment, AssignmentRow
+from lms_desktop.school.assignments import Assignment, AssignmentRow, get_assignment
 from lms_desktop.school.courses import Course
 from lms_desktop.trust.manifest import Manifest
 from tests.support.templates import Template, Templates
@@ -162,7 +162,7 @@ async def new_assignment(classroom: Classroom, *, due_in_ms: int = DAY_MS, paths
     )
 
     async def arrived() -> bool:
-        return bool(await classroom.students[0].query(AssignmentRow, "get_assignment", sent.record_id))
+        return bool(await classroom.students[0].query(get_assignment, sent.record_id))
 
     await eventually(arrived)
     return sent.record_id

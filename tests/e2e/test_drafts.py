@@ -15,8 +15,8 @@ from lms_desktop.client.session import Session
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import ActiveAlarm, NodeStatus
 from lms_desktop.school import limits
-from lms_desktop.school.assignments import Assignment, AssignmentPublish, AssignmentRow
-from lms_desktop.school.audit import AuditFilter, AuditRow
+from lms_desktop.school.assignments import Assignment, AssignmentPublish, AssignmentRow, list_assignments
+from lms_desktop.school.audit import AuditFilter, list_audit_entries
 from lms_desktop.school.courses import Course
 from tests.client import pdfs
 from tests.e2e.lab import DAY_MS, HOUR_MS, POINTS, Classroom, eventually, read_single_file, submit_file
@@ -35,7 +35,7 @@ async def overdue(session: Session) -> int:
 async def find_assignment(session: Session, title: str) -> AssignmentRow | None:
     """Look up a published assignment on the session's machine."""
     for enrolled in await course.list_courses(session):
-        for row in await session.query(AssignmentRow, "list_assignments", enrolled.course):
+        for row in await session.query(list_assignments, enrolled.course):
             if row.content.title == title:
                 return row
     return None
@@ -126,7 +126,7 @@ def test_staff_app_publishes_when_no_storage_node_has_the_key(
         await course.archive_course(staff, course=course_id)
         await Rewrapper(staff).run()
         attempts = AuditFilter(staff.person.number, (AssignmentPublish.KIND, AssignmentPublish.KIND))
-        rows = await staff.query(AuditRow, "list_audit_entries", attempts, limits.MAX_NUMBER, 100)
+        rows = await staff.query(list_audit_entries, attempts, limits.MAX_NUMBER, 100)
         assert not [row for row in rows if row.is_rejected], "a rejection would trigger endless retries"
         await course.archive_course(staff, course=course_id, archived=False)
         await Rewrapper(staff).run()

@@ -20,7 +20,7 @@ from lms_desktop.client.questions import discussions
 from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.resources import resource
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.submissions import list_assignment_submissions
 from tests.e2e.lab import Classroom, new_assignment, submit_file, temporary_classroom
 
 SUBMISSION_PDF = resource("courses", "reefs.pdf")
@@ -29,7 +29,7 @@ TOM = NewPerson("tom", "Tom Assist", Role.INSTRUCTOR)
 
 async def readable_usernames(session: Session, assignment: int) -> set[str]:
     """Return the usernames whose submissions this session can decrypt."""
-    rows = await session.query(SubmissionRow, "list_assignment_submissions", assignment, ())
+    rows = await session.query(list_assignment_submissions, assignment, ())
     details = await session.decryptor.decrypt_all_as_staff(rows, SubmissionContent)
     usernames = {item.person: item.username for item in await people.list_accounts(session)}
     pairs = zip(rows, details, strict=True)

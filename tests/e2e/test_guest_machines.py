@@ -18,6 +18,7 @@ from lms_desktop.demo.school import wait_for_voters
 from lms_desktop.node.membership.guest import GUEST_FILE
 from lms_desktop.protocol.local import ItemState, MachineInfo
 from lms_desktop.school.machines import MachineRow as SchoolMachine
+from lms_desktop.school.machines import list_machines
 from lms_desktop.school.outcomes import Outcome
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, eventually, submit_file, temporary_classroom
@@ -37,7 +38,7 @@ async def boot(computer: DemoNode) -> None:
 
 
 async def guests(classroom: Classroom) -> list[SchoolMachine]:
-    return [row for row in await classroom.admin.query(SchoolMachine, "list_machines") if row.is_guest]
+    return [row for row in await classroom.admin.query(list_machines) if row.is_guest]
 
 
 def wipe(computer: DemoNode) -> None:

@@ -19,7 +19,7 @@ from lms_desktop.client.signin import sign_in
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.school import limits
-from lms_desktop.school.rewrap import StaleItemRow
+from lms_desktop.school.rewrap import StaleItemRow, list_stale_items
 from tests.client import pdfs
 from tests.e2e.lab import (
     DAY_MS,
@@ -132,9 +132,7 @@ def test_reinvited_student_regains_earlier_items_after_rewrap(
                 await submit.open_own_submission(student, version=version)
 
             async def stale() -> list[StaleItemRow]:
-                return await colleague.query(
-                    StaleItemRow, "list_stale_items", classroom.course, student.person.number
-                )
+                return await colleague.query(list_stale_items, classroom.course, student.person.number)
 
             assert len(await eventually(stale)) == 5
             assert not (await load_assignment_details(student, assignment=drafted)).deadline.extension_text()

@@ -7,9 +7,9 @@ from lms_desktop.client.courses import course, drafts, extensions
 from lms_desktop.client.recovery import restorer
 from lms_desktop.client.session import Session
 from lms_desktop.protocol.local import ItemState, OutboxItem
-from lms_desktop.school.assignments import Assignment, AssignmentRow
-from lms_desktop.school.materials import Material, MaterialRow, Solutions
-from lms_desktop.school.tutor import TutorConfigure, TutorMode, TutorSettingRow
+from lms_desktop.school.assignments import Assignment, get_assignment
+from lms_desktop.school.materials import Material, Solutions, list_materials
+from lms_desktop.school.tutor import TutorConfigure, TutorMode, list_stored_tutor_settings
 from tests.e2e.lab import DAY_MS, WAIT_S, Classroom, eventually, submit_file, temporary_classroom
 from tests.e2e.test_orphans import wait_for_lost_changes
 from tests.support.orphans import abandoned_history, session_at
@@ -54,7 +54,7 @@ def test_a_scheduled_test_returns_with_its_work_solutions_and_tutor_setting(tmp_
                         staff, course=classroom.course, content=content, publish_at=now
                     )
                 ).record_id
-                await eventually(lambda: staff.query(AssignmentRow, "get_assignment", copied))
+                await eventually(lambda: staff.query(get_assignment, copied))
                 items = [await submit_essay(classroom, assignment) for assignment in (test, copied)]
                 await extensions.grant_extension(
                     staff,
@@ -74,11 +74,9 @@ def test_a_scheduled_test_returns_with_its_work_solutions_and_tutor_setting(tmp_
             assert await restorer.restore_changes(staff, own, resubmission_s=WAIT_S) == {}
             for item in items:
                 await assert_resubmitted(classroom, item)
-            (setting,) = await staff.query(TutorSettingRow, "list_stored_tutor_settings", classroom.course)
+            (setting,) = await staff.query(list_stored_tutor_settings, classroom.course)
             assert (setting.assignment, setting.mode) == (test, TutorMode.OFF)
-            (material,) = await staff.query(
-                MaterialRow, "list_materials", classroom.course, staff.person.number
-            )
+            (material,) = await staff.query(list_materials, classroom.course, staff.person.number)
             assert material.content.solutions == Solutions(
                 (await course.get_assignment(staff, copied)).stable_id
             )

@@ -17,13 +17,18 @@ from lms_desktop.client.recovery import changes, restorer
 from lms_desktop.client.session import Session
 from lms_desktop.demo.school import STUDENTS, DemoSchool, wait_for_voters
 from lms_desktop.school.announcements import Announcement
-from lms_desktop.school.audit import AuditFilter, AuditRow, ErasableEntryRow, Purge
-from lms_desktop.school.courses import CourseEnrol, CourseUnenrol, MemberRow
-from lms_desktop.school.discussions import PostRow, ThreadRow
+from lms_desktop.school.audit import (
+    AuditFilter,
+    Purge,
+    list_audit_entries,
+    list_name_entries,
+)
+from lms_desktop.school.courses import CourseEnrol, CourseUnenrol, list_members
+from lms_desktop.school.discussions import list_posts, list_student_threads
 from lms_desktop.school.drafts import DraftSave
-from lms_desktop.school.grades import CommentRow, GradeDraft
+from lms_desktop.school.grades import GradeDraft, list_comment_bank
 from lms_desktop.school.limits import MAX_NUMBER
-from lms_desktop.school.materials import MaterialRow
+from lms_desktop.school.materials import list_materials
 from lms_desktop.school.orphans import IGNORED, RESTORABLE
 from lms_desktop.school.rules import COMMAND_SPECS
 from tests.e2e.lab import WAIT_S, eventually, has_blob, read_single_file, temporary_classroom
@@ -67,7 +72,7 @@ async def assert_restored(school: DemoSchool, staff: Session, lost: OrphanedIds)
     student = await session_at(school, school.nodes[-1], STUDENTS[0].username)
     news = [row.content for row in await announcements.list_announcements(student, lost.course)]
     assert [item.text for item in news if item.title == "Trip"] == ["Tuesday"]
-    (notes,) = await student.query(MaterialRow, "list_materials", lost.course, student.person.number)
+    (notes,) = await student.query(list_materials, lost.course, student.person.number)
     assert notes.content.files is not None
     assert has_blob(school.nodes[-1], notes.content.files.manifest)
     assert [override.content.extension_reason for override in (await load_overrides(student)).history] == [
@@ -86,23 +91,21 @@ async def assert_restored(school: DemoSchool, staff: Session, lost: OrphanedIds)
         == MARKED
     )
 
-    (question,) = await student.query(ThreadRow, "list_student_threads", student.person.number)
+    (question,) = await student.query(list_student_threads, student.person.number)
     assert (await staff.decryptor.decrypt_as_staff(question, QuestionContent)).text == "May I talk to you?"
-    (reply,) = await student.query(PostRow, "list_posts", question.question)
+    (reply,) = await student.query(list_posts, question.question)
     assert student.decryptor.decrypt_as_student(reply, PostContent).text == "Come at noon."
 
-    (comment,) = await staff.query(CommentRow, "list_comment_bank", lost.new_course)
+    (comment,) = await staff.query(list_comment_bank, lost.new_course)
     assert (await staff.decryptor.decrypt_as_staff(comment, BankComment)).text == "Bene"
     (exam,) = await drafts.list_drafts(staff, course=lost.new_course)
     assert exam.row.scheduled_at is not None
     saves = await staff.query(
-        AuditRow, "list_audit_entries", AuditFilter(kinds=(DraftSave.KIND, DraftSave.KIND)), MAX_NUMBER, 9
+        list_audit_entries, AuditFilter(kinds=(DraftSave.KIND, DraftSave.KIND)), MAX_NUMBER, 9
     )
     assert [save.count for save in saves] == [1, 0], "the superseded schedule never took effect"
 
-    assert STUDENTS[1].name in {
-        member.name for member in await staff.query(MemberRow, "list_members", lost.course)
-    }
+    assert STUDENTS[1].name in {member.name for member in await staff.query(list_members, lost.course)}
     assert [type(change.command) for change in await wait_for_lost_changes(staff, len(MANUAL))] == MANUAL
 
 
@@ -180,9 +183,7 @@ def test_erasing_a_student_removes_the_lost_changes_about_them(recovered: Recove
         )
         student = (await session_at(school, machine, STUDENTS[0].username)).person.number
         await wait_for_lost_changes(staff)
-        entries = tuple(
-            row.position for row in await admin.query(ErasableEntryRow, "list_name_entries", student)
-        )
+        entries = tuple(row.position for row in await admin.query(list_name_entries, student))
         await admin.send(Purge(entries, "Left", student), label="")
         shown = str(
             [(change.summary, change.plaintext) for change in (await changes.load_lost_changes(staff)).own]

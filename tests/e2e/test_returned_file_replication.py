@@ -8,7 +8,7 @@ from lms_desktop.client.files import preflight
 from lms_desktop.client.grading import grades, returned_files
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
-from lms_desktop.school.grades import GradeFileRow
+from lms_desktop.school.grades import get_grade_file
 from tests.client import pdfs
 from tests.e2e.lab import Classroom, eventually, has_blob, new_assignment, read_single_file, submit_file
 
@@ -39,7 +39,7 @@ def test_returned_file_reaches_all_storage_nodes_and_opens_on_another_machine(
             await read_single_file(await returned_files.open_returned_files(student, returned))
             == annotated.read_bytes()
         )
-        (file_row,) = await staff.query(GradeFileRow, "get_grade_file", file.file)
+        (file_row,) = await staff.query(get_grade_file, file.file)
 
         async def is_replicated() -> bool:
             return all(has_blob(machine, file_row.manifest) for machine in lab.school.nodes)

@@ -10,7 +10,7 @@ from lms_desktop.client.errors import CommandRejectedError
 from lms_desktop.client.grading import grades
 from lms_desktop.client.session import Session
 from lms_desktop.school.courses import CourseSetStaff
-from lms_desktop.school.lifecycle import SchoolRow
+from lms_desktop.school.lifecycle import get_school
 from tests.e2e.lab import Classroom, eventually, new_assignment
 
 
@@ -21,7 +21,7 @@ async def rotate_course_key(
     readers = {
         member.person.number: Recipient(member.person.key, member.keys.encryption.public) for member in staff
     }
-    recovery = Recipient(1, (await author.query(SchoolRow, "get_school"))[0].recovery)
+    recovery = Recipient(1, (await author.query(get_school))[0].recovery)
     previous = await author.decryptor.course_key(classroom.course, number - 1)
     generation = create_key_generation(
         author.cluster_id, classroom.course, number, readers, recovery, previous

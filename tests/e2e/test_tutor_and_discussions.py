@@ -22,7 +22,7 @@ from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.resources import resource
 from lms_desktop.school.discussions import ReplyRow, ThreadState
 from lms_desktop.school.materials import Material
-from lms_desktop.school.tutor import ExchangeRow, TutorMode
+from lms_desktop.school.tutor import TutorMode, list_course_exchanges
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.tutor.ingest.chunking import normalize_whitespace
 from tests.e2e.lab import Classroom, classroom_template, copy_classroom, eventually
@@ -188,9 +188,7 @@ def test_gpu_host_serves_until_it_fails_or_is_untagged(
 
 
 async def _exchange_count(classroom: Classroom) -> int:
-    return len(
-        await classroom.students[0].query(ExchangeRow, "list_course_exchanges", classroom.course, 0, 0)
-    )
+    return len(await classroom.students[0].query(list_course_exchanges, classroom.course, 0, 0))
 
 
 def test_tutor_answers_without_quorum_and_queues_the_exchange(classroom: Classroom) -> None:
@@ -376,7 +374,7 @@ def test_unenrolled_student_cannot_ask_or_read(classroom: Classroom) -> None:
         await _wait_for_unread(classroom.students[0], 1)
         assert (await dashboard.load_student_overview(other)).replies == []
         assert await discussions.list_class_answers(other) == ()
-        exchanges = await other.query(ExchangeRow, "list_course_exchanges", classroom.course, 0, 0)
+        exchanges = await other.query(list_course_exchanges, classroom.course, 0, 0)
         opened = await conversations.decrypt_exchanges_as_staff(other, exchanges)
         assert opened
         assert all(item.error and not item.question for item in opened)

@@ -13,7 +13,6 @@ from typing import TypeVar
 import msgspec
 import zmq
 
-from lms_desktop.client.node_client import R
 from lms_desktop.config import Provisioning, Seed
 from lms_desktop.demo.nodes import release_ports, reserve_ports
 from lms_desktop.protocol.local import (
@@ -34,7 +33,7 @@ from lms_desktop.protocol.local import (
 from lms_desktop.protocol.rpc import Request, ResponseT, decode_response
 from lms_desktop.school.machines import TokenAdd
 from lms_desktop.school.people import PersonAdd, PersonRename, Role, WrappedKeysSet
-from lms_desktop.school.queries import QueryArgument
+from lms_desktop.school.queries import QUERIES, P, QueryFunction, R
 from lms_desktop.school.rules import supported_rules_version
 from lms_desktop.school.schema import Command
 from lms_desktop.system import filesystem
@@ -170,9 +169,11 @@ class NodeProcess:
                         return reply.response
         raise TimeoutError(f"{self.name} did not respond to {request}")
 
-    def rows(self, row: type[R], name: str, *arguments: QueryArgument) -> list[R]:
+    def rows(self, query: QueryFunction[P, R], /, *args: P.args, **kwargs: P.kwargs) -> list[R]:
         """Run a query and return the rows of its first page."""
-        return list(self.call(RunQuery(name, msgspec.Raw(encode(arguments)))).decode_rows(row))
+        spec = QUERIES[query.__name__]
+        request = RunQuery(query.__name__, msgspec.Raw(spec.encode_arguments(*args, **kwargs)))
+        return list(self.call(request).decode_rows(spec.row))
 
     def _read_link(self) -> bytes:
         """Return the contents of `link.json`, or empty bytes if it does not exist."""

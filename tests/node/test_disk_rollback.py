@@ -10,7 +10,7 @@ import pytest
 from lms_desktop.node.machine import boots, identity
 from lms_desktop.node.storage import log_storage
 from lms_desktop.protocol.local import GetIdentity
-from lms_desktop.school.people import PersonRow
+from lms_desktop.school.people import list_people
 from tests.node.processes import NodeProcess, ProcessCluster, until
 
 pytestmark = pytest.mark.slow
@@ -43,7 +43,7 @@ def wait_for_new_incarnation(machine: NodeProcess, before: str) -> None:
 
 
 def people(machine: NodeProcess) -> set[str]:
-    return {row.username for row in machine.rows(PersonRow, "list_people")}
+    return {row.username for row in machine.rows(list_people)}
 
 
 def number_of(machine: NodeProcess) -> int:

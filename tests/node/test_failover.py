@@ -1,6 +1,6 @@
 """Replication and leader failover with three real node processes."""
 
-from lms_desktop.school.people import PersonRow
+from lms_desktop.school.people import list_people
 from tests.node.processes import ProcessCluster, until
 
 
@@ -18,5 +18,5 @@ def test_a_killed_leader_is_replaced_and_no_write_is_lost(three_nodes: ProcessCl
     three_nodes.wait_for_convergence(survivor.status.applied)
     until(lambda: leader.is_voter)
     for node in three_nodes.machines:
-        usernames = {person.username for person in node.rows(PersonRow, "list_people")}
+        usernames = {person.username for person in node.rows(list_people)}
         assert usernames >= {"before0", "before1", "before2", "after"}

@@ -35,7 +35,7 @@ from lms_desktop.protocol.local import (
 )
 from lms_desktop.protocol.rpc import Request
 from lms_desktop.school.lifecycle import Void
-from lms_desktop.school.people import PersonRow, PersonSetActive, WrappedKeysSet
+from lms_desktop.school.people import PersonSetActive, WrappedKeysSet, get_person
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.primitives import SigningKey, random_bytes
@@ -258,6 +258,6 @@ def test_node_without_school_serves_only_machine_requests(tmp_path: Path) -> Non
             cluster.create_school(machine, PersonSetActive(99, False))
         assert machine.call(Hello("test", 1, 1)).cluster_id is None
         cluster.create_school(machine)
-        assert machine.rows(PersonRow, "get_person", 1)[0].username == "ada"
+        assert machine.rows(get_person, 1)[0].username == "ada"
     finally:
         cluster.close()

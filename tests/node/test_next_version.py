@@ -9,7 +9,7 @@ from lms_desktop.client.machines.diagnostics import Health
 from lms_desktop.doctor.checks import run_checks
 from lms_desktop.protocol.local import GetCommandResult, ListMachines, Submit
 from lms_desktop.school.announcements import Announcement, AnnouncementPublish
-from lms_desktop.school.lifecycle import RulesUpgrade, SchoolEdit, SchoolRow
+from lms_desktop.school.lifecycle import RulesUpgrade, SchoolEdit, get_school
 from lms_desktop.school.outcomes import Outcome
 from tests.node.next_version import NEXT, VERSION, NewSchoolEdit, Note
 from tests.node.processes import NodeProcess, ProcessCluster, process_cluster, until
@@ -24,7 +24,7 @@ def update(process: NodeProcess) -> None:
 
 
 def name_on(machine: NodeProcess) -> str:
-    return machine.rows(SchoolRow, "get_school")[0].name
+    return machine.rows(get_school)[0].name
 
 
 @pytest.fixture

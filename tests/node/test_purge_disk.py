@@ -13,7 +13,7 @@ from lms_desktop.school.audit import Purge
 from lms_desktop.school.courses import Course, CourseCreate, KeyGeneration, StaffWrappedKey
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.materials import FileSet, Material, MaterialPublish
-from lms_desktop.school.people import PersonAdd, PersonKeysRow, PersonRename, Role
+from lms_desktop.school.people import PersonAdd, PersonRename, Role, list_keys_by_username
 from lms_desktop.school.schema import derive_record_id
 from lms_desktop.trust.manifest import Manifest, chunk_hash, manifest_hash
 from lms_desktop.trust.primitives import EncryptionKey, SigningKey, random_bytes
@@ -46,7 +46,7 @@ class SensitiveContent:
         key = SigningKey.generate().public
         username = SECRETS["the username"].decode()
         self.submit(PersonAdd(SECRETS["the name"].decode(), username, Role.STUDENT, key))
-        person = machine.rows(PersonKeysRow, "list_keys_by_username", username)[0].person
+        person = machine.rows(list_keys_by_username, username)[0].person
         self.submit(PersonRename(person, "Former student 7", "former.7"), content=False)
         announcement = self.submit(
             AnnouncementPublish(None, Announcement("Swimming", SECRETS["the announcement"].decode()))

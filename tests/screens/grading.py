@@ -13,7 +13,7 @@ from lms_desktop.client.encryption import FeedbackFiles, GradeContent
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.grading import bulk_download, comment_bank, grade_csv, grades
 from lms_desktop.client.grading.grades import DuplicateFile, GradeConflict
-from lms_desktop.school.grades import GradeRow
+from lms_desktop.school.grades import list_assignment_grades
 from lms_desktop.views.grading.bulk_download import BulkDownloadDialog
 from lms_desktop.views.grading.comment_bank import CommentBankDialog, EditCommentDialog
 from lms_desktop.views.grading.duplicate_files import DuplicateFilesDialog
@@ -68,7 +68,7 @@ async def grading_screens(camera: Camera, window: AppWindow) -> None:
         )
         await camera.capture_dialog("grade-import", window, await _import_dialog(window, page, folder))
     page.form.set_returned(file)
-    grade, *_older = await session.query(GradeRow, "list_assignment_grades", assignment)
+    grade, *_older = await session.query(list_assignment_grades, assignment)
     sam = replace(grade, author_name="Sam Second", timestamp=now_ms())
     page.form.update_row(replace(page._row, other_grader_row=sam))
     own_grade, other_grade = GradeContent(2000, ""), GradeContent(1850, "")

@@ -31,7 +31,7 @@ from filelock import FileLock
 
 from lms_desktop.demo.nodes import reserve_ports
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
-from lms_desktop.school.machines import MachineRow
+from lms_desktop.school.machines import list_machines
 from tests.support import fast_kdf
 from tests.support.timeouts import WAIT_S
 
@@ -129,7 +129,7 @@ async def _settle(school: DemoSchool) -> None:
     ports = {node.port for node in school.nodes}
     async with asyncio.timeout(WAIT_S):
         while True:
-            machines = await school.nodes[0].link.query(MachineRow, "list_machines")
+            machines = await school.nodes[0].link.query(list_machines)
             statuses = [await node.status() for node in school.nodes]
             commit = max(status.commit for status in statuses)
             if ports <= {machine.port for machine in machines} and all(

@@ -7,7 +7,7 @@ import pytest
 from lms_desktop.client import signin
 from lms_desktop.client.people import people
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool
-from lms_desktop.school.people import PersonKeysRow
+from lms_desktop.school.people import list_keys_by_username
 from tests.support.templates import Template, Templates
 
 
@@ -18,7 +18,7 @@ async def build(school: DemoSchool) -> bytes:
 async def add_instructor(school: DemoSchool) -> None:
     node, (person,) = school.nodes[-1], school.people
     assert not (await node.status()).alarms
-    assert not await node.link.query(PersonKeysRow, "list_keys_by_username", INSTRUCTOR.username)
+    assert not await node.link.query(list_keys_by_username, INSTRUCTOR.username)
     admin = await signin.sign_in(
         node.link, username=person.username, passphrase=person.passphrase, user_data=node.user_data
     )

@@ -16,7 +16,7 @@ from lms_desktop.client.questions import discussions
 from lms_desktop.client.session import Role
 from lms_desktop.demo.school import DemoSchool, due_in_days, submit_file
 from lms_desktop.resources import resource
-from lms_desktop.school.assignments import Assignment, AssignmentRow
+from lms_desktop.school.assignments import Assignment, get_assignment
 from lms_desktop.school.courses import Course
 from lms_desktop.views.screen.page import Route
 from tests.e2e.lab import eventually
@@ -76,7 +76,7 @@ def test_assistant_views_grades_and_answers_only_own_group(
     monkeypatch.setattr(mia.window.session.decryptor, "staff_recipient", AsyncMock(return_value=course_key))
     for student in (mia, yusuf):  # Mia encrypts to the course key, so staff must rewrap for the group.
         session = student.window.session
-        student.run(eventually(partial(session.query, AssignmentRow, "get_assignment", assignment)))
+        student.run(eventually(partial(session.query, get_assignment, assignment)))
         student.run(submit_file(session, assignment, WORK))
         student.run(discussions.ask_instructor(session, course=course, text=f"From {session.person.name}"))
 

@@ -8,7 +8,7 @@ from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.questions import conversations, discussions, tutor_settings
 from lms_desktop.protocol.local import AskTutor, CheckSafety
 from lms_desktop.school.lifecycle import DEFAULT_SAFETY_MESSAGE
-from lms_desktop.school.tutor import ExchangeRow, TutorMode
+from lms_desktop.school.tutor import ExchangeRow, TutorMode, list_conversation_exchanges
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.screen.tutor_chat import state_from_exchange
 from tests.tutor.relevance.test_safety import INDIRECT
@@ -37,7 +37,7 @@ def stored_row(actor: Actor) -> ExchangeRow:
     async def poll() -> ExchangeRow:
         while True:
             for row in await actor.window.session.query(
-                ExchangeRow, "list_conversation_exchanges", actor.page._chat.conversation
+                list_conversation_exchanges, actor.page._chat.conversation
             ):
                 return row
 

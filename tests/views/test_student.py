@@ -19,7 +19,7 @@ from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.submit import PendingUpload, PreparedSubmission
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.resources import resource
-from lms_desktop.school.materials import MaterialRow
+from lms_desktop.school.materials import MaterialRow, list_unread_materials
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.signin.signin import LockView
@@ -89,7 +89,7 @@ def test_opened_material_is_marked_read_and_can_be_saved(mia: Actor, tmp_path: P
     session = mia.window.session
 
     async def unread() -> dict[str, MaterialRow]:
-        materials = await session.query(MaterialRow, "list_unread_materials", session.person.number)
+        materials = await session.query(list_unread_materials, session.person.number)
         return {row.content.title: row for row in materials}
 
     async def is_read() -> bool:

@@ -5,6 +5,7 @@ from functools import partial
 from lms_desktop.client.courses.versions import send_edit
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
+from lms_desktop.school import announcements as school_announcements
 from lms_desktop.school.announcements import (
     Announcement,
     AnnouncementEdit,
@@ -12,6 +13,7 @@ from lms_desktop.school.announcements import (
     AnnouncementRow,
     AnnouncementSeen,
     AnnouncementWithdraw,
+    list_announcements_for_person,
 )
 
 RECENT_WINDOW_MS = 7 * 24 * 60 * 60 * 1000
@@ -23,12 +25,12 @@ async def list_announcements(session: Session, course: int = 0) -> list[Announce
 
     Unpublished announcements are included only for users who may republish them.
     """
-    return await session.query(AnnouncementRow, "list_announcements", session.person.number, course)
+    return await session.query(school_announcements.list_announcements, session.person.number, course)
 
 
 async def list_own_announcements(session: Session) -> list[AnnouncementRow]:
     """Return the school-wide announcements and those of the user's courses, newest first."""
-    return await session.query(AnnouncementRow, "list_announcements_for_person", session.person.number)
+    return await session.query(list_announcements_for_person, session.person.number)
 
 
 async def list_recent_announcements(session: Session) -> list[AnnouncementRow]:

@@ -31,14 +31,14 @@ from lms_desktop.client.errors import (
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines, limits
-from lms_desktop.school.assignments import Assignment, AssignmentPublish, AssignmentRow
+from lms_desktop.school.assignments import Assignment, AssignmentPublish, AssignmentRow, list_assignments
 from lms_desktop.school.courses import Course, CourseCreate
-from lms_desktop.school.grades import CommentRow, CommentSave
-from lms_desktop.school.lifecycle import SchoolRow
-from lms_desktop.school.materials import Material, MaterialPublish, MaterialRow, Solutions
+from lms_desktop.school.grades import CommentSave, list_comment_bank
+from lms_desktop.school.lifecycle import get_school
+from lms_desktop.school.materials import Material, MaterialPublish, MaterialRow, Solutions, list_materials
 from lms_desktop.school.schema import Command
-from lms_desktop.school.sections import Section, SectionPublish, SectionRow
-from lms_desktop.school.tutor import TutorConfigure, TutorSettingRow
+from lms_desktop.school.sections import Section, SectionPublish, list_sections
+from lms_desktop.school.tutor import TutorConfigure, TutorSettingRow, list_stored_tutor_settings
 
 SETUP_WINDOW_MS = 24 * 3_600_000
 """Items published this soon after a course's first item are visible in the copy from the start."""
@@ -131,10 +131,10 @@ async def preview_copy(
         InvalidInputError: The course has not been replicated to this machine.
     """
     original = await get_course(session, course)
-    materials = await session.query(MaterialRow, "list_materials", course, session.person.number)
-    assignments = await session.query(AssignmentRow, "list_assignments", course)
+    materials = await session.query(list_materials, course, session.person.number)
+    assignments = await session.query(list_assignments, course)
     decrypted = await session.decryptor.decrypt_all_as_staff(
-        await session.query(CommentRow, "list_comment_bank", course), BankComment
+        await session.query(list_comment_bank, course), BankComment
     )
     comments = tuple(comment for comment in decrypted if not isinstance(comment, CannotDecryptError))
     now = await session.now_ms()
@@ -166,10 +166,7 @@ async def preview_copy(
     ]
     positioned: list[tuple[int, Content | Section, Visibility]] = [
         *((row.sort_order, row.content, get_visibility(row)) for row in materials if not row.archived),
-        *(
-            (row.sort_order, row.content, Visibility())
-            for row in await session.query(SectionRow, "list_sections", course)
-        ),
+        *((row.sort_order, row.content, Visibility()) for row in await session.query(list_sections, course)),
     ]
     for draft in await list_drafts(session, course=course):
         publish_at = None if get_solved_assignment(draft.content) else shift_optional(draft.row.scheduled_at)
@@ -180,7 +177,7 @@ async def preview_copy(
             positioned.append((draft.row.sort_order or limits.MAX_NUMBER, draft.content, hidden))
     tutor = {
         row.assignment: replace(row, starts=shift_optional(row.starts), ends=shift_optional(row.ends))
-        for row in await session.query(TutorSettingRow, "list_stored_tutor_settings", course)
+        for row in await session.query(list_stored_tutor_settings, course)
     }
     contents = tuple(item[1:] for item in sorted(positioned, key=lambda item: item[0]))
     return CopyPreview(
@@ -260,7 +257,7 @@ class _Copier:
     async def create(self, content: Course) -> Recipient:
         """Create the empty course, and return its staff key."""
         session = self._session
-        recovery = Recipient(1, (await session.query(SchoolRow, "get_school"))[0].recovery)
+        recovery = Recipient(1, (await session.query(get_school))[0].recovery)
         recipients = {session.person.number: session.decryptor.own_recipient()}
         staff: list[Recipient] = []
 

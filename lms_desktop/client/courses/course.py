@@ -26,13 +26,17 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress, StoredFiles
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
+from lms_desktop.school import assignments as school_assignments
+from lms_desktop.school import courses as school_courses
 from lms_desktop.school import deadlines
+from lms_desktop.school import materials as school_materials
 from lms_desktop.school.announcements import AnnouncementRow
 from lms_desktop.school.assignments import (
     Assignment,
     AssignmentArchive,
     AssignmentEdit,
     AssignmentRow,
+    list_assignments,
 )
 from lms_desktop.school.courses import (
     Course,
@@ -44,19 +48,27 @@ from lms_desktop.school.courses import (
     CourseUnenrol,
     GroupRow,
     MemberRow,
+    list_groups,
+    list_members,
 )
-from lms_desktop.school.lifecycle import SchoolRow
+from lms_desktop.school.lifecycle import get_school
 from lms_desktop.school.materials import (
     Material,
     MaterialArchive,
     MaterialEdit,
     MaterialRead,
     MaterialRow,
+    list_materials,
 )
-from lms_desktop.school.people import PersonRow, Role
+from lms_desktop.school.people import PersonRow, Role, list_people
 from lms_desktop.school.queries import Row
-from lms_desktop.school.sections import SectionRow
-from lms_desktop.school.submission_status import ProgressRow, SubmissionStatusRow
+from lms_desktop.school.sections import SectionRow, list_sections
+from lms_desktop.school.submission_status import (
+    ProgressRow,
+    SubmissionStatusRow,
+    list_course_progress,
+    list_student_statuses,
+)
 
 R = TypeVar("R", bound=Row)
 
@@ -100,7 +112,7 @@ async def list_courses(session: Session, *, archived: bool = False) -> list[Cour
     Args:
         archived: Also include archived courses.
     """
-    rows = await session.query(CourseRow, "list_courses", session.person.number)
+    rows = await session.query(school_courses.list_courses, session.person.number)
     return [row for row in rows if archived or not row.archived]
 
 
@@ -112,31 +124,25 @@ async def load_course_details(session: Session, *, course: int) -> CourseDetails
     """
     row, user_id = await get_course(session, course), session.person.number
     can_view_roster = row.teaches or session.person.role is Role.ADMINISTRATOR
-    people = await session.query(MemberRow, "list_members", course)
+    people = await session.query(list_members, course)
     accommodations = await load_accommodations(session)
     progress_rows = (
-        await session.query(ProgressRow, "list_course_progress", course, user_id, accommodations)
-        if can_view_roster
-        else []
+        await session.query(list_course_progress, course, user_id, accommodations) if can_view_roster else []
     )
     progress = {item.student: item for item in progress_rows}
-    statuses = (
-        []
-        if can_view_roster
-        else await session.query(SubmissionStatusRow, "list_student_statuses", user_id, accommodations)
-    )
-    materials = await session.query(MaterialRow, "list_materials", course, user_id)
-    assignments = await session.query(AssignmentRow, "list_assignments", course)
+    statuses = [] if can_view_roster else await session.query(list_student_statuses, user_id, accommodations)
+    materials = await session.query(list_materials, course, user_id)
+    assignments = await session.query(list_assignments, course)
     announcement_rows = await list_announcements(session, course)
     if not (row.teaches or row.is_student):  # Nothing is unread for a visiting administrator.
         announcement_rows = [replace(item, new=False) for item in announcement_rows]
     return CourseDetails(
         row,
         tuple(item for item in materials if row.is_staff or not item.archived),
-        tuple(await session.query(SectionRow, "list_sections", course)),
+        tuple(await session.query(list_sections, course)),
         tuple(item for item in assignments if row.is_staff or not item.archived),
         {status.assignment: status for status in statuses},
-        tuple(await session.query(GroupRow, "list_groups", course)) if can_view_roster else (),
+        tuple(await session.query(list_groups, course)) if can_view_roster else (),
         tuple(item for item in people if item.staff or item.person in progress) if can_view_roster else (),
         progress,
         tuple(item.name for item in people if item.staff),
@@ -154,7 +160,7 @@ def _first_or_raise(rows: list[R], message: str) -> R:
 
 async def get_course(session: Session, course: int) -> CourseRow:
     """Return a course by id. Raises `InvalidInputError` if this machine does not have it yet."""
-    rows = await session.query(CourseRow, "get_course", course, session.person.number)
+    rows = await session.query(school_courses.get_course, course, session.person.number)
     return _first_or_raise(rows, _("This course is not on this computer yet."))
 
 
@@ -163,19 +169,19 @@ async def get_assignment(session: Session, assignment: int) -> AssignmentRow:
 
     Raises `InvalidInputError` if it has not been replicated to this machine.
     """
-    rows = await session.query(AssignmentRow, "get_assignment", assignment)
+    rows = await session.query(school_assignments.get_assignment, assignment)
     return _first_or_raise(rows, _("This assignment is not on this computer yet."))
 
 
 async def get_material(session: Session, material: int) -> MaterialRow:
     """Return a material by id. Raises `InvalidInputError` if this machine does not have it yet."""
-    rows = await session.query(MaterialRow, "get_material", material, session.person.number)
+    rows = await session.query(school_materials.get_material, material, session.person.number)
     return _first_or_raise(rows, _("This material is not on this computer yet."))
 
 
 async def create_course(session: Session, content: Course) -> WriteResult:
     """Create a course and its first staff key generation, with the user as its instructor."""
-    recovery = Recipient(1, (await session.query(SchoolRow, "get_school"))[0].recovery)
+    recovery = Recipient(1, (await session.query(get_school))[0].recovery)
     recipients = {session.person.number: Recipient(session.person.key, session.keys.encryption.public)}
     return await session.send(
         lambda command_id: CourseCreate(
@@ -216,10 +222,10 @@ async def unenrol(session: Session, *, course: int, student: int) -> WriteResult
 
 async def list_students(session: Session, *, course: int, enrolled: bool = False) -> list[PersonRow]:
     """Return the active students who are `enrolled` in a course, or those who are not, sorted by name."""
-    members = {row.person for row in await session.query(MemberRow, "list_members", course)}
+    members = {row.person for row in await session.query(list_members, course)}
     return [
         row
-        for row in await session.query(PersonRow, "list_people")
+        for row in await session.query(list_people)
         if row.role == Role.STUDENT and row.active and (row.person in members) == enrolled
     ]
 

@@ -27,6 +27,7 @@ from lms_desktop.client.files.preflight import CheckedFile, check_size, inspect_
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.alarms import Alarm
+from lms_desktop.school import drafts as school_drafts
 from lms_desktop.school import limits
 from lms_desktop.school.announcements import Announcement, AnnouncementPublish
 from lms_desktop.school.assignments import Assignment, AssignmentPublish
@@ -41,7 +42,7 @@ from lms_desktop.school.drafts import (
     schedule_commitment,
 )
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
-from lms_desktop.school.machines import MachineRow
+from lms_desktop.school.machines import list_machines
 from lms_desktop.school.materials import FileSet, Material, MaterialPublish, Preview
 from lms_desktop.school.schema import encode_compact
 from lms_desktop.trust.item_encryption import ENCRYPTED_CHUNK_BYTES, generate_item_key, wrap_item_key
@@ -91,7 +92,7 @@ def get_solved_assignment(content: Content) -> int | None:
 
 async def list_drafts(session: Session, *, course: int) -> tuple[Draft[Content], ...]:
     """Return the course's drafts that the user can decrypt, in the order they were saved."""
-    rows = await session.query(DraftRow, "list_drafts", course)
+    rows = await session.query(school_drafts.list_drafts, course)
     payloads = await session.decryptor.decrypt_all_as_staff(rows, DraftContent)
     return tuple(
         Draft(row, decode(_CONTENT_TYPES[payload.kind], payload.content), payload)
@@ -102,7 +103,7 @@ async def list_drafts(session: Session, *, course: int) -> tuple[Draft[Content],
 
 async def is_conflicting(session: Session, *, course: int, draft: int) -> bool:
     """Return whether a draft replaces one that was concurrently edited, published or deleted."""
-    rows = await session.query(DraftRow, "list_drafts", course)
+    rows = await session.query(school_drafts.list_drafts, course)
     return any(row.draft == draft and row.conflicting for row in rows)
 
 
@@ -293,7 +294,7 @@ async def publish_overdue(session: Session, *, course: int) -> None:
     """
     scheduled = {
         row.draft: row.scheduled_at
-        for row in await session.query(DraftRow, "list_drafts", course)
+        for row in await session.query(school_drafts.list_drafts, course)
         if row.scheduled_at is not None
     }
     if not scheduled:
@@ -355,7 +356,7 @@ async def encrypt_draft(
     context = command_id.context(DraftContent.TYPE, course, 0)
     schedule = None
     if publish_at is not None:
-        machines = [node for node in await session.query(MachineRow, "list_machines") if node.storage_node]
+        machines = [node for node in await session.query(list_machines) if node.storage_node]
         wrapped_keys = [
             WrappedKey(node.machine, wrap_item_key(key, node.curve_public, context)) for node in machines
         ]

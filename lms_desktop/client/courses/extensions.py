@@ -14,7 +14,7 @@ from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school.assignments import AssignmentClose, AssignmentRow
 from lms_desktop.school.overrides import Override
-from lms_desktop.school.people import PersonKeysRow
+from lms_desktop.school.people import get_person_keys
 from lms_desktop.school.revisions import EditConflictRow
 from lms_desktop.school.schema import CommandError, Reason, validate_field
 from lms_desktop.trust.item_encryption import generate_item_key, permit_commitment, wrap_item_key
@@ -90,7 +90,7 @@ async def _update_overrides(
             override = effective.get(target)
             previous = (override.row.override, override.content) if override else None
         number, content = previous or (None, OverrideContent(student, 0, None, b""))
-        (keys,) = await session.query(PersonKeysRow, "get_person_keys", student)
+        (keys,) = await session.query(get_person_keys, student)
         recipient = None if keys.encryption is None else Recipient(keys.key, keys.encryption)
         contents.append(_build_successor(replace(content, **changes), number, recipient))
         writes.append(
@@ -188,8 +188,8 @@ async def list_override_conflicts(session: Session, since: int = 0) -> list[Edit
         if is_conflict and override.row.author == session.person.number and override.row.timestamp >= since:
             course = await get_course(session, override.row.course)
             title = (await get_assignment(session, override.row.assignment)).content.title
-            (student,) = await session.query(PersonKeysRow, "get_person_keys", override.content.student)
-            (author,) = await session.query(PersonKeysRow, "get_person_keys", effective.row.author)
+            (student,) = await session.query(get_person_keys, override.content.student)
+            (author,) = await session.query(get_person_keys, effective.row.author)
             rows.append(
                 EditConflictRow(
                     override.row.override,

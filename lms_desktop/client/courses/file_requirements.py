@@ -17,7 +17,7 @@ from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.local import ListStorageSpace
 from lms_desktop.school import limits
 from lms_desktop.school.assignments import RequiredFile
-from lms_desktop.school.machines import MachineRow
+from lms_desktop.school.machines import list_machines
 from lms_desktop.trust.receipts import MAX_FILES, FileEntry
 
 
@@ -236,7 +236,7 @@ async def estimate_storage(session: Session, *, course: int, max_bytes: int) -> 
     if not reports:
         return None
     fullest = min(reports, key=lambda report: report.free_bytes)
-    names = {row.machine: row.name for row in await session.query(MachineRow, "list_machines")}
+    names = {row.machine: row.name for row in await session.query(list_machines)}
     return StorageEstimate(
         students, students * max_bytes, names.get(fullest.storage_node, ""), fullest.free_bytes
     )

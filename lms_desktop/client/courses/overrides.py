@@ -13,8 +13,8 @@ from lms_desktop.school.overrides import (
     Accommodation,
     Accommodations,
     ExtensionPermit,
-    OverrideIdRow,
     OverrideRow,
+    list_override_ids,
 )
 
 
@@ -59,7 +59,7 @@ async def load_overrides(session: Session) -> Overrides:
     Raises:
         SignedOutError: There are overrides, but the session has no keys.
     """
-    listed = await session.query(OverrideIdRow, "list_override_ids", session.person.number)
+    listed = await session.query(list_override_ids, session.person.number)
     if not listed:
         return Overrides((), {})
     await session.wait_for_keys()

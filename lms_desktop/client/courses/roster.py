@@ -11,9 +11,11 @@ from lms_desktop.client.files.csv_export import format_iso_time, save_csv
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import deadlines
+from lms_desktop.school.announcements import list_announcement_readers
 from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.materials import list_material_readers
 from lms_desktop.school.revisions import ReaderRow
-from lms_desktop.school.submission_status import SubmissionStatusRow
+from lms_desktop.school.submission_status import SubmissionStatusRow, list_assignment_statuses
 
 
 class SubmissionState(StrEnum):
@@ -66,9 +68,7 @@ async def load_roster(session: Session, *, assignment: int) -> AssignmentRoster:
     effective = [
         entry.content for target, entry in all_overrides.effective.items() if target[0] == assignment
     ]
-    statuses = await session.query(
-        SubmissionStatusRow, "list_assignment_statuses", *query_args, all_overrides.accommodations
-    )
+    statuses = await session.query(list_assignment_statuses, *query_args, all_overrides.accommodations)
     return AssignmentRoster(
         row,
         tuple(sorted(statuses, key=lambda entry: (entry.name.casefold(), entry.student))),
@@ -84,7 +84,9 @@ async def list_readers(session: Session, item_id: int, kind: str = "material") -
     Args:
         kind: "material" or "announcement".
     """
-    return await session.query(ReaderRow, f"list_{kind}_readers", item_id)
+    if kind == "announcement":
+        return await session.query(list_announcement_readers, item_id)
+    return await session.query(list_material_readers, item_id)
 
 
 async def export_roster(

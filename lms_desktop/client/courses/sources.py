@@ -10,7 +10,7 @@ from lms_desktop.formats.file_types import file_extension, is_paginated
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school.discussions import Citation
-from lms_desktop.school.tutor import DocumentKind, DocumentRow
+from lms_desktop.school.tutor import DocumentKind, DocumentRow, list_course_documents
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +52,7 @@ class Source:
 
 async def list_documents(session: Session, *, course: int) -> list[DocumentRow]:
     """Return the course's current assignments and materials that can be cited."""
-    return await session.query(DocumentRow, "list_course_documents", course)
+    return await session.query(list_course_documents, course)
 
 
 async def open_document(session: Session, *, source: Source) -> tuple[str, bytes]:

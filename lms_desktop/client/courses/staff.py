@@ -18,12 +18,13 @@ from lms_desktop.school.courses import (
     GroupKeyGeneration,
     GroupRow,
     KeyGeneration,
-    KeyGenerationRow,
-    MemberRow,
-    StaffWrappedKeyRow,
+    list_groups,
+    list_key_generations,
+    list_members,
+    list_staff_wrapped_keys,
 )
-from lms_desktop.school.lifecycle import SchoolRow
-from lms_desktop.school.people import PersonKeysRow, PersonRow
+from lms_desktop.school.lifecycle import get_school
+from lms_desktop.school.people import get_person_keys, list_people
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.item_encryption import CourseKey
@@ -71,16 +72,14 @@ async def list_assistant_candidates(
 
 
 async def _list_staff_ids(session: Session, course: int) -> tuple[int, ...]:
-    return tuple(
-        member.person for member in await session.query(MemberRow, "list_members", course) if member.staff
-    )
+    return tuple(member.person for member in await session.query(list_members, course) if member.staff)
 
 
 async def _list_candidates(session: Session, owner: int, staff: Sequence[int]) -> tuple[StaffCandidate, ...]:
     """Return the candidates for `owner`, a course or group id, whose current members are `staff`."""
     key_numbers: dict[int, int] = {}
     for person in staff:
-        newest, *_older = await session.query(StaffWrappedKeyRow, "list_staff_wrapped_keys", owner, person)
+        newest, *_older = await session.query(list_staff_wrapped_keys, owner, person)
         key_numbers[person] = newest.key
     candidates = [
         StaffCandidate(
@@ -93,7 +92,7 @@ async def _list_candidates(session: Session, owner: int, staff: Sequence[int]) -
             row.active and key_numbers.get(row.person, row.key) < row.key,
             not row.active,
         )
-        for row in await session.query(PersonRow, "list_people")
+        for row in await session.query(list_people)
         if row.person in key_numbers or (row.role != Role.STUDENT and row.active)
     ]
     return tuple(
@@ -133,9 +132,9 @@ async def set_staff_with_recovery_key(
             str(error), location=_("recovery key"), hint=_("Check it against the printed copy.")
         ) from error
     number = (await get_course(session, course)).generation
-    rows = await session.query(KeyGenerationRow, "list_key_generations", course)
+    rows = await session.query(list_key_generations, course)
     row = next(row for row in rows if row.generation == number)
-    school = (await session.query(SchoolRow, "get_school"))[0]
+    school = (await session.query(get_school))[0]
     if parsed_key.encryption.public != school.recovery:
         raise InvalidInputError(
             _("This is not the recovery key for {school}.").format(school=session.school),
@@ -161,13 +160,13 @@ async def _rotate_course_key(
             _("A course needs at least one instructor."), hint=_("Choose at least one person.")
         )
     recipients = await _load_recipients(session, people)
-    recovery = Recipient(1, (await session.query(SchoolRow, "get_school"))[0].recovery)
+    recovery = Recipient(1, (await session.query(get_school))[0].recovery)
     generation = create_key_generation(session.cluster_id, course, number + 1, recipients, recovery, previous)
     groups = [
         GroupKeyGeneration(
             group.group, await _rotate_group_key(session, group, recipients, generation, previous)
         )
-        for group in await session.query(GroupRow, "list_groups", course)
+        for group in await session.query(list_groups, course)
     ]
     return await session.send(CourseSetStaff(course, generation, tuple(groups)), label=_("Course staff"))
 
@@ -176,7 +175,7 @@ async def _load_recipients(session: Session, people: Sequence[int]) -> dict[int,
     """Return public encryption keys by person id. Raises `InvalidInputError` if someone has none."""
     recipients = {}
     for person in people:
-        (row,) = await session.query(PersonKeysRow, "get_person_keys", person)
+        (row,) = await session.query(get_person_keys, person)
         if row.encryption is None:
             raise InvalidInputError(
                 _("{name} has not signed in yet and cannot be given access to the course.").format(
@@ -238,11 +237,11 @@ async def _rotate_group_key(
     `previous` is the old course key, which unwraps the current group key. Assistants who are deactivated or
     have joined the course `staff` are dropped.
     """
-    newest, *_older = await session.query(KeyGenerationRow, "list_key_generations", group.group)
+    newest, *_older = await session.query(list_key_generations, group.group)
     group_key = CourseKey(session.cluster_id, group.group, newest.generation, newest.public)
     assistants = {}
     for person in group.assistants:
-        (row,) = await session.query(PersonKeysRow, "get_person_keys", person)
+        (row,) = await session.query(get_person_keys, person)
         if row.active and row.encryption is not None and person not in staff:
             assistants[person] = Recipient(row.key, row.encryption)
     return create_key_generation(

@@ -2,7 +2,7 @@
 
 import hashlib
 from collections.abc import AsyncIterator, Callable, Sequence
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from msgspec.structs import replace
 
@@ -11,20 +11,27 @@ from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
+from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
+from lms_desktop.school import revisions as school_revisions
 from lms_desktop.school.announcements import Announcement
 from lms_desktop.school.assignments import Assignment
 from lms_desktop.school.courses import Course
 from lms_desktop.school.materials import Material
-from lms_desktop.school.revisions import EditConflictRow, RevisionRow
+from lms_desktop.school.revisions import EditConflictRow, RevisionRow, list_edit_conflicts
 from lms_desktop.school.schema import ERASED_HASH, Command
 from lms_desktop.school.sections import Section
+from lms_desktop.trust.wire import decode
 
 C = TypeVar("C", Announcement, Assignment, Course, Material, Section)
 
 
 async def list_revisions(session: Session, content_type: type[C], item_id: int) -> list[RevisionRow[C]]:
     """Return the revisions of an item, newest first."""
-    return await session.query(RevisionRow[content_type], "list_revisions", item_id)  # type: ignore[valid-type]
+    rows: list[RevisionRow[Any]] = await session.query(school_revisions.list_revisions, item_id)
+    return [
+        replace(row, content=decode(content_type, bytes(row.content), limit=MAX_MESSAGE_BYTES))
+        for row in rows
+    ]
 
 
 async def send_edit(
@@ -68,11 +75,7 @@ async def send_edit(
 async def find_conflicts(session: Session, sent: Sequence[WriteResult]) -> dict[int, EditConflictRow]:
     """Return those of the `sent` edits that committed but lost to a concurrent edit, by revision id."""
     committed = {edit.record_id for edit in sent if not edit.is_pending}
-    rows = (
-        await session.query(EditConflictRow, "list_edit_conflicts", session.person.number, 0)
-        if committed
-        else []
-    )
+    rows = await session.query(list_edit_conflicts, session.person.number, 0) if committed else []
     return {row.losing_revision: row for row in rows if row.losing_revision in committed}
 
 

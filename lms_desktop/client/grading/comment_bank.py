@@ -10,7 +10,7 @@ from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.grades import CommentDelete, CommentRow, CommentSave
+from lms_desktop.school.grades import CommentDelete, CommentSave, list_comment_bank
 
 MAX_COMMENT_CHARS = 2_000
 
@@ -27,7 +27,7 @@ class Comment:
 
 async def list_comments(session: Session, *, course: int) -> tuple[Comment, ...]:
     """Return the course's comments in alphabetical order, skipping any that cannot be decrypted."""
-    rows = await session.query(CommentRow, "list_comment_bank", course)
+    rows = await session.query(list_comment_bank, course)
     decrypted = await session.decryptor.decrypt_all_as_staff(rows, BankComment)
     comments = [
         Comment(row.comment, content.text, content.points, row.author_name)

@@ -29,7 +29,7 @@ from lms_desktop.client.grading.grades import GradingRoster, GradingRow, load_gr
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
-from lms_desktop.school.grades import GradeRow
+from lms_desktop.school.grades import list_assignment_grades
 
 EXEMPT_MARKER = "EX"
 GRADE_HEADINGS = (
@@ -252,9 +252,7 @@ async def import_grades(
             on_progress(done, len(preview.changes))
 
     await run_concurrently(preview.changes, write, limit=MAX_CONCURRENT_WRITES)
-    current_grades = {
-        row.grade for row in await session.query(GradeRow, "list_assignment_grades", assignment)
-    }
+    current_grades = {row.grade for row in await session.query(list_assignment_grades, assignment)}
     reason = _("Someone else has just graded this student. Select the student to choose which grade to keep.")
     return (*failed, *((name, reason) for grade, name in committed.items() if grade not in current_grades))
 

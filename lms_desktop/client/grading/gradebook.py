@@ -13,10 +13,16 @@ from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.grading.grades import load_file_lists
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_grade
-from lms_desktop.school.assignments import AssignmentRow, RequiredFile
-from lms_desktop.school.grades import GradeRow
-from lms_desktop.school.submission_status import ProgressRow, SubmissionStatusRow
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.assignments import AssignmentRow, RequiredFile, list_assignments
+from lms_desktop.school.grades import list_assignment_grades, list_student_grades
+from lms_desktop.school.submission_status import (
+    ProgressRow,
+    SubmissionStatusRow,
+    list_assignment_statuses,
+    list_course_progress,
+    list_student_statuses,
+)
+from lms_desktop.school.submissions import list_assignment_submissions
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,15 +81,13 @@ async def load_gradebook(session: Session, *, course: int, previous: Gradebook |
     """
     title, viewer = (await get_course(session, course)).content.title, session.person.number
     student_allowances = await load_accommodations(session)
-    columns = [
-        row for row in await session.query(AssignmentRow, "list_assignments", course) if not row.archived
-    ]
+    columns = [row for row in await session.query(list_assignments, course) if not row.archived]
     cached = previous.grade_cache if previous is not None else {}
     decrypted: dict[GradeCacheKey, GradeContent] = {}
     statuses: dict[int, list[SubmissionStatusRow]] = {}
     # Query one assignment at a time: a single large query would block the node past the election timeout.
     for column in columns:
-        rows = await session.query(GradeRow, "list_assignment_grades", column.assignment)
+        rows = await session.query(list_assignment_grades, column.assignment)
         encrypted = {(row.grade, row.ciphertext): row for row in rows}
         decrypted |= {key: cached[key] for key in encrypted if key in cached}
         new = {key: row for key, row in encrypted.items() if key not in cached}
@@ -94,7 +98,7 @@ async def load_gradebook(session: Session, *, course: int, previous: Gradebook |
             if not isinstance(result, CannotDecryptError)
         }
         for status in await session.query(
-            SubmissionStatusRow, "list_assignment_statuses", column.assignment, viewer, student_allowances
+            list_assignment_statuses, column.assignment, viewer, student_allowances
         ):
             statuses.setdefault(status.student, []).append(status)
     current_submissions = {status.submission for group in statuses.values() for status in group}
@@ -104,9 +108,7 @@ async def load_gradebook(session: Session, *, course: int, previous: Gradebook |
     files = {submission: missing for (submission, _required), missing in missing_files.items()}
     grades = {grade: content for (grade, _ciphertext), content in decrypted.items()}
     lines = []
-    for progress in await session.query(
-        ProgressRow, "list_course_progress", course, viewer, student_allowances
-    ):
+    for progress in await session.query(list_course_progress, course, viewer, student_allowances):
         own = statuses.get(progress.student, [])
         if len(own) < len(columns):
             continue  # Enrolled during the load; the change event triggers a reload.
@@ -135,11 +137,9 @@ async def load_own_grades(session: Session) -> tuple[StudentGradeEntry, ...]:
         CannotDecryptError: A grade cannot be decrypted.
     """
     viewer = session.person.number
-    rows = await session.query(GradeRow, "list_student_grades", viewer)
+    rows = await session.query(list_student_grades, viewer)
     released = {row.grade: decrypt_own_grade(session, row) for row in rows}
-    statuses = await session.query(
-        SubmissionStatusRow, "list_student_statuses", viewer, await load_accommodations(session)
-    )
+    statuses = await session.query(list_student_statuses, viewer, await load_accommodations(session))
     return tuple(
         StudentGradeEntry(**asdict(status), content=released.get(status.released or 0, GradeContent()))
         for status in statuses
@@ -157,7 +157,7 @@ async def _find_missing_files(
     for row in assignments:
         required = row.content.required_files
         if required:
-            versions = await session.query(SubmissionRow, "list_assignment_submissions", row.assignment, ())
+            versions = await session.query(list_assignment_submissions, row.assignment, ())
             current = [version for version in versions if version.submission in current_submissions]
             new = [version for version in current if (version.submission, required) not in cache]
             for number, files in (await load_file_lists(session, new)).items():

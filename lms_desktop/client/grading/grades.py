@@ -45,12 +45,21 @@ from lms_desktop.client.submissions.decryption import DecryptedSubmission, decry
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.assignments import AssignmentRow, RequiredFile
-from lms_desktop.school.courses import CourseRow, MemberRow
+from lms_desktop.school.courses import CourseRow, MemberRow, list_members
 from lms_desktop.school.encrypted_items import WrappedKey
-from lms_desktop.school.grades import GradeCorrect, GradeDraft, GradeRelease, GradeRow, GradeWrappedKey
+from lms_desktop.school.grades import (
+    GradeCorrect,
+    GradeDraft,
+    GradeRelease,
+    GradeRow,
+    GradeWrappedKey,
+    list_assignment_grades,
+    list_grade_history,
+    list_released_grade_history,
+)
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.submission_status import SubmissionStatusRow
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.submission_status import SubmissionStatusRow, list_assignment_statuses
+from lms_desktop.school.submissions import SubmissionRow, list_assignment_submissions
 from lms_desktop.trust.item_encryption import EncryptionContext, generate_item_key, wrap_item_key
 
 
@@ -196,13 +205,9 @@ async def load_grading_roster(
     course = await get_course(session, row.course)
     grader, student_allowances = session.person.number, await load_accommodations(session)
     versions: dict[int, list[SubmissionRow]] = {}
-    for version in await session.query(
-        SubmissionRow, "list_assignment_submissions", assignment, student_allowances
-    ):
+    for version in await session.query(list_assignment_submissions, assignment, student_allowances):
         versions.setdefault(version.student, []).append(version)
-    grades = {
-        grade.grade: grade for grade in await session.query(GradeRow, "list_assignment_grades", assignment)
-    }
+    grades = {grade.grade: grade for grade in await session.query(list_assignment_grades, assignment)}
     decrypted = await session.decryptor.decrypt_all_as_staff(list(grades.values()), GradeContent)
     errors = {
         key: str(result)
@@ -213,9 +218,7 @@ async def load_grading_roster(
     members = {member.person for member in await _members_with_keys(session, row.course)}
     uncommitted = await session.uncommitted_ids()
     rows = []
-    statuses = await session.query(
-        SubmissionStatusRow, "list_assignment_statuses", assignment, grader, student_allowances
-    )
+    statuses = await session.query(list_assignment_statuses, assignment, grader, student_allowances)
     current_submissions = {status.submission for status in statuses}
     files = dict(previous.files) if previous is not None else {}
     new = current_submissions - files.keys()
@@ -400,7 +403,7 @@ async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[
     if not students:
         raise InvalidInputError(_("There are no grades to release."), hint=_("Enter a grade first."))
     assignment = await get_assignment(session, preview.assignment)
-    rows = await session.query(GradeRow, "list_assignment_grades", preview.assignment)
+    rows = await session.query(list_assignment_grades, preview.assignment)
     grades = {row.grade: row for row in rows}
     members = {row.person: row for row in await _members_with_keys(session, assignment.course)}
     wrapped_keys = []
@@ -464,7 +467,7 @@ async def _send_regrade(
         )
     student = await session.decryptor.student_recipient(row.student)
     label = _("Updated grade for {name}").format(name=row.name)
-    released = await session.query(GradeRow, "list_released_grade_history", assignment, row.student)
+    released = await session.query(list_released_grade_history, assignment, row.student)
     if released and all(grade.grade != replaces for grade in released):
         # Only a released grade can be corrected. The latest one is a draft, so replace and release that.
         item_key = generate_item_key()
@@ -511,7 +514,7 @@ async def _grade_to_replace(session: Session, assignment: int, row: GradingRow) 
     last_sent = session.last_writes.get((GRADE, assignment, row.student))
     if last_sent is not None and last_sent in await session.uncommitted_ids():
         return last_sent
-    history = await session.query(GradeRow, "list_grade_history", assignment, row.student)
+    history = await session.query(list_grade_history, assignment, row.student)
     current = next((grade for grade in history if not grade.conflicting), None)
     if current is not None and current.author == session.person.number:
         return current.grade
@@ -562,7 +565,7 @@ def _withhold_reason(row: GradingRow) -> str:
 
 
 async def _members_with_keys(session: Session, course: int) -> list[MemberRow]:
-    members = await session.query(MemberRow, "list_members", course)
+    members = await session.query(list_members, course)
     return [member for member in members if member.encryption is not None]
 
 
@@ -582,8 +585,8 @@ class HistoryEntry:
 async def load_grade_history(session: Session, *, assignment: int, student: int) -> tuple[HistoryEntry, ...]:
     """Return a grade's revisions, newest first. Students get only the released ones."""
     is_own = session.person.number == student
-    query = "list_released_grade_history" if is_own else "list_grade_history"
-    rows = await session.query(GradeRow, query, assignment, student)
+    query = list_released_grade_history if is_own else list_grade_history
+    rows = await session.query(query, assignment, student)
     values = (
         [decrypt_own_grade(session, row) for row in rows] if is_own else await _decrypt_grades(session, rows)
     )
@@ -605,7 +608,7 @@ async def find_grade_conflict(session: Session, *, assignment: int, student: int
 
     The user's side is a concurrent write, or a local draft that predates the colleague's grade.
     """
-    history = await session.query(GradeRow, "list_grade_history", assignment, student)  # Newest first.
+    history = await session.query(list_grade_history, assignment, student)  # Newest first.
     current = next((grade for grade in history if not grade.conflicting), None)
     if current is None:
         return None

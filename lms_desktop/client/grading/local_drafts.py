@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from lms_desktop.client.encryption import GRADE, GradeContent
 from lms_desktop.client.session import Session
-from lms_desktop.school.grades import GradeRow
+from lms_desktop.school.grades import list_grade_history
 from lms_desktop.trust.wire import Record
 
 
@@ -63,7 +63,7 @@ async def load_draft_if_newer(
         or draft.last_sent_grade in uncommitted
     ):
         return None if draft is None else draft.content
-    history = await session.query(GradeRow, "list_grade_history", assignment, student)  # Newest first.
+    history = await session.query(list_grade_history, assignment, student)  # Newest first.
     own = [row for row in history if row.author == session.person.number]
     # Writes queued by two sessions can commit in either order. The later edit is still what the user meant.
     is_latest_edit = bool(own) and own[0].grade == draft.last_sent_grade and own[0].conflicting

@@ -48,7 +48,7 @@ from lms_desktop.client.session import Session, rejection_error
 from lms_desktop.client.submissions import temp_files
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.school.grades import GradeFile, GradeFileRow
+from lms_desktop.school.grades import GradeFile, get_grade_file
 from lms_desktop.system.filesystem import remove, remove_folder
 from lms_desktop.trust.item_encryption import EncryptionContext, FileKey, generate_item_key
 
@@ -352,7 +352,7 @@ async def open_returned_files(session: Session, returned: FeedbackFiles) -> Stor
     Raises:
         CannotDecryptError: Their record has not replicated to this machine yet.
     """
-    rows = await session.query(GradeFileRow, "get_grade_file", returned.file)
+    rows = await session.query(get_grade_file, returned.file)
     if not rows:
         raise CannotDecryptError(
             _("The returned file is not on this computer yet."),

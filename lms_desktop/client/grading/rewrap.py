@@ -30,16 +30,20 @@ from lms_desktop.client.errors import CannotDecryptError, ClientError, CommandRe
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
-from lms_desktop.school.audit import ErasureRow, Purge
+from lms_desktop.school import rewrap as school_rewrap
+from lms_desktop.school.audit import Purge, list_erasures
 from lms_desktop.school.courses import CourseRow
 from lms_desktop.school.rewrap import (
-    GroupedStudentRow,
     GroupRewrap,
     ItemWrappedKey,
     PendingRewrapRow,
     StaleItemRow,
     StaleStudentRow,
     StudentRewrap,
+    list_grouped_students,
+    list_items_outside_group,
+    list_stale_items,
+    list_stale_students,
 )
 from lms_desktop.school.schema import Command
 
@@ -56,7 +60,7 @@ class RewrapApproval:
 
 async def list_pending_rewraps(session: Session) -> list[PendingRewrapRow]:
     """Return, per course, how many items the student cannot read until staff rewrap their keys."""
-    return await session.query(PendingRewrapRow, "list_pending_rewraps", session.person.number)
+    return await session.query(school_rewrap.list_pending_rewraps, session.person.number)
 
 
 class Rewrapper:
@@ -131,7 +135,7 @@ class Rewrapper:
 
         An active override is first rewritten without its reasons, and is kept if that is rejected.
         """
-        erased = {row.person: row.position for row in await self._session.query(ErasureRow, "list_erasures")}
+        erased = {row.person: row.position for row in await self._session.query(list_erasures)}
         override_set = await load_overrides(self._session)
         old = [
             override
@@ -155,7 +159,7 @@ class Rewrapper:
     ) -> list[tuple[StaleStudentRow, list[DecryptedOverride]]]:
         """Return the students with items encrypted to old keys, each with their stale overrides."""
         by_student = _overrides_by_student(course, override_set)
-        rows = await self._session.query(StaleStudentRow, "list_stale_students", course, tuple(by_student))
+        rows = await self._session.query(list_stale_students, course, tuple(by_student))
         stale = []
         for row in rows:
             earlier = [
@@ -177,19 +181,18 @@ class Rewrapper:
                 continue  # The key changed again and is not approved yet; that triggers another run.
             for override in stale_overrides:
                 await self._rewrite_override(override, recipient)
-            items = await self._session.query(StaleItemRow, "list_stale_items", course, row.student)
+            items = await self._session.query(list_stale_items, course, row.student)
             await self._rewrap_items(items, recipient, partial(StudentRewrap, course, row.student), row.name)
 
     async def _rewrap_for_assistants(self, course: int, override_set: Overrides) -> None:
         """Rewrap each student's items for the newest key of their group."""
         by_student = _overrides_by_student(course, override_set)
-        for row in await self._session.query(GroupedStudentRow, "list_grouped_students", course):
+        for row in await self._session.query(list_grouped_students, course):
             for override in by_student.get(row.student, ()):
                 if override.content.group != row.group:
                     await self._rewrite_override(override)
             if row.items:
-                query = "list_items_outside_group", course, row.student, row.group
-                items = await self._session.query(StaleItemRow, *query)
+                items = await self._session.query(list_items_outside_group, course, row.student, row.group)
                 recipient = Recipient(row.generation, row.public, row.group)
                 command = partial(GroupRewrap, course, row.student, row.group)
                 await self._rewrap_items(items, recipient, command, row.name)

@@ -11,12 +11,21 @@ from lms_desktop.client.machines.machines import load_overview
 from lms_desktop.client.questions.discussions import ThreadSummary, list_unanswered_threads, load_counts
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.announcements import AnnouncementRow
-from lms_desktop.school.courses import CourseRow
-from lms_desktop.school.discussions import ReplyRow
-from lms_desktop.school.materials import MaterialRow
-from lms_desktop.school.people import PersonRow
+from lms_desktop.school.courses import CourseRow, list_courses
+from lms_desktop.school.discussions import ReplyRow, list_unread_replies
+from lms_desktop.school.materials import MaterialRow, list_materials, list_unread_materials
+from lms_desktop.school.people import list_people
 from lms_desktop.school.rewrap import PendingRewrapRow
-from lms_desktop.school.submission_status import GradingSummaryRow, ProgressRow, SubmissionStatusRow
+from lms_desktop.school.submission_status import (
+    GradingSummaryRow,
+    ProgressRow,
+    SubmissionStatusRow,
+    list_graded_assignments,
+    list_grading_summaries,
+    list_missing_submissions,
+    list_outstanding_assignments,
+    list_student_progress,
+)
 
 MAX_UNANSWERED = 20
 MAX_UNREAD_MATERIALS = 5
@@ -75,18 +84,16 @@ class AdministratorOverview:
 async def load_student_overview(session: Session) -> StudentOverview:
     """Load the student's due assignments, feedback, new materials, replies and progress."""
     user_id, now = session.person.number, await session.now_ms()
-    materials = await session.query(MaterialRow, "list_unread_materials", user_id)
-    replies = await session.query(ReplyRow, "list_unread_replies", user_id)
+    materials = await session.query(list_unread_materials, user_id)
+    replies = await session.query(list_unread_replies, user_id)
     announcements, rewraps = await list_recent_announcements(session), await list_pending_rewraps(session)
     accommodations = await load_accommodations(session)  # Last, because it may wait for key derivation.
     return StudentOverview(
-        await session.query(
-            SubmissionStatusRow, "list_outstanding_assignments", user_id, now, accommodations
-        ),
-        await session.query(SubmissionStatusRow, "list_graded_assignments", user_id, accommodations),
+        await session.query(list_outstanding_assignments, user_id, now, accommodations),
+        await session.query(list_graded_assignments, user_id, accommodations),
         materials,
         replies,
-        await session.query(ProgressRow, "list_student_progress", user_id, accommodations),
+        await session.query(list_student_progress, user_id, accommodations),
         announcements,
         rewraps,
     )
@@ -99,12 +106,10 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
     unanswered_count = (await load_counts(session)).unanswered
     accommodations = await load_accommodations(session)  # Last, because it may wait for key derivation.
     return InstructorOverview(
-        to_grade=await session.query(GradingSummaryRow, "list_grading_summaries", user_id, accommodations),
+        to_grade=await session.query(list_grading_summaries, user_id, accommodations),
         unanswered=await list_unanswered_threads(session, limit=MAX_UNANSWERED),
         unanswered_count=unanswered_count,
-        missing=await session.query(
-            SubmissionStatusRow, "list_missing_submissions", user_id, now, accommodations
-        ),
+        missing=await session.query(list_missing_submissions, user_id, now, accommodations),
         unread_materials=materials,
         announcements=announcements,
     )
@@ -112,7 +117,7 @@ async def load_instructor_overview(session: Session) -> InstructorOverview:
 
 async def load_administrator_overview(session: Session) -> AdministratorOverview:
     """Load account and machine totals, backup health and the administrator's teaching overview."""
-    people = await session.query(PersonRow, "list_people")
+    people = await session.query(list_people)
     cluster = await load_overview(session)
     administrators = sum(row.active and row.key > 0 and row.role == Role.ADMINISTRATOR for row in people)
     return AdministratorOverview(
@@ -133,9 +138,9 @@ async def _list_unread_materials(session: Session) -> list[tuple[CourseRow, Mate
     user_id = session.person.number
     unread = [
         (course, row)
-        for course in await session.query(CourseRow, "list_courses", user_id)
+        for course in await session.query(list_courses, user_id)
         if course.is_staff and not course.archived
-        for row in await session.query(MaterialRow, "list_materials", course.course, user_id)
+        for row in await session.query(list_materials, course.course, user_id)
         if not row.archived and row.readers < course.students
     ]
     return sorted(unread, key=lambda pair: pair[1].timestamp, reverse=True)[:MAX_UNREAD_MATERIALS]

@@ -23,10 +23,10 @@ from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.announcements import AnnouncementRow
 from lms_desktop.school.outcomes import Changes, outcome_message
 from lms_desktop.school.overrides import Accommodations
-from lms_desktop.school.receipts import PendingClaimsRow
-from lms_desktop.school.revisions import EditConflictRow
-from lms_desktop.school.submission_status import SubmissionStatusRow
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.receipts import list_pending_claims
+from lms_desktop.school.revisions import list_edit_conflicts
+from lms_desktop.school.submission_status import SubmissionStatusRow, list_late_submissions
+from lms_desktop.school.submissions import SubmissionRow, list_student_submissions
 
 INBOX_CHANGES = (
     Changes.COURSES
@@ -171,7 +171,7 @@ async def _submission_conflict_items(session: Session) -> list[InboxItem]:
     """Return an item per assignment where the student's latest submission is not the current one."""
     since = await session.now_ms() - CONFLICT_NOTICE_TTL_MS
     versions: dict[int, list[SubmissionRow]] = {}
-    for row in await session.query(SubmissionRow, "list_student_submissions", session.person.number, ()):
+    for row in await session.query(list_student_submissions, session.person.number, ()):
         versions.setdefault(row.assignment, []).append(row)
     items = []
     for assignment, rows in versions.items():
@@ -205,9 +205,7 @@ async def _question_items(session: Session) -> list[InboxItem]:
 async def _late_submission_items(session: Session, accommodations: Accommodations) -> list[InboxItem]:
     """Return an item per assignment that has ungraded late submissions."""
     late: dict[int, list[SubmissionStatusRow]] = {}
-    for row in await session.query(
-        SubmissionStatusRow, "list_late_submissions", session.person.number, accommodations
-    ):
+    for row in await session.query(list_late_submissions, session.person.number, accommodations):
         late.setdefault(row.assignment, []).append(row)
     items = []
     for assignment, rows in late.items():
@@ -237,9 +235,7 @@ async def _claim_items(session: Session, accommodations: Accommodations) -> list
             row.assignment,
             row.course,
         )
-        for row in await session.query(
-            PendingClaimsRow, "list_pending_claims", session.person.number, accommodations
-        )
+        for row in await session.query(list_pending_claims, session.person.number, accommodations)
     ]
 
 
@@ -250,7 +246,7 @@ async def _edit_conflict_items(session: Session) -> list[InboxItem]:
     """
     since = await session.now_ms() - CONFLICT_NOTICE_TTL_MS
     items = {}
-    rows = await session.query(EditConflictRow, "list_edit_conflicts", session.person.number, since)
+    rows = await session.query(list_edit_conflicts, session.person.number, since)
     for row in (*rows, *await list_override_conflicts(session, since)):
         title = (
             _("Your change for {name} was not applied: “{title}”")

@@ -14,11 +14,16 @@ from lms_desktop.client.courses.course import list_courses
 from lms_desktop.client.encryption import QuestionContent
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.session import Role, Session
-from lms_desktop.school.assignments import AssignmentRow
-from lms_desktop.school.courses import CourseRow, GroupRow, MemberRow
-from lms_desktop.school.discussions import ClassAnswerRow, ThreadRow
-from lms_desktop.school.materials import MaterialRow
-from lms_desktop.school.people import PersonRow
+from lms_desktop.school.assignments import list_assignments
+from lms_desktop.school.courses import CourseRow, list_groups, list_members
+from lms_desktop.school.discussions import (
+    ThreadRow,
+    list_class_answers,
+    list_student_threads,
+    list_threads,
+)
+from lms_desktop.school.materials import list_materials
+from lms_desktop.school.people import list_people
 
 MAX_RESULTS = 50
 MAX_INDEX_ENTRIES = 20_000
@@ -78,7 +83,7 @@ async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
             _entry(SearchKind.COURSE, course.course, course, course.content.title, course.content.code)
         )
         include_archived = course.is_staff or not is_student
-        for assignment in await session.query(AssignmentRow, "list_assignments", course.course):
+        for assignment in await session.query(list_assignments, course.course):
             if include_archived or not assignment.archived:
                 entries.append(
                     _entry(
@@ -89,7 +94,7 @@ async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
                         assignment.content.text,
                     )
                 )
-        for material in await session.query(MaterialRow, "list_materials", course.course, user_id):
+        for material in await session.query(list_materials, course.course, user_id):
             if include_archived or not material.archived:
                 content = material.content
                 names = [] if content.files is None else [file.name for file in content.files.files]
@@ -98,7 +103,7 @@ async def build_index(session: Session) -> tuple[IndexedEntry, ...]:
         entries += await _discussion_entries(session, course)
         entries += await _people_entries(session, course)
     if session.person.role is Role.ADMINISTRATOR:
-        for person in await session.query(PersonRow, "list_people"):
+        for person in await session.query(list_people):
             entries.append(
                 SearchEntry(SearchKind.PERSON, person.person, 0, "", person.name, person.username, False)
             )
@@ -182,9 +187,9 @@ async def _people_entries(session: Session, course: CourseRow) -> list[SearchEnt
     """
     if session.person.role is Role.ADMINISTRATOR:
         return []
-    members = await session.query(MemberRow, "list_members", course.course)
+    members = await session.query(list_members, course.course)
     if course.is_assistant:
-        groups = await session.query(GroupRow, "list_groups", course.course)
+        groups = await session.query(list_groups, course.course)
         assisted = {group.group for group in groups if session.person.number in group.assistants}
         visible = [member for member in members if member.group in assisted]
     else:
@@ -198,19 +203,17 @@ async def _discussion_entries(session: Session, course: CourseRow) -> list[Searc
     """Return a course's shared answers and, for its staff, the students' questions."""
     entries = [
         _entry(SearchKind.ANSWER, row.answer, course, row.title, row.text)
-        for row in await session.query(
-            ClassAnswerRow, "list_class_answers", course.course, session.person.number
-        )
+        for row in await session.query(list_class_answers, course.course, session.person.number)
     ]
     if course.teaches:
-        rows = await session.query(ThreadRow, "list_threads", course.course, session.person.number)
+        rows = await session.query(list_threads, course.course, session.person.number)
         decrypted = await session.decryptor.decrypt_all_as_staff(rows, QuestionContent)
         entries += _question_entries(rows, decrypted, is_staff=True)
     return entries
 
 
 async def _own_question_entries(session: Session) -> list[SearchEntry]:
-    rows = await session.query(ThreadRow, "list_student_threads", session.person.number)
+    rows = await session.query(list_student_threads, session.person.number)
     decrypted = await asyncio.to_thread(session.decryptor.decrypt_all_as_student, rows, QuestionContent)
     return _question_entries(rows, decrypted, is_staff=False)
 

@@ -7,7 +7,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import GetIdentity, GetRecoveryPreview, RecoverSchool
 from lms_desktop.school.lifecycle import SchoolRecovery
-from lms_desktop.school.machines import MachineRegistration, MachineRow
+from lms_desktop.school.machines import MachineRegistration, list_machines
 from lms_desktop.school.people import Role
 from lms_desktop.trust.genesis import FirstMachine
 
@@ -148,7 +148,7 @@ async def plan_recovery(session: Session) -> RecoveryPlan:
         raise NodeRequestError("not_allowed", _("Only an administrator can recover the school."))
     preview = await session.link.call(GetRecoveryPreview(session.person.number))
     local_id = await _local_machine_id(session)
-    rows = await session.query(MachineRow, "list_machines")
+    rows = await session.query(list_machines)
     names = {row.machine: row.name for row in rows}
     rollback = (await session.status()).majority_rollback
     holds_lost_entries = rollback is not None and rollback.is_local

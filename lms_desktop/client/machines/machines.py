@@ -27,14 +27,19 @@ from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.protocol.tutor import SAMPLE_COURSE, AnswerFailed, AnswerSigned, TextDelta, WorkerBusy
 from lms_desktop.school import limits
 from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, format_interval, format_time_with_zone
-from lms_desktop.school.lifecycle import ClockCorrectionRow, RulesUpgrade, SchoolRow
+from lms_desktop.school.lifecycle import (
+    RulesUpgrade,
+    get_school,
+    list_clock_corrections,
+)
 from lms_desktop.school.machines import (
     GuestTokenAdd,
-    MachineRow,
     MachineUpdate,
     TokenAdd,
     TokenRevoke,
     TokenRow,
+    list_machines,
+    list_tokens,
 )
 from lms_desktop.school.schema import Command
 from lms_desktop.trust.keyring import derive_join_keys, generate_join_token
@@ -82,7 +87,7 @@ async def load_overview(session: Session, *, include_tutors: bool = True) -> Mac
     """Return the local node's view of all machines. Querying the tutors can take several seconds."""
     status, response = await session.status(), await session.link.call(ListMachines())
     machines = tuple(sorted(response.machines, key=lambda row: row.name.casefold()))
-    (school,), node = await session.query(SchoolRow, "get_school"), session.link.node
+    (school,), node = await session.query(get_school), session.link.node
     is_newer = node is not None and node.rules_version > school.rules_version
     tutors: tuple[TutorState, ...] = ()
     if include_tutors and any(row.gpu_host for row in machines):
@@ -130,9 +135,7 @@ async def create_provisioning_file(
         CommandRejectedError: The cluster rejected the token.
         NodeRequestError: There is no quorum to commit the token.
     """
-    machines = [
-        row for row in await session.query(MachineRow, "list_machines") if row.active and not row.is_guest
-    ]
+    machines = [row for row in await session.query(list_machines) if row.active and not row.is_guest]
     seeds = sorted(machines, key=lambda row: (not row.storage_node, row.machine))[:MAX_SEEDS]
     if not 1 <= uses <= limits.MAX_TOKEN_USES or days < 1:
         raise InvalidInputError(
@@ -167,7 +170,7 @@ async def list_provisioning_tokens(session: Session) -> tuple[TokenRow, ...]:
     now = await session.now_ms()
     return tuple(
         row
-        for row in await session.query(TokenRow, "list_tokens")
+        for row in await session.query(list_tokens)
         if row.active and row.expires > now and (row.uses is None or row.used < row.uses)
     )
 
@@ -242,7 +245,7 @@ async def upgrade_rules_version(session: Session) -> WriteResult:
     Raises:
         CommandRejectedError: The cluster rejected the command.
     """
-    (school,) = await session.query(SchoolRow, "get_school")
+    (school,) = await session.query(get_school)
     return await session.send(RulesUpgrade(school.rules_version + 1), label=_("New features enabled"))
 
 
@@ -357,7 +360,7 @@ async def get_clock_notice(link: NodeClient, status: NodeStatus) -> ClockNotice:
     Raises:
         ClientError: The node could not be queried.
     """
-    rows = await link.query(SchoolRow, "get_school")
+    rows = await link.query(get_school)
     if not rows:
         return ClockNotice()
     zone, now = rows[0].zone, int(time.time() * 1000) + status.ahead_ms
@@ -369,7 +372,7 @@ async def get_clock_notice(link: NodeClient, status: NodeStatus) -> ClockNotice:
             ).format(time=format_time_with_zone(status.timestamp_ms, zone)),
             is_ahead=True,
         )
-    corrections = await link.query(ClockCorrectionRow, "list_clock_corrections")
+    corrections = await link.query(list_clock_corrections)
     if not corrections or corrections[0].timestamp < now - CLOCK_NOTICE_MS:
         return ClockNotice()
     last = corrections[0]

@@ -15,7 +15,7 @@ from lms_desktop.config import ConfigError, Provisioning
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import CreateSchool, GetIdentity, GetStatus, JoinSchool
 from lms_desktop.school import deadlines
-from lms_desktop.school.lifecycle import SchoolRow
+from lms_desktop.school.lifecycle import get_school
 from lms_desktop.school.people import PersonRename, WrappedKeysSet
 from lms_desktop.school.schema import CommandError
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
@@ -74,7 +74,7 @@ async def get_setup_status(link: NodeClient) -> SetupStatus:
         stage = SetupStage.JOINING if status.role == "joining" else SetupStage.NO_SCHOOL
         return SetupStatus(stage, "", node.machine_name, message)
     try:
-        school = await link.query(SchoolRow, "get_school")
+        school = await link.query(get_school)
     except NodeRequestError as error:
         if error.code not in _NO_LEDGER_CODES:
             raise

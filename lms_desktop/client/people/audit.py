@@ -11,7 +11,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.local import GetCommand
 from lms_desktop.school import registry  # noqa: F401  # registers the audit descriptions
-from lms_desktop.school.audit import AuditFilter, AuditRow, machine_audit_variant
+from lms_desktop.school.audit import AuditFilter, AuditRow, list_audit_entries, machine_audit_variant
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.machines import MachineUpdate
 from lms_desktop.trust.envelope import Envelope
@@ -52,7 +52,7 @@ async def fetch_page(
     session: Session, criteria: AuditFilter, *, before: int = MAX_NUMBER, limit: int = PAGE_SIZE
 ) -> AuditLogPage:
     """Return up to `limit` matching entries whose log index is less than `before`."""
-    rows = await session.query(AuditRow, "list_audit_entries", criteria, before, limit + 1)
+    rows = await session.query(list_audit_entries, criteria, before, limit + 1)
     entries = tuple([await _add_command_details(session, row) for row in rows[:limit]])
     return AuditLogPage(entries, entries[-1].position if len(rows) > limit else None)
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _, ngettext
-from lms_desktop.school.audit import ErasableEntryRow, Purge
+from lms_desktop.school.audit import Purge, list_erasable_entries, list_name_entries
 from lms_desktop.school.discussions import ThreadCreate, ThreadPost
 from lms_desktop.school.grades import GradeCorrect, GradeDraft, GradeFile
 from lms_desktop.school.limits import MAX_PURGE_ENTRIES
@@ -64,8 +64,8 @@ class PersonalContent:
 
 async def find_personal_content(session: Session, *, person: int) -> PersonalContent:
     """Return the log entries relating to a person that can still be erased."""
-    rows = await session.query(ErasableEntryRow, "list_erasable_entries", person)
-    names = await session.query(ErasableEntryRow, "list_name_entries", person)
+    rows = await session.query(list_erasable_entries, person)
+    names = await session.query(list_name_entries, person)
     own = [row for row in rows if row.own]
     return PersonalContent(
         tuple(row.position for row in own),

@@ -15,15 +15,16 @@ from lms_desktop.formats.csv_table import MAX_BYTES, CsvFormatError
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.local import GetCommandResult
 from lms_desktop.school import deadlines, outcomes
+from lms_desktop.school import people as school_people
 from lms_desktop.school.lifecycle import SchoolEdit
 from lms_desktop.school.people import (
     AccountRow,
     PersonAdd,
     PersonInvite,
-    PersonKeysRow,
     PersonRename,
     PersonSetActive,
     PersonSetRole,
+    list_keys_by_username,
 )
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.keyring import derive_invitation_key, generate_invitation_code
@@ -68,7 +69,7 @@ class InvitationResult:
 
 async def list_accounts(session: Session) -> list[AccountRow]:
     """Return every account in the school, sorted by name."""
-    return await session.query(AccountRow, "list_accounts")
+    return await session.query(school_people.list_accounts)
 
 
 async def add_person(session: Session, *, person: NewPerson) -> PrintableInvitation:
@@ -250,9 +251,7 @@ async def rename(session: Session, *, person: int, name: str, username: str) -> 
 
 async def _check_username_available(session: Session, username: str, person: int = 0) -> None:
     """Raise `InvalidInputError` if anyone other than `person` has the username."""
-    if any(
-        row.person != person for row in await session.query(PersonKeysRow, "list_keys_by_username", username)
-    ):
+    if any(row.person != person for row in await session.query(list_keys_by_username, username)):
         raise InvalidInputError(_(USERNAME_TAKEN), location=_("Username"))
 
 

@@ -21,8 +21,10 @@ from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope
 from lms_desktop.school import deadlines
-from lms_desktop.school.assignments import AssignmentRow
-from lms_desktop.school.tutor import ExchangeRow, TutorExchange
+from lms_desktop.school import tutor as school_tutor
+from lms_desktop.school.assignments import list_assignments
+from lms_desktop.school.queries import QueryFunction
+from lms_desktop.school.tutor import ExchangeRow, TutorExchange, list_conversation_exchanges
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.trust.wire import decode
@@ -64,7 +66,7 @@ async def list_own_conversations(
     session: Session, *, course: int, assignment: int | None = None
 ) -> tuple[Conversation, ...]:
     """Return the user's conversations in a course or assignment, newest first, including unsynced ones."""
-    rows = await _query_recent(session, "list_author_exchanges", session.person.number, course)
+    rows = await _query_recent(session, school_tutor.list_author_exchanges, session.person.number, course)
     rows = [*await list_pending_exchanges(session, course=course), *rows]
     if assignment is not None:
         rows = [row for row in rows if row.assignment == assignment]
@@ -88,7 +90,8 @@ async def list_course_exchanges(session: Session, *, course: int) -> tuple[Excha
             _("Only course staff can view other people's conversations."), location=row.content.title
         )
     return await decrypt_exchanges_as_staff(
-        session, await _query_recent(session, "list_course_exchanges", course, session.person.number)
+        session,
+        await _query_recent(session, school_tutor.list_course_exchanges, course, session.person.number),
     )
 
 
@@ -98,7 +101,7 @@ async def load_conversation(session: Session, *, conversation: bytes) -> Convers
     Raises:
         InvalidInputError: It has not synced yet, or the user is neither its author nor course staff.
     """
-    rows = await session.query(ExchangeRow, "list_conversation_exchanges", conversation)
+    rows = await session.query(list_conversation_exchanges, conversation)
     rows += [
         row for row in reversed(await list_pending_exchanges(session)) if row.conversation == conversation
     ]
@@ -181,7 +184,7 @@ def to_transcript_quotes(sources: Sequence[Source]) -> tuple[tuple[str, str], ..
 
 async def load_assignment_titles(session: Session, course: int) -> dict[int, str]:
     """Return a course's assignment titles, keyed by assignment ID."""
-    rows = await session.query(AssignmentRow, "list_assignments", course)
+    rows = await session.query(list_assignments, course)
     return {row.assignment: row.content.title for row in rows}
 
 
@@ -258,12 +261,14 @@ async def _verify_exchanges(
     return await asyncio.to_thread(lambda: tuple(map(verifier.verify_exchange, headers, decrypted)))
 
 
-async def _query_recent(session: Session, name: str, *arguments: int) -> list[ExchangeRow]:
+async def _query_recent(
+    session: Session, query: QueryFunction[[int, int, int], ExchangeRow], first_id: int, second_id: int
+) -> list[ExchangeRow]:
     """Page through a query, newest first, for up to `MAX_LISTED_EXCHANGES` rows."""
     rows: list[ExchangeRow] = []
     before = 0
     while len(rows) < MAX_LISTED_EXCHANGES:
-        page = await session.query(ExchangeRow, name, *arguments, before)
+        page = await session.query(query, first_id, second_id, before)
         if not page:
             break
         rows += page

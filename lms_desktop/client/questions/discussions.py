@@ -29,6 +29,7 @@ from lms_desktop.client.questions.exchanges import Exchange
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.school import deadlines, limits
+from lms_desktop.school import discussions as school_discussions
 from lms_desktop.school.discussions import (
     Citation,
     ClassAnswer,
@@ -41,7 +42,12 @@ from lms_desktop.school.discussions import (
     ThreadPost,
     ThreadResolve,
     ThreadRow,
-    UnansweredRow,
+    get_discussion_counts,
+    get_thread,
+    list_posts,
+    list_student_threads,
+    list_threads,
+    list_unanswered_counts,
 )
 from lms_desktop.school.encrypted_items import EncryptedRow
 from lms_desktop.school.tutor import DocumentRow
@@ -122,7 +128,7 @@ class PublishedAnswer(ClassAnswerRow):
 
 async def list_own_threads(session: Session, *, course: int | None = None) -> tuple[ThreadSummary, ...]:
     """Return the signed-in student's threads, most recently active first."""
-    rows = await session.query(ThreadRow, "list_student_threads", session.person.number)
+    rows = await session.query(list_student_threads, session.person.number)
     rows = [row for row in rows if course in (None, row.course)]
     return await _load_summaries(session, rows)
 
@@ -137,7 +143,7 @@ async def list_course_threads(session: Session, *, course: int | None = None) ->
 
 async def list_unanswered_threads(session: Session, *, limit: int) -> tuple[ThreadSummary, ...]:
     """Return the longest-waiting unanswered threads in the courses that the user teaches."""
-    waiting = await session.query(UnansweredRow, "list_unanswered_counts", session.person.number)
+    waiting = await session.query(list_unanswered_counts, session.person.number)
     rows = await _query_threads(session, [row.course for row in waiting])
     return await _load_summaries(session, [row for row in rows if row.waiting is not None][:limit])
 
@@ -151,7 +157,7 @@ async def load_thread(session: Session, *, question: int) -> DiscussionThread:
     row = await _get_thread_row(session, question)
     documents_by_id = await _load_documents(session, row.course)
     (summary,) = await _load_summaries(session, [row])
-    rows: list[ThreadRow | PostRow] = [row, *await session.query(PostRow, "list_posts", question)]
+    rows: list[ThreadRow | PostRow] = [row, *await session.query(list_posts, question)]
     decrypted = await _decrypt(session, row.author, [row], QuestionContent)
     decrypted += await _decrypt(session, row.author, rows[1:], PostContent)
     posts = [
@@ -175,7 +181,7 @@ async def list_class_answers(session: Session, *, course: int | None = None) -> 
     for course_id in course_ids:
         documents_by_id = await _load_documents(session, course_id)
         for row in await session.query(
-            ClassAnswerRow, "list_class_answers", course_id, session.person.number
+            school_discussions.list_class_answers, course_id, session.person.number
         ):
             answers.append(
                 PublishedAnswer(**asdict(row), sources=_resolve_citations(documents_by_id, row.pages))
@@ -185,7 +191,7 @@ async def list_class_answers(session: Session, *, course: int | None = None) -> 
 
 async def load_counts(session: Session) -> DiscussionCountsRow:
     """Return the user's numbers of unread replies and unanswered questions."""
-    (row,) = await session.query(DiscussionCountsRow, "get_discussion_counts", session.person.number)
+    (row,) = await session.query(get_discussion_counts, session.person.number)
     return row
 
 
@@ -313,14 +319,12 @@ async def _build_transcript(session: Session, question: int) -> printouts.Transc
 async def _query_threads(session: Session, taught: Sequence[int]) -> list[ThreadRow]:
     """Return the courses' threads: unanswered ones by longest wait, then the rest, newest first."""
     person = session.person.number
-    rows = [
-        row for course in taught for row in await session.query(ThreadRow, "list_threads", course, person)
-    ]
+    rows = [row for course in taught for row in await session.query(list_threads, course, person)]
     return sorted(rows, key=lambda row: (row.waiting is None, row.waiting or -row.last_timestamp))
 
 
 async def _get_thread_row(session: Session, question: int) -> ThreadRow:
-    rows = await session.query(ThreadRow, "get_thread", question)
+    rows = await session.query(get_thread, question)
     if not rows:
         raise InvalidInputError(
             _("This question has not synced to this computer yet."),

@@ -13,8 +13,8 @@ from lms_desktop.client.session import Session
 from lms_desktop.formats.tracebacks import find_traceback
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, RelevanceReason
-from lms_desktop.school.machines import MachineRow
-from lms_desktop.school.people import SigningKeyRow
+from lms_desktop.school.machines import MachineRow, list_machines
+from lms_desktop.school.people import list_signing_keys
 from lms_desktop.school.tutor import DocumentRow
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.tutor_messages import AnswerStatus as AnswerStatus
@@ -187,11 +187,11 @@ class ExchangeVerifier:
         """
         keys = {}
         for author in set(authors):
-            rows = await session.query(SigningKeyRow, "list_signing_keys", author)
+            rows = await session.query(list_signing_keys, author)
             keys[author] = tuple(row.public for row in rows)
         return cls(
             session.cluster_id,
-            {row.machine: row for row in await session.query(MachineRow, "list_machines")},
+            {row.machine: row for row in await session.query(list_machines)},
             keys,
             {
                 document.document: document

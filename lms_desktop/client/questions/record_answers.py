@@ -23,14 +23,18 @@ from lms_desktop.client.submissions.student_assignment import (
 )
 from lms_desktop.i18n import _, format_long_date
 from lms_desktop.protocol.tutor import RelevanceReason
-from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.assignments import AssignmentRow, list_assignments
 from lms_desktop.school.deadlines import (
     DeadlineSource,
     format_interval,
     has_passed,
     to_local,
 )
-from lms_desktop.school.submission_status import SubmissionStatusRow
+from lms_desktop.school.submission_status import (
+    list_graded_assignments,
+    list_outstanding_assignments,
+    list_student_statuses,
+)
 from lms_desktop.school.submissions import Submission, SubmissionRow
 from lms_desktop.trust.receipts import MAX_SUBMISSION_FILES
 
@@ -170,7 +174,7 @@ async def _answer_for_course(
         reason = RelevanceReason.DUE  # both ask about outstanding work
     target, empty_text = LinkTarget.COURSE, _("Nothing is due right now.")
     if session.person.role is not Role.STUDENT:
-        rows = await session.query(AssignmentRow, "list_assignments", course)
+        rows = await session.query(list_assignments, course)
         open_rows = (
             row for row in rows if not (row.archived or row.closed or has_passed(row.content.due, now))
         )
@@ -182,11 +186,9 @@ async def _answer_for_course(
         student, overrides = session.person.number, await load_accommodations(session)
         if reason in (RelevanceReason.GRADE, RelevanceReason.FEEDBACK):
             target, empty_text = LinkTarget.GRADES, _("You have no grades in this course yet.")
-            statuses = await session.query(SubmissionStatusRow, "list_graded_assignments", student, overrides)
+            statuses = await session.query(list_graded_assignments, student, overrides)
         else:
-            statuses = await session.query(
-                SubmissionStatusRow, "list_outstanding_assignments", student, now, overrides
-            )
+            statuses = await session.query(list_outstanding_assignments, student, now, overrides)
             statuses = sorted(statuses, key=lambda status: has_passed(status.due, now))  # upcoming first
         assignments = [status.assignment for status in statuses if status.course == course]
     lines = []
@@ -202,8 +204,7 @@ async def _submitted_assignments(session: Session, course: int, now: int) -> lis
     pending = [item for item in await session.pending() if item.kind == Submission.KIND]
     in_flight = {await get_outbox_assignment(session, item) for item in pending}
     statuses = await session.query(
-        SubmissionStatusRow,
-        "list_student_statuses",
+        list_student_statuses,
         session.person.number,
         await load_accommodations(session),
     )

@@ -35,7 +35,12 @@ from lms_desktop.protocol.tutor import QuestionQueued as QuestionQueued
 from lms_desktop.protocol.tutor import TextDelta as TextDelta
 from lms_desktop.protocol.tutor import WorkerBusy as WorkerBusy
 from lms_desktop.school import limits
-from lms_desktop.school.tutor import DocumentRow, ExchangeRow, TutorExchange, TutorMode
+from lms_desktop.school.tutor import (
+    DocumentRow,
+    TutorExchange,
+    TutorMode,
+    list_conversation_exchanges,
+)
 from lms_desktop.trust import tutor_messages
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.tutor_messages import MAX_ATTACHED_TEXT_LENGTH as MAX_ATTACHED_TEXT_LENGTH
@@ -223,7 +228,7 @@ class TutorRequest:
 
     async def _load_history(self) -> list[tuple[str, str]]:
         """Return the conversation's recent (question, answer) pairs, oldest first."""
-        rows = await self._session.query(ExchangeRow, "list_conversation_exchanges", self._conversation)
+        rows = await self._session.query(list_conversation_exchanges, self._conversation)
         own_rows = [row for row in rows if row.author == self._session.person.number]
         pending = await list_pending_exchanges(self._session, course=self._course)
         own_rows += [row for row in reversed(pending) if row.conversation == self._conversation]

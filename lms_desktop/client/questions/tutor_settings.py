@@ -4,12 +4,19 @@ from lms_desktop.client.errors import InvalidInputError, TutorDisabledError
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines
-from lms_desktop.school.tutor import TutorConfigure, TutorMode, TutorPolicyRow, TutorSettingRow
+from lms_desktop.school.tutor import (
+    TutorConfigure,
+    TutorMode,
+    TutorPolicyRow,
+    TutorSettingRow,
+    get_tutor_policy,
+    list_tutor_settings,
+)
 
 
 async def list_settings(session: Session, *, course: int) -> list[TutorSettingRow]:
     """Return the course's setting, followed by one per assignment, including those never configured."""
-    return await session.query(TutorSettingRow, "list_tutor_settings", course)
+    return await session.query(list_tutor_settings, course)
 
 
 async def get_effective_setting(
@@ -17,7 +24,7 @@ async def get_effective_setting(
 ) -> TutorPolicyRow:
     """Return the setting that applies now: the stricter of the course's and the assignment's."""
     now = await session.now_ms()
-    (row,) = await session.query(TutorPolicyRow, "get_tutor_policy", course, assignment or 0, now)
+    (row,) = await session.query(get_tutor_policy, course, assignment or 0, now)
     return row
 
 

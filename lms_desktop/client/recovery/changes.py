@@ -30,7 +30,7 @@ from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
 from lms_desktop.school.grades import CommentSave, GradeCorrect, GradeDraft
 from lms_desktop.school.orphans import RESTORABLE
 from lms_desktop.school.overrides import Override
-from lms_desktop.school.people import PersonKeysRow
+from lms_desktop.school.people import get_person_keys
 from lms_desktop.school.rules import COMMAND_SPECS
 from lms_desktop.school.schema import ERASED_TEXT, Command, derive_record_id
 from lms_desktop.school.sections import MaterialMove
@@ -167,15 +167,13 @@ def walk_values(value: object) -> Iterator[object]:
 async def _check_student(session: Session, change: LostChange) -> str:
     for member in getattr(change.command, "students", ()):
         if member < change.details.first_new_person:
-            change.students += tuple(
-                row.name for row in await session.query(PersonKeysRow, "get_person_keys", member)
-            )
+            change.students += tuple(row.name for row in await session.query(get_person_keys, member))
     student = getattr(
         change.plaintext if isinstance(change.command, Override) else change.command, "student", None
     )
     if student is None:
         return ""
-    rows = await session.query(PersonKeysRow, "get_person_keys", student)
+    rows = await session.query(get_person_keys, student)
     if not rows or student >= change.details.first_new_person:  # the ID may have been reassigned
         return _("The student's account was lost too. Add the student again, then redo this change.")
     if rows[0].name == ERASED_TEXT:

@@ -29,14 +29,14 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ReopenClientSession, ValidateCommand
 from lms_desktop.school.assignments import AssignmentArchive, AssignmentClose
 from lms_desktop.school.courses import CourseCreate
-from lms_desktop.school.discussions import ThreadCreate, ThreadPost, ThreadRow
+from lms_desktop.school.discussions import ThreadCreate, ThreadPost, get_thread
 from lms_desktop.school.drafts import (
     DraftContent,
     DraftDelete,
     DraftReference,
-    DraftRow,
     DraftSave,
     EncryptedBlob,
+    list_drafts,
 )
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grades import (
@@ -45,8 +45,8 @@ from lms_desktop.school.grades import (
     GradeDraft,
     GradeFile,
     GradeRelease,
-    GradeRow,
     GradeWrappedKey,
+    list_assignment_grades,
 )
 from lms_desktop.school.lifecycle import Void
 from lms_desktop.school.materials import FileSet
@@ -54,7 +54,7 @@ from lms_desktop.school.orphans import KEEPS_ID, RESTORABLE, replacement_client_
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.overrides import Override
 from lms_desktop.school.schema import Command
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.submissions import list_assignment_submissions
 from lms_desktop.trust.item_encryption import wrap_item_key
 from lms_desktop.trust.wire import Record
 
@@ -166,7 +166,7 @@ class _Restorer:
         loop = asyncio.get_running_loop()
         deadline = loop.time() + self._resubmission_s
         while loop.time() < deadline:
-            rows = await self._session.query(DraftRow, "list_drafts", course)
+            rows = await self._session.query(list_drafts, course)
             if not any(row.draft == draft and row.scheduled_at for row in rows):
                 return
             await asyncio.sleep(_POLL_INTERVAL_S)
@@ -204,7 +204,7 @@ class _Restorer:
         deadline = loop.time() + (0 if assignment in self._awaited else self._resubmission_s)
         graded = getattr(change.command, "submission", 0)
         while graded is not None:
-            rows = await self._session.query(SubmissionRow, "list_assignment_submissions", assignment, ())
+            rows = await self._session.query(list_assignment_submissions, assignment, ())
             if graded in {row.submission for row in rows}:
                 break
             if not graded and len(rows) >= change.details.submissions:
@@ -245,7 +245,7 @@ class _Restorer:
             case ThreadCreate():
                 course, assignment, student = command.course, command.assignment or 0, command_id.author
             case ThreadPost():
-                threads = await self._session.query(ThreadRow, "get_thread", command.question)
+                threads = await self._session.query(get_thread, command.question)
                 if not threads:
                     raise NotRestorableError(outcome_message(Outcome.UNKNOWN_THREAD))
                 course, assignment, student = threads[0].course, threads[0].assignment, threads[0].author
@@ -264,7 +264,7 @@ class _Restorer:
         grade_ids = {wrapped_key.grade for wrapped_key in command.grades}
         rows = [
             row
-            for row in await session.query(GradeRow, "list_assignment_grades", command.assignment)
+            for row in await session.query(list_assignment_grades, command.assignment)
             if row.grade in grade_ids and not row.conflicting
         ]
         wrapped_keys = []

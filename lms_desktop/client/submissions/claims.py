@@ -12,10 +12,11 @@ from lms_desktop.client.errors import CommandRejectedError, FileWriteError, Inva
 from lms_desktop.client.files import printouts
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
+from lms_desktop.school import receipts as school_receipts
 from lms_desktop.school.deadlines import format_time_with_zone
-from lms_desktop.school.lifecycle import EpochRow
+from lms_desktop.school.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.receipts import ClaimRow, ReceiptClaim, claim_from_receipt
+from lms_desktop.school.receipts import ClaimRow, ReceiptClaim, claim_from_receipt, list_student_claims
 from lms_desktop.trust.receipts import FileEntry, FileReceipt, file_commitment
 from lms_desktop.trust.wire import Hash, Record, WireError, encode
 
@@ -32,17 +33,17 @@ class FileNonce(Record):
 
 async def had_disaster_recovery(session: Session) -> bool:
     """Return whether the cluster has been through disaster recovery, and so may have lost submissions."""
-    return len(await session.query(EpochRow, "list_epochs")) > 1
+    return len(await session.query(list_epochs)) > 1
 
 
 async def list_own_claims(session: Session, *, assignment: int) -> list[ClaimRow]:
     """Return the signed-in student's lost submission claims for an assignment."""
-    return await session.query(ClaimRow, "list_student_claims", assignment, session.person.number)
+    return await session.query(list_student_claims, assignment, session.person.number)
 
 
 async def list_claims(session: Session, *, assignment: int) -> list[ClaimRow]:
     """Return all students' lost submission claims for an assignment."""
-    return await session.query(ClaimRow, "list_claims", assignment)
+    return await session.query(school_receipts.list_claims, assignment)
 
 
 async def claim_from_file(session: Session, *, assignment: int, path: Path) -> WriteResult:

@@ -12,7 +12,7 @@ from lms_desktop.client.files.csv_export import format_iso_time, save_csv
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.decryption import decrypt_own_details
 from lms_desktop.i18n import _
-from lms_desktop.school.submissions import Submission, SubmissionRow
+from lms_desktop.school.submissions import Submission, SubmissionRow, list_student_submissions
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +46,7 @@ class SubmissionHistory:
 async def load_submission_history(session: Session) -> SubmissionHistory:
     """Load and decrypt all submissions of the signed-in student."""
     student, student_allowances = session.person.number, await load_accommodations(session)
-    rows = await session.query(SubmissionRow, "list_student_submissions", student, student_allowances)
+    rows = await session.query(list_student_submissions, student, student_allowances)
     committed_ids = {(row.author, row.client_session, row.seq) for row in rows}
     pending = [item for item in await session.pending() if item.kind == Submission.KIND]
     results = await asyncio.to_thread(session.decryptor.decrypt_all_as_student, rows, SubmissionContent)

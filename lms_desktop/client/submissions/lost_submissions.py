@@ -23,11 +23,11 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import claims
 from lms_desktop.client.submissions.receipts import fetch_raw_receipt, iter_earlier_receipts
 from lms_desktop.i18n import _
-from lms_desktop.school.assignments import AssignmentRow
-from lms_desktop.school.lifecycle import EpochRow
+from lms_desktop.school.assignments import get_assignment
+from lms_desktop.school.lifecycle import list_epochs
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.receipts import ClaimRow, last_surviving_index
-from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.school.receipts import last_surviving_index, list_student_claims
+from lms_desktop.school.submissions import list_student_submissions
 from lms_desktop.trust.receipts import FileReceipt, Receipt
 from lms_desktop.trust.wire import Record
 
@@ -97,7 +97,7 @@ class LostSubmissionMonitor:
         async with self._lock:
             messages: list[str] = []
             try:
-                epoch_starts = [row.position for row in await self._session.query(EpochRow, "list_epochs")]
+                epoch_starts = [row.position for row in await self._session.query(list_epochs)]
                 saved_receipts = await self._load()
                 await self._save_earlier_receipts(saved_receipts, len(epoch_starts))
                 lost = [
@@ -167,9 +167,7 @@ class LostSubmissionMonitor:
             for saved in saved_receipts.values()
             if _is_still_in_log(saved.receipt, epoch_starts)
         }
-        rows = await self._session.query(
-            SubmissionRow, "list_student_submissions", self._session.person.number, ()
-        )
+        rows = await self._session.query(list_student_submissions, self._session.person.number, ())
         for row in rows[:MAX_SAVED_RECEIPTS]:
             if (
                 row.position in saved_indexes
@@ -204,10 +202,10 @@ class LostSubmissionMonitor:
     async def _send_claim(self, lost: SavedReceipt, epoch: int) -> Sequence[str]:
         session = self._session
         command = claims.build_claim(lost.raw)
-        assignments = await session.query(AssignmentRow, "get_assignment", command.assignment)
+        assignments = await session.query(get_assignment, command.assignment)
         if not assignments:
             return ()  # The assignment was also lost, or has not replicated yet.
-        rows = await session.query(ClaimRow, "list_student_claims", command.assignment, session.person.number)
+        rows = await session.query(list_student_claims, command.assignment, session.person.number)
         # Already claimed, possibly by the node that held it.
         if lost.position in [(row.epoch, row.lost_index) for row in rows]:
             await claims.save_claim_nonce(session, lost.raw)

@@ -14,9 +14,9 @@ from lms_desktop.client.submissions.decryption import decrypt_own_details
 from lms_desktop.i18n import _, format_integer
 from lms_desktop.protocol.local import GetReceipt, ItemState, ListEarlierReceipts
 from lms_desktop.school import deadlines
-from lms_desktop.school.assignments import AssignmentRow
+from lms_desktop.school.assignments import get_assignment
 from lms_desktop.school.encrypted_items import EncryptedRow
-from lms_desktop.school.machines import MachineRow
+from lms_desktop.school.machines import list_machines
 from lms_desktop.school.submissions import Submission, SubmissionRow
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.errors import TrustError
@@ -67,7 +67,7 @@ async def load_receipt(
     if details.file_list is not None:
         details = await decrypt_own_details(session, version)
         raw = encode(FileReceipt(file_receipt.receipt, details.nonce, details.files))
-    machines = await session.query(MachineRow, "list_machines")
+    machines = await session.query(list_machines)
     names = {machine.machine: machine.name for machine in machines}
     members = [machine for machine in machines if machine.active and not machine.is_guest]
     replicas = _replica_machines(parsed)
@@ -135,7 +135,7 @@ async def _complete_earlier_receipt(session: Session, part: bytes) -> bytes | No
     receipt = Receipt.parse(part)
     envelope = Envelope.parse(receipt.envelope)
     command = decode(Submission, envelope.body)
-    assignments = await session.query(AssignmentRow, "get_assignment", command.assignment)
+    assignments = await session.query(get_assignment, command.assignment)
     if not assignments:
         return None
     encrypted, student_key = command.details, command.details.student

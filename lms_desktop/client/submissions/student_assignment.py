@@ -19,10 +19,15 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import deadlines
 from lms_desktop.school.assignments import AssignmentRow
-from lms_desktop.school.grades import GradeRow, GradeSeen
+from lms_desktop.school.grades import GradeRow, GradeSeen, list_released_grade_history
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.submission_status import SubmissionStatusRow
-from lms_desktop.school.submissions import Submission, SubmissionRow, SubmissionWithdraw
+from lms_desktop.school.submission_status import SubmissionStatusRow, get_student_status
+from lms_desktop.school.submissions import (
+    Submission,
+    SubmissionRow,
+    SubmissionWithdraw,
+    list_submission_versions,
+)
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.wire import Record, decode
 
@@ -77,16 +82,12 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
     """
     row = await get_assignment(session, assignment)
     student, override_set = session.person.number, await load_overrides(session)
-    statuses = await session.query(
-        SubmissionStatusRow, "get_student_status", assignment, student, override_set.accommodations
-    )
+    statuses = await session.query(get_student_status, assignment, student, override_set.accommodations)
     if not statuses:
         raise InvalidInputError(
             _("You are not enrolled in this assignment's course."), location=row.content.title
         )
-    versions = await session.query(
-        SubmissionRow, "list_submission_versions", assignment, student, override_set.accommodations
-    )
+    versions = await session.query(list_submission_versions, assignment, student, override_set.accommodations)
     conflicting = find_conflicting_version(versions)
     override = override_set.effective.get((assignment, student))
     committed_ids = {(version.author, version.client_session, version.seq) for version in versions}
@@ -104,9 +105,7 @@ async def load_assignment_details(session: Session, *, assignment: int) -> Assig
 
 async def mark_grade_seen(session: Session, *, assignment: int) -> None:
     """Mark the student's released grade as read, which clears the unread badge."""
-    statuses = await session.query(
-        SubmissionStatusRow, "get_student_status", assignment, session.person.number, ()
-    )
+    statuses = await session.query(get_student_status, assignment, session.person.number, ())
     if statuses and statuses[0].has_unread_grade and statuses[0].released is not None:
         command = GradeSeen(statuses[0].released)
         try:
@@ -137,9 +136,7 @@ async def load_released_grade(session: Session, status: SubmissionStatusRow) -> 
     """
     if status.released is None:
         return None
-    history = await session.query(
-        GradeRow, "list_released_grade_history", status.assignment, session.person.number
-    )
+    history = await session.query(list_released_grade_history, status.assignment, session.person.number)
     for position, row in enumerate(history):
         if row.grade == status.released:
             has_earlier_grade = any(grade.submission == row.submission for grade in history[position + 1 :])

@@ -42,8 +42,8 @@ from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school import limits
 from lms_desktop.school.assignments import Assignment, RequiredFile
-from lms_desktop.school.machines import MachineRow
-from lms_desktop.school.submissions import Submission, SubmissionRow
+from lms_desktop.school.machines import list_machines
+from lms_desktop.school.submissions import Submission, SubmissionRow, list_submission_versions
 from lms_desktop.trust.envelope import CLIENT_SESSION_BYTES
 from lms_desktop.trust.item_encryption import FileKey, generate_item_key
 from lms_desktop.trust.primitives import random_bytes
@@ -437,7 +437,7 @@ async def wait_for_submission(
     Raises:
         CommandRejectedError: The cluster rejected the submission.
     """
-    names = {row.machine: row.name for row in await session.query(MachineRow, "list_machines")}
+    names = {row.machine: row.name for row in await session.query(list_machines)}
 
     def on_change(updated: OutboxItem) -> None:
         if on_progress is not None:
@@ -567,16 +567,12 @@ def _outbox_label(title: str) -> str:
 
 
 async def _last_version(session: Session, assignment: int) -> SubmissionRow | None:
-    rows = await session.query(
-        SubmissionRow, "list_submission_versions", assignment, session.person.number, ()
-    )
+    rows = await session.query(list_submission_versions, assignment, session.person.number, ())
     return next((row for row in rows if not row.conflicting), None)
 
 
 async def _has_submitted_since(session: Session, assignment: int, queued_ms: int) -> bool:
-    rows = await session.query(
-        SubmissionRow, "list_submission_versions", assignment, session.person.number, ()
-    )
+    rows = await session.query(list_submission_versions, assignment, session.person.number, ())
     return any(row.queued_at >= queued_ms for row in rows)
 
 

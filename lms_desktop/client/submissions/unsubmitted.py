@@ -18,7 +18,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit, working_copies
 from lms_desktop.client.submissions.file_selection import ChosenFolder
 from lms_desktop.client.submissions.student_assignment import get_outbox_assignment
-from lms_desktop.school.submissions import Submission, SubmissionRow
+from lms_desktop.school.submissions import Submission, list_submission_versions
 from lms_desktop.trust.wire import Record
 
 TEXT_KEY_PREFIX = "text/"
@@ -140,7 +140,5 @@ async def _assignments_with_drafts(session: Session, prefix: str) -> set[int]:
 
 
 async def _latest_version(session: Session, assignment: int) -> int:
-    rows = await session.query(
-        SubmissionRow, "list_submission_versions", assignment, session.person.number, ()
-    )
+    rows = await session.query(list_submission_versions, assignment, session.person.number, ())
     return max((row.number for row in rows), default=0)

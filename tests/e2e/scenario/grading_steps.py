@@ -15,7 +15,7 @@ from lms_desktop.client.submissions.student_assignment import (
 from lms_desktop.demo.cluster import poll_until
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.school.encrypted_items import WrappedKey
-from lms_desktop.school.grades import GradeRelease, GradeRow, GradeWrappedKey
+from lms_desktop.school.grades import GradeRelease, GradeRow, GradeWrappedKey, list_grade_history
 from lms_desktop.school.outcomes import Outcome
 from tests.e2e.lab import read_single_file
 from tests.e2e.scenario.setup_steps import POINTS
@@ -114,7 +114,7 @@ async def _check_draft_hidden(student: Session, assignment: int) -> None:
     name = student.person.name
 
     async def written() -> list[GradeRow]:
-        return await student.query(GradeRow, "list_grade_history", assignment, student.person.number)
+        return await student.query(list_grade_history, assignment, student.person.number)
 
     drafts = await poll_until(written, f"The draft for {name} did not reach their machine.")
     encrypted = all(draft.student_wrapped_key is None for draft in drafts)

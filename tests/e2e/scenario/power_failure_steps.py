@@ -14,8 +14,8 @@ from lms_desktop.demo.nodes import DemoNode
 from lms_desktop.demo.school import INSTRUCTOR
 from lms_desktop.protocol.local import NodeStatus
 from lms_desktop.resources import resource
-from lms_desktop.school.assignments import AssignmentRow
-from lms_desktop.school.materials import MaterialRow
+from lms_desktop.school.assignments import get_assignment
+from lms_desktop.school.materials import get_material
 from tests.e2e.lab import has_blob, read_single_file, sha256_of
 from tests.e2e.scenario.discussion_steps import REPLY
 from tests.e2e.scenario.grading_steps import GRADES, REGRADED
@@ -98,8 +98,8 @@ async def _check_convergence(scenario: ScenarioState) -> None:
 async def _check_files(scenario: ScenarioState) -> None:
     """Check that every machine stores each public file and serves it intact."""
     instructor = scenario.sessions[INSTRUCTOR.username]
-    material = (await instructor.query(MaterialRow, "get_material", scenario.material, 0))[0]
-    task = (await instructor.query(AssignmentRow, "get_assignment", scenario.assignment))[0].content.files
+    material = (await instructor.query(get_material, scenario.material, 0))[0]
+    task = (await instructor.query(get_assignment, scenario.assignment))[0].content.files
     assert task is not None
     assert material.content.files is not None
     for machine in scenario.members:

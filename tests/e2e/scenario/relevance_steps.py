@@ -6,7 +6,7 @@ from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
 from lms_desktop.client.questions import conversations, discussions, tutor
 from lms_desktop.demo.cluster import poll_until
 from lms_desktop.demo.school import INSTRUCTOR
-from lms_desktop.school.discussions import ThreadRow
+from lms_desktop.school.discussions import get_thread
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from tests.e2e.scenario.state import ScenarioError, ScenarioState, expect
 from tests.e2e.scenario.submission_steps import MIA, YUSUF, ZOFIA
@@ -60,7 +60,7 @@ async def _check_private_to_staff(scenario: ScenarioState, question: int, pages:
     instructor = await scenario.sign_in(INSTRUCTOR.username, scenario.machines["B"])
 
     async def arrived() -> bool:
-        return bool(await instructor.query(ThreadRow, "get_thread", question))
+        return bool(await instructor.query(get_thread, question))
 
     await poll_until(arrived, "The question did not reach the instructor's machine.")
     thread = await discussions.load_thread(instructor, question=question)
@@ -79,7 +79,7 @@ async def _check_private_to_staff(scenario: ScenarioState, question: int, pages:
         pass
     else:
         raise ScenarioError("Another student's app shows the question.")
-    (row,) = await other.query(ThreadRow, "get_thread", question)
+    (row,) = await other.query(get_thread, question)
     try:
         await other.decryptor.decrypt_as_staff(row, QuestionContent)
     except CannotDecryptError:

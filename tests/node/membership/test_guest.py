@@ -9,7 +9,7 @@ from lms_desktop.node.membership import guest
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.protocol.local import ListMachines, ListPeersSeenBy
 from lms_desktop.protocol.peers import PeerObservation
-from lms_desktop.school.machines import GuestTokenAdd, MachineRow
+from lms_desktop.school.machines import GuestTokenAdd, list_machines
 from lms_desktop.trust.keyring import derive_join_keys
 from lms_desktop.trust.primitives import random_bytes
 from tests.node.processes import NodeProcess, ProcessCluster, process_cluster, until
@@ -103,5 +103,5 @@ def test_running_guest_takes_a_new_identity_before_expiry(tmp_path: Path) -> Non
         assert guest_node.running
         cluster.wait_for_convergence()
         assert before not in {entry.machine for entry in first.call(ListMachines()).machines}
-        rows = {row.machine: row for row in first.rows(MachineRow, "list_machines")}
+        rows = {row.machine: row for row in first.rows(list_machines)}
         assert not rows[before].active, "the old identity must be retired"
