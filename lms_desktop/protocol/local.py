@@ -961,10 +961,18 @@ class CancelRestore(Request[None]):
 
 
 class Changed(Extensible, tag=True):
-    """The ledger advanced to index `applied`. `flags` marks the changed areas (`Changes`)."""
+    """The ledger advanced to index `applied`. `flags` marks the changed areas (`Changes`).
+
+    Attributes:
+        scopes: The (areas, course, assignment, student) of each change, where nil means any. If it is empty,
+            anything in `flags` may have changed.
+    """
 
     flags: int
     applied: int
+    scopes: Annotated[
+        tuple[tuple[int, int | None, int | None, int | None], ...], Meta(max_length=MAX_ARRAY_ITEMS)
+    ] = ()
 
 
 class ItemChanged(Extensible, tag=True):

@@ -144,10 +144,29 @@ class AssignmentInfo(NamedTuple):
     max_bytes: int
 
     def rule_result(
-        self, effects: Effects, changes: Changes, *, person: int | None = None, count: int | None = None
+        self,
+        effects: Effects,
+        changes: Changes,
+        *,
+        person: int | None = None,
+        count: int | None = None,
+        student: int | None = None,
     ) -> RuleResult:
-        """Build a `RuleResult` whose audit entry names this assignment and its course."""
-        return RuleResult(effects, changes, self.course, person, count, self.title, self.position)
+        """Build a `RuleResult` whose audit entry names this assignment and its course.
+
+        The change is scoped to `student`, who defaults to the `person` in the audit entry.
+        """
+        return RuleResult(
+            effects,
+            changes,
+            self.course,
+            person,
+            count,
+            self.title,
+            self.position,
+            assignment=self.number,
+            student=student or person,
+        )
 
 
 def require_assignment(db: Database, number: int) -> AssignmentInfo:

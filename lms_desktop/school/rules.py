@@ -36,6 +36,7 @@ from lms_desktop.school.schema import (
 from lms_desktop.trust.wire import WireError, decode
 
 Effects = tuple[Value, ...]
+ScopeIds = tuple[int | None, int | None, int | None]
 AuditEntry = tuple[Value, ...]
 """The column values of a `school_audit` row."""
 
@@ -116,12 +117,14 @@ class ApplyResult(Struct, frozen=True, gc=False):
         code: An `Outcome`.
         effects: Kind-specific values that are hashed into the state digest. Empty if rejected.
         audit: The row to add to `school_audit`, if any.
+        scope: The (course, assignment, student) that `changes` is confined to. None means any.
     """
 
     code: int
     effects: Effects = ()
     changes: Changes = Changes.NOTHING
     audit: AuditEntry | None = None
+    scope: ScopeIds = (None, None, None)
 
 
 class RuleResult(Struct, frozen=True, gc=False):
@@ -131,6 +134,8 @@ class RuleResult(Struct, frozen=True, gc=False):
         count: A quantity, or the index of the audit template if the command has several.
         subject_index: The log index of the entry that `subject` was copied from, so that purging that entry
             also blanks the subject.
+        assignment: Set if the change is confined to one assignment. Like `course`, it scopes the event.
+        student: Set if it is confined to one student. Other students' windows then ignore it.
     """
 
     effects: Effects
@@ -141,6 +146,8 @@ class RuleResult(Struct, frozen=True, gc=False):
     subject: str = ""
     subject_index: int | None = None
     audited: bool = True
+    assignment: int | None = None
+    student: int | None = None
 
 
 class RuleViolationError(Exception):
@@ -385,9 +392,12 @@ def apply_command(db: Database, kind: int, body: bytes, ctx: CommandContext) -> 
         result = _dispatch(db, kind, body, ctx)
     except RuleViolationError as violation:
         return rejection_result(ctx, kind, violation.code)
+    scope = result.course or None, result.assignment or None, result.student
     if not result.audited:
-        return ApplyResult(0, result.effects, result.changes)
-    return ApplyResult(0, result.effects, _with_audit(result.changes), _audit_entry(ctx, kind, 0, result))
+        return ApplyResult(0, result.effects, result.changes, None, scope)
+    return ApplyResult(
+        0, result.effects, _with_audit(result.changes), _audit_entry(ctx, kind, 0, result), scope
+    )
 
 
 def _dispatch(db: Database, kind: int, body: bytes, ctx: CommandContext) -> RuleResult:

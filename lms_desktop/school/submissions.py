@@ -229,7 +229,10 @@ def _apply_submission(db: Database, command: Submission, ctx: CommandContext) ->
     if not conflicting:
         set_current_record(db, assignment.number, student, "submission", submission)
     return assignment.rule_result(
-        (submission, versions + 1, conflicting), Changes.SUBMISSIONS | Changes.PROGRESS, count=versions + 1
+        (submission, versions + 1, conflicting),
+        Changes.SUBMISSIONS | Changes.PROGRESS,
+        count=versions + 1,
+        student=ctx.author,
     )
 
 
@@ -264,7 +267,7 @@ def _apply_submission_withdraw(db: Database, command: SubmissionWithdraw, ctx: C
     )
     set_current_record(db, number, student, "submission", None)
     return assignment.rule_result(
-        (command.submission,), Changes.SUBMISSIONS | Changes.PROGRESS, count=version
+        (command.submission,), Changes.SUBMISSIONS | Changes.PROGRESS, count=version, student=ctx.author
     )
 
 

@@ -4,6 +4,7 @@ import asyncio
 from types import SimpleNamespace
 from typing import Any
 
+from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.screen.page import Page
 from lms_desktop.views.widgets.notifications import Notifier
@@ -34,7 +35,7 @@ def test_changes_during_load_are_coalesced_into_one_reload(themed_app, qtbot, ru
     page._reload_timer.timeout.connect(lambda: timeouts.append(page.loads_started))
     page.refresh()
     for change in range(1, 4):
-        page.on_changes(Changes.SUBMISSIONS)
+        page.on_changes(ChangeSet.unscoped(Changes.SUBMISSIONS))
         run.until(lambda change=change: len(timeouts) >= change)
     assert page.loads_started == 1, "restarting the load would starve the page"
     page.released.set()

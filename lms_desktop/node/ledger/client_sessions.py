@@ -17,7 +17,7 @@ from msgspec import Struct
 from lms_desktop.node.storage.database import insert_all
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.rules import ApplyResult, AuditEntry
+from lms_desktop.school.rules import ApplyResult, AuditEntry, ScopeIds
 from lms_desktop.trust.envelope import AnyCommand, CommandId, Envelope
 
 CommandKey = tuple[int, bytes, int]
@@ -66,6 +66,7 @@ class EntryOutcome(Struct, frozen=True, gc=False):
     final: bool
     changes: Changes
     envelope_hash: bytes
+    scope: ScopeIds
 
 
 @dataclass(frozen=True, slots=True)

@@ -518,7 +518,7 @@ class Ledger(LedgerView):
         consumed = command_id if consumes_seq and final else None
         self._client_sessions.record(entry, result, hash_of_effects, self.digest, hash_of_envelope, consumed)
         return EntryOutcome(
-            entry.index, entry.type, *command_id, code, final, result.changes, hash_of_envelope
+            entry.index, entry.type, *command_id, code, final, result.changes, hash_of_envelope, result.scope
         )
 
     def _set_genesis(self, genesis: Genesis | None) -> None:

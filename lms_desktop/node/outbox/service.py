@@ -34,6 +34,7 @@ from lms_desktop.protocol import local
 from lms_desktop.protocol.consensus import Entry, EntryType
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
+from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.materials import material_manifests
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.queries import QUERIES
@@ -250,12 +251,14 @@ class OutboxService:
         self._server.publish(local.ItemChanged(item.as_record()))
 
     def _on_applied(self, _entries: Sequence[Entry], outcomes: Sequence[object]) -> None:
-        changes = Changes.NOTHING
+        scopes = set()
         for outcome in outcomes:
             assert isinstance(outcome, EntryOutcome)
-            changes |= outcome.changes
+            scopes.add((outcome.changes, outcome.scope))
+        change_set = ChangeSet(ChangeScope(int(areas), *ids) for areas, ids in scopes)
+        changes = change_set.areas
         if changes:
-            self._server.publish(local.Changed(int(changes), self._ledger.applied))
+            self._server.publish(local.Changed(int(changes), self._ledger.applied, tuple(change_set.scopes)))
             self._tutoring.on_ledger_changed(changes)
         if changes & Changes.ERASED:
             self._host.raft.evict_entries(self._ledger.applied)

@@ -31,6 +31,7 @@ from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
 from lms_desktop.i18n import N_, _
+from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions import SubmissionRow
 from lms_desktop.views.grading.autosave import GradeAutosaver, grade_content
@@ -402,7 +403,7 @@ class GradingPage(Page):
         self._undoing = False
 
     def _on_saved(self, student: GradingRow, conflict: api.GradeConflict | None) -> bool:
-        self.on_changes(Changes.GRADES)
+        self.on_changes(ChangeSet.unscoped(Changes.GRADES))
         if self._row is None or student.student != self._row.student:
             return False
         self.form.show_conflict(conflict)

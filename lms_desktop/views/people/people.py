@@ -16,6 +16,7 @@ from lms_desktop.client.people import people as api
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
+from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people import AccountRow
 from lms_desktop.views.people.erasure import ErasePersonDialog
@@ -147,10 +148,10 @@ class PeoplePage(Page):
             [item for item in self._accounts if query in f"{item.name} {item.username}".casefold()]
         )
 
-    def on_changes(self, flags: Changes) -> None:
+    def on_changes(self, changes: ChangeSet) -> None:
         """Skip refreshes during an import, which makes one change per person. It refreshes at the end."""
         if self._import_dialog is None or not isValid(self._import_dialog):
-            super().on_changes(flags)
+            super().on_changes(changes)
 
     def _on_selection_changed(self, person: AccountRow | None) -> None:
         self._edit.setEnabled(person is not None)

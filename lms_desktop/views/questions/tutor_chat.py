@@ -22,6 +22,7 @@ from lms_desktop.client.questions.discussions import PublishedAnswer, find_simil
 from lms_desktop.client.questions.exchanges import AnswerStatus
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import N_, _, format_integer, ngettext
+from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.tutor import TutorMode, TutorPolicyRow
 from lms_desktop.views.questions.ask_instructor import AskInstructorDialog
@@ -259,10 +260,10 @@ class TutorChatPage(Page):
             self.attachment.draft.open(f"{name}/attachment")
             self.composer.setFocus()
 
-    def on_changes(self, flags: Changes) -> None:
+    def on_changes(self, changes: ChangeSet) -> None:
         """Also refresh the answers that came from the school's records."""
-        super().on_changes(flags)
-        if flags & (Changes.SUBMISSIONS | Changes.GRADES):
+        super().on_changes(changes)
+        if changes.areas & (Changes.SUBMISSIONS | Changes.GRADES):
             self._records_debouncer.schedule()
 
     def _refresh_record_answers(self) -> None:

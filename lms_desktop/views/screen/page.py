@@ -14,6 +14,7 @@ from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
+from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.deadlines import end_of_minute, has_passed
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.screen.intervals import Intervals
@@ -78,11 +79,15 @@ class Page(QWidget):
 
     Attributes:
         reload_on: The areas whose changes make the page reload.
+        course_id: If set, changes in other courses are ignored.
+        assignment_id: If set, changes to other assignments are ignored.
         shortcut_help: (keys, description) of the page's shortcuts, for the help overlay.
     """
 
     reload_on: ClassVar[Changes] = Changes(0)
     shortcut_help: ClassVar[tuple[tuple[str, str], ...]] = ()
+    course_id: int | None = None
+    assignment_id: int | None = None
 
     def __init__(self, context: PageContext) -> None:
         super().__init__()
@@ -93,6 +98,8 @@ class Page(QWidget):
         self.session = context.session
         self.tasks = TaskScope(context.messages)
         self._loaded = False
+        self._pending_changes = ChangeSet()
+        self._needs_full_load = True
         self._stack = QStackedLayout(self)
         self._placeholder = vbox()
         """Holds the loading indicator or error until the content has loaded."""
@@ -100,8 +107,10 @@ class Page(QWidget):
         self._content: QWidget | None = None
         self._loading_timer = QTimer(self, singleShot=True, interval=LOADING_INDICATOR_DELAY_MS)
         self._loading_timer.timeout.connect(lambda: self._show_placeholder(_loading_indicator()))
-        self._reload_timer = ReloadTimer(self, self.tasks, "load", self.refresh, RELOAD_DELAY_MS)
-        self._deadline_timer = DeadlineTimer(self, self._reload_timer.schedule)
+        self._reload_timer = ReloadTimer(
+            self, self.tasks, "load", self._apply_pending_changes, RELOAD_DELAY_MS
+        )
+        self._deadline_timer = DeadlineTimer(self, self._on_deadline)
 
     def set_content(self, content: QWidget) -> None:
         """Set the widget to show once `load` has succeeded."""
@@ -110,6 +119,13 @@ class Page(QWidget):
 
     async def load(self) -> None:
         """Fetch the page's data and update its widgets. The base class reports any exception."""
+
+    async def apply_changes(self, changes: ChangeSet) -> None:
+        """Update the page after the changes that concern it. Override this to reload only the affected rows.
+
+        It runs only after a successful load or update, and never concurrently with one.
+        """
+        await self.load()
 
     @property
     def is_loaded(self) -> bool:
@@ -131,9 +147,10 @@ class Page(QWidget):
         else:
             self._deadline_timer.stop()
 
-    def on_changes(self, flags: Changes) -> None:
-        """Schedule a coalesced reload if any changed area is in `reload_on`."""
-        if flags & self.reload_on:
+    def on_changes(self, changes: ChangeSet) -> None:
+        """Schedule a coalesced `apply_changes` if any of the changes concern this page."""
+        if relevant := changes.select(self.reload_on, course=self.course_id, assignment=self.assignment_id):
+            self._pending_changes |= relevant
             self._reload_timer.schedule()
 
     def on_outbox_item(self, item: OutboxItem) -> None:
@@ -153,9 +170,21 @@ class Page(QWidget):
         self.on_leave()
         self.tasks.cancel()
 
-    async def _load(self) -> None:
+    def _on_deadline(self) -> None:
+        self._pending_changes = ChangeSet.unscoped(~Changes.NOTHING)
+        self._reload_timer.schedule()
+
+    def _apply_pending_changes(self) -> None:
+        changes, self._pending_changes = self._pending_changes, ChangeSet()
+        if self._needs_full_load or not changes:
+            self.refresh()
+        else:
+            self.tasks.start(self._load(changes), key="load")
+
+    async def _load(self, changes: ChangeSet | None = None) -> None:
+        self._needs_full_load = True  # stays set if this fails or is cancelled
         try:
-            await self.load()
+            await (self.load() if changes is None else self.apply_changes(changes))
         except SignedOutError:
             return
         except ClientError as error:
@@ -167,7 +196,7 @@ class Page(QWidget):
             self._show_placeholder(EmptyState("alert", message.text, message.hint, retry))
             return
         self._loading_timer.stop()
-        self._loaded = True
+        self._loaded, self._needs_full_load = True, False
         if self._content is not None:
             self._stack.setCurrentWidget(self._content)
             QTimer.singleShot(0, self, lambda: restore_focus(self.window()))  # its target may only exist now

@@ -21,6 +21,7 @@ from lms_desktop.client.submissions import submit, unsubmitted, working_copies
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import Changed, ItemChanged, NodeStatus, StatusChanged
+from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.screen.autosave import flush_drafts
 from lms_desktop.views.screen.intervals import Intervals
@@ -427,13 +428,15 @@ class Shell(QWidget):
         if self.page is None:
             return  # locked: nothing can be decrypted, and unlocking reloads everything
         match event:
-            case Changed(flags=flags):
+            case Changed(flags=flags, scopes=scopes):
                 if flags & inbox_api.INBOX_CHANGES:
                     self._refresh_debouncer.schedule()
                 if flags & Changes.SCHOOL:
                     self.tasks.start(self._reload_school_settings(), key="school")
                 if self.page is not None:
-                    self.page.on_changes(Changes(flags))
+                    self.page.on_changes(
+                        ChangeSet(map(ChangeScope._make, scopes)) or ChangeSet.unscoped(flags)
+                    )
             case ItemChanged():
                 self.refresh_status()
                 if self.page is not None:
