@@ -46,6 +46,7 @@ ONLY_IMPORTED_BY = {
 PURE = {
     "node/raft/": {"asyncio", "os", "random", "secrets", "socket", "sqlite3", "threading", "time", "zmq"},
     "school/": {"asyncio", "random", "secrets", "socket", "time", "zmq"},
+    "assessment/": {"asyncio", "random", "secrets", "socket", "sqlite3", "time", "zmq"},
     **{
         path_in_package(module): {"datetime", "locale", "unicodedata", "zoneinfo"}
         for module in (PACKAGE / "school").glob("*.py")

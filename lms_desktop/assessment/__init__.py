@@ -1,0 +1,1 @@
+"""Questions, quizzes and scoring. Pure: no clock, network, storage or unseeded randomness."""

@@ -1,0 +1,136 @@
+"""A question with its answer key, and the review of one response to it."""
+
+from collections.abc import Iterable
+from fractions import Fraction
+from hashlib import sha256
+from math import floor
+from typing import Annotated, Final, get_args
+
+from lms_desktop.assessment.prompts import (
+    MAX_IMAGE_BYTES,
+    MAX_ITEM_POINTS,
+    MAX_PARTS,
+    PARTS,
+    ItemImage,
+    ItemPoints,
+    ItemPrompt,
+    Line,
+    Markdown,
+    Response,
+)
+from lms_desktop.assessment.types.base import FULL_CREDIT, Credit, InvalidItemError
+from lms_desktop.assessment.types.blanks import FillInBlanks
+from lms_desktop.assessment.types.essay import Essay
+from lms_desktop.assessment.types.file_upload import FileUpload
+from lms_desktop.assessment.types.matching import Matching
+from lms_desktop.assessment.types.multiple_choice import MultipleChoice
+from lms_desktop.assessment.types.numeric import Numeric
+from lms_desktop.assessment.types.short_answer import ShortAnswer
+from lms_desktop.assessment.types.single_choice import SingleChoice
+from lms_desktop.assessment.types.text_only import TextOnly
+from lms_desktop.assessment.types.true_false import TrueFalse
+from lms_desktop.i18n import _
+from lms_desktop.trust.wire import Count, Int64, Record, WireError, decode, encode
+
+MAX_ITEM_BYTES: Final = 20_000_000
+
+AnyBody = (
+    SingleChoice
+    | MultipleChoice
+    | TrueFalse
+    | Numeric
+    | ShortAnswer
+    | FillInBlanks
+    | Matching
+    | Essay
+    | FileUpload
+    | TextOnly
+)
+BODY_TYPES: Final[dict[str, type[AnyBody]]] = {body.kind(): body for body in get_args(AnyBody)}
+
+
+class ItemReview(Record):
+    """The score and feedback for one response. It reveals the answer key.
+
+    Attributes:
+        credit: The share earned, or None if staff must grade the response.
+        points: Hundredths earned, or None likewise. Negative if a wrong answer has a penalty.
+        parts: The credit of each field, if there are several.
+        solution: The `Response.values` of a best answer.
+        images: Those that `feedback` shows.
+    """
+
+    item: Count
+    credit: Credit | None
+    points: Int64 | None
+    parts: Annotated[tuple[Credit, ...], PARTS] = ()
+    feedback: str = ""
+    solution: Annotated[tuple[str, ...], PARTS] = ()
+    images: Annotated[tuple[ItemImage, ...], PARTS] = ()
+
+
+class QuizItem(Record):
+    """A question as staff see it. Students get only its `prompt`.
+
+    Attributes:
+        category: A path such as "Unit 1/Loops".
+        feedback: Shown after any response, below `correct_feedback` or `incorrect_feedback`.
+    """
+
+    text: Markdown
+    body: AnyBody
+    points: ItemPoints = 100
+    name: Line = ""
+    category: Line = ""
+    feedback: Markdown = ""
+    correct_feedback: Markdown = ""
+    incorrect_feedback: Markdown = ""
+    images: Annotated[tuple[ItemImage, ...], PARTS] = ()
+
+    def validate(self) -> None:
+        """Raise `InvalidItemError` unless the question can be stored, answered and scored."""
+        if not self.text.strip():
+            raise InvalidItemError(_("The question has no text"))
+        self.body.validate(self.text)
+        try:
+            decode(QuizItem, encode(self), limit=MAX_ITEM_BYTES)
+        except WireError as error:
+            raise InvalidItemError(
+                _("The question is too large, or a value is out of range"),
+                hint=_("Use at most {parts} answers, {points} points and {size} MB per image.").format(
+                    parts=MAX_PARTS, points=MAX_ITEM_POINTS // 100, size=MAX_IMAGE_BYTES // 1_000_000
+                ),
+            ) from error
+
+    def prompt(self, index: int = 0) -> ItemPrompt:
+        """Return what students see: no name, category, key, feedback or feedback images."""
+        fields = self.body.fields()
+        texts = [self.text, *(text for field in fields for text in (field.label, *field.options))]
+        points = self.points if fields else 0
+        return ItemPrompt(index, self.body.kind(), self.text, points, fields, used_images(self.images, texts))
+
+    def review(self, response: Response, points: int) -> ItemReview:
+        """Score a response to this question where it is worth `points` hundredths."""
+        fraction, specific, parts = self.body.evaluate(response)
+        overall = self.correct_feedback if fraction == 1 else self.incorrect_feedback
+        texts = (*specific, "" if fraction is None else overall, self.feedback)
+        return ItemReview(
+            response.item,
+            None if fraction is None else round(fraction * FULL_CREDIT),
+            None if fraction is None else floor(fraction * points + Fraction(1, 2)),
+            tuple(round(part * FULL_CREDIT) for part in parts),
+            "\n\n".join(dict.fromkeys(filter(None, texts))),
+            self.body.solution(),
+            used_images(self.images, texts),
+        )
+
+
+def item_image(data: bytes, suffix: str) -> ItemImage:
+    """Name an image after its content. `suffix` includes the dot."""
+    return ItemImage(sha256(data).hexdigest()[:16] + suffix.lower(), data)
+
+
+def used_images(images: Iterable[ItemImage], texts: Iterable[str]) -> tuple[ItemImage, ...]:
+    """Return the images that `texts` refer to, sorted so that the author's order is lost."""
+    source = "\n".join(texts)
+    return tuple(sorted({image for image in images if image.name in source}, key=lambda image: image.name))

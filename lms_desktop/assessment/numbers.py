@@ -1,0 +1,66 @@
+"""Reads typed numbers exactly: `1,5`, `1 500`, `3/2`, `1 1/2`, `3e8`, `3x10^8` and `9.81 m/s²`."""
+
+import re
+from decimal import Context, Decimal
+from fractions import Fraction
+from typing import Final, NamedTuple
+
+from lms_desktop.assessment.prompts import MAX_ANSWER_LENGTH
+
+_SUPERSCRIPTS: Final = str.maketrans("⁰¹²³⁴⁵⁶⁷⁸⁹⁻⁺", "0123456789-+")
+_SIGNS: Final = str.maketrans("−–⁄’", "--/'")
+_DECIMAL: Final = r"(?:\d{1,3}(?:[ ']\d{3})+(?:[.,]\d+)?|[.,]?\d[\d.,]*)"
+_POWER: Final = r"10 ?(?:\^|\*\*) ?"
+_NUMBER: Final = re.compile(
+    rf"(?P<sign>[-+]?) ?(?:(?:(?P<whole>\d+) )??(?P<top>{_DECIMAL}) ?/ ?(?P<bottom>-?{_DECIMAL})"
+    rf"|(?:(?P<mantissa>{_DECIMAL}) ?(?:[eE]|[xX×*·] ?{_POWER})|{_POWER})"
+    r"(?P<bracket>[({])?(?P<exponent>[-+]?\d{1,3})(?(bracket)[)}])"
+    rf"|(?P<plain>{_DECIMAL})) ?(?P<unit>(?![xX] ?\d|[eE][-+\d])(?:[^\W\d]|[%‰°$€£¥℃]|/[^\W\d]).*)?"
+)
+
+
+class Quantity(NamedTuple):
+    value: Fraction
+    unit: str
+
+
+def normalise_unit(unit: str) -> str:
+    """Return the form in which units are compared. Case matters: mW is not MW."""
+    return re.sub(r"[\s*·^]", "", unit.translate(_SUPERSCRIPTS).translate(_SIGNS)).replace("µ", "μ")
+
+
+def parse_quantity(text: str, *, decimal_comma: bool = False) -> Quantity | None:
+    """Read a number with an optional unit, or return None.
+
+    Args:
+        text: What was typed. Either a point or a comma may be the decimal separator.
+        decimal_comma: Read the ambiguous "1,500" as 1.5 instead of 1500.
+    """
+    text = " ".join(text.translate(_SIGNS).split())
+    text = re.sub("(?<=10)[⁰¹²³⁴-⁹⁻⁺]+", lambda power: "^" + power[0].translate(_SUPERSCRIPTS), text)
+    text = re.sub(r"^([$€£¥]) ?(.*)", r"\2 \1", text)
+    if len(text) > MAX_ANSWER_LENGTH or (match := _NUMBER.fullmatch(text)) is None:
+        return None
+    try:
+        value = _decimal(match["top"] or match["mantissa"] or match["plain"] or "1", decimal_comma)
+        value /= _decimal(match["bottom"] or "1", decimal_comma)
+    except (ValueError, ZeroDivisionError):
+        return None
+    value = (value + int(match["whole"] or 0)) * Fraction(10) ** int(match["exponent"] or 0)
+    return Quantity(-value if match["sign"] == "-" else value, match["unit"] or "")
+
+
+def _decimal(text: str, decimal_comma: bool) -> Fraction:
+    is_ambiguous = text.count(",") == 1 and "." not in text
+    if re.fullmatch(r"[1-9]\d{0,2}(,\d{3})+(\.\d*)?", text) and not (decimal_comma and is_ambiguous):
+        text = text.replace(",", "")
+    elif re.fullmatch(r"[1-9]\d{0,2}((\.\d{3})+,\d*|(\.\d{3}){2,})", text):
+        text = text.replace(".", "")
+    return Fraction(re.sub("[ ']", "", text).replace(",", "."))
+
+
+def format_number(value: Fraction, digits: int = 40) -> str:
+    """Format with a decimal point, at most `digits` significant digits, and an exponent only if extreme."""
+    context = Context(prec=digits)
+    number = context.divide(Decimal(value.numerator), Decimal(value.denominator)).normalize(context)
+    return format(number, "f" if -10 < number.adjusted() < 16 else "e")

@@ -1,0 +1,102 @@
+"""What a student sees and sends. No record here has a field for an answer key or for feedback."""
+
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from lms_desktop.trust.wire import Count, Record
+
+MAX_TEXT_LENGTH: Final = 100_000
+MAX_PARTS: Final = 100
+"""The limit on a question's options, accepted answers, blanks, pairs and images."""
+MAX_IMAGE_BYTES: Final = 5_000_000
+MAX_ITEM_POINTS: Final = 100_000
+MAX_ANSWER_LENGTH: Final = 250
+MAX_ESSAY_LENGTH: Final = 20_000
+MAX_RESPONSE_FILES: Final = 10
+
+PARTS: Final = Meta(max_length=MAX_PARTS)
+Markdown = Annotated[str, Meta(max_length=MAX_TEXT_LENGTH)]
+"""The dialect of `formats.markdown`, with HTML. Images are referenced by `ItemImage.name`."""
+Line = Annotated[str, Meta(max_length=1_000)]
+ItemPoints = Annotated[int, Meta(ge=0, le=MAX_ITEM_POINTS)]
+"""Hundredths of a point."""
+
+
+class ItemImage(Record):
+    """An image file. It is named after its hash, because the original name could give the answer away."""
+
+    name: Line
+    data: Annotated[bytes, Meta(max_length=MAX_IMAGE_BYTES)]
+
+
+class AnswerField(Record):
+    """One input of a question.
+
+    Attributes:
+        kind: The question type whose input this is. The blanks of one question can differ.
+        label: The left side of a matching pair.
+        options: What can be chosen. An option's ID is its index.
+        shuffle: Each attempt shows the options in its own order.
+        has_unit: A unit may follow the number.
+        order: Option IDs in the order of one attempt, or empty for the stored order.
+    """
+
+    kind: Line
+    label: Markdown = ""
+    options: Annotated[tuple[Markdown, ...], PARTS] = ()
+    shuffle: bool = False
+    has_unit: bool = False
+    order: Annotated[tuple[Count, ...], PARTS] = ()
+
+    @property
+    def displayed_options(self) -> list[tuple[int, str]]:
+        """(ID, text) of each option, in display order."""
+        return [(index, self.options[index]) for index in self.order or range(len(self.options))]
+
+
+class ItemPrompt(Record):
+    """A question as students see it. `item` is its index in the published quiz, not its ID in the bank."""
+
+    item: Count
+    kind: Line
+    text: Markdown
+    points: ItemPoints
+    fields: Annotated[tuple[AnswerField, ...], PARTS]
+    images: Annotated[tuple[ItemImage, ...], PARTS] = ()
+
+
+class ResponseFile(Record):
+    """An uploaded file. `reference` tells the client where it is stored and how to decrypt it."""
+
+    name: Line
+    size: Count
+    reference: Annotated[bytes, Meta(max_length=2_048)] = b""
+
+
+class Response(Record):
+    """A student's raw answer to one question, kept so that it can be regraded.
+
+    Attributes:
+        item: `ItemPrompt.item`.
+        values: One per field: the typed text, or the chosen option IDs separated by commas.
+        decimal_comma: The student's language writes 1.5 as "1,5", so "1,500" was shown to them as 1.5.
+    """
+
+    item: Count
+    values: Annotated[tuple[Annotated[str, Meta(max_length=MAX_ESSAY_LENGTH)], ...], PARTS] = ()
+    files: Annotated[tuple[ResponseFile, ...], Meta(max_length=MAX_RESPONSE_FILES)] = ()
+    decimal_comma: bool = False
+
+    @property
+    def is_answered(self) -> bool:
+        return bool(self.files) or any(value.strip() for value in self.values)
+
+    def value(self, field: int = 0) -> str:
+        """Return a field's value, or "" if it is missing."""
+        return self.values[field] if field < len(self.values) else ""
+
+    def chosen(self, option_count: int, field: int = 0) -> list[int]:
+        """Return the valid option IDs chosen in a field, ascending and without repeats."""
+        tokens = set(self.value(field).split(","))
+        return [index for index in range(option_count) if str(index) in tokens]

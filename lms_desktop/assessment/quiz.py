@@ -1,0 +1,246 @@
+"""From the author's plan to one attempt's questions and score.
+
+    QuizPlan + bank --build_quiz--> QuizKey --content--> QuizContent --draw--> prompts
+                                    (staff)              (students)           (one attempt)
+
+A `QuizKey` holds copies of its questions, so later changes to the bank do not affect a published quiz.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Annotated, Final, Literal, Self
+
+from msgspec import Meta
+from msgspec.structs import replace
+
+from lms_desktop.assessment.items import ItemReview, QuizItem
+from lms_desktop.assessment.prompts import ItemPoints, ItemPrompt, Line, Response
+from lms_desktop.assessment.shuffling import derive_seed, shuffled
+from lms_desktop.errors import UserFacingError
+from lms_desktop.i18n import _
+from lms_desktop.trust.wire import Count, Record, encode
+
+MAX_QUESTIONS: Final = 200
+"""Per attempt."""
+MAX_BANK_ITEMS: Final = 10_000
+MAX_QUIZ_BYTES: Final = 100_000_000
+"""Of an encoded `QuizKey` or `QuizContent`."""
+MAX_ATTEMPTS: Final = 100
+MAX_MINUTES: Final = 1_440
+
+_POOL: Final = Meta(max_length=MAX_BANK_ITEMS)
+_SLOTS: Final = Meta(max_length=MAX_QUESTIONS)
+_DrawCount = Annotated[int, Meta(ge=1, le=MAX_QUESTIONS)]
+
+
+class InvalidQuizError(UserFacingError):
+    """A quiz cannot be built or corrected as asked."""
+
+
+class QuizSettings(Record):
+    """How a quiz is taken. Not secret.
+
+    Attributes:
+        practice: Ungraded, with instant feedback. Students' computers receive the answer key.
+        minutes: The time limit, or 0 for none.
+        shuffle_options: Applies to the questions that allow it.
+        exam_mode: Full screen, without the tutor or course materials.
+        counted_attempt: Which of several attempts gives the grade.
+        show_answers: Released results include the correct answers and feedback.
+    """
+
+    practice: bool = False
+    attempts: Annotated[int, Meta(ge=1, le=MAX_ATTEMPTS)] = 1
+    minutes: Annotated[int, Meta(ge=0, le=MAX_MINUTES)] = 0
+    shuffle_questions: bool = False
+    shuffle_options: bool = True
+    exam_mode: bool = False
+    counted_attempt: Literal["highest", "latest"] = "highest"
+    show_answers: bool = True
+
+
+class FixedQuestion(Record, tag="fixed"):
+    """One question, by its ID in the bank."""
+
+    item: Count
+
+
+class RandomDraw(Record, tag="draw"):
+    """`count` questions worth `points` each, from a category and its subcategories ("" for all)."""
+
+    category: Line
+    count: _DrawCount = 1
+    points: ItemPoints = 100
+
+
+class QuizPlan(Record):
+    """What the author chose."""
+
+    entries: Annotated[tuple[FixedQuestion | RandomDraw, ...], _SLOTS] = ()
+    settings: QuizSettings = QuizSettings()
+
+
+class QuizSlot(Record):
+    """`count` of the questions at the indexes in `pool`, worth `points` each."""
+
+    pool: Annotated[tuple[Count, ...], _POOL]
+    count: _DrawCount
+    points: ItemPoints
+
+
+class QuizContent(Record):
+    """All that a student's app needs to show any attempt. `prompts[i].item` is `i`."""
+
+    settings: QuizSettings
+    slots: Annotated[tuple[QuizSlot, ...], _SLOTS]
+    prompts: Annotated[tuple[ItemPrompt, ...], _POOL]
+
+    def draw(self, seed: bytes) -> tuple[ItemPrompt, ...]:
+        """Return one attempt's questions in display order. The same seed always gives the same result."""
+        drawn = _draw(self.slots, seed)
+        return _arrange(
+            [replace(self.prompts[index], points=points) for index, points in drawn], self.settings, seed
+        )
+
+
+class QuizKey(Record):
+    """A published quiz with its answer key. `Response.item` is an index into `items`."""
+
+    settings: QuizSettings
+    slots: Annotated[tuple[QuizSlot, ...], _SLOTS]
+    items: Annotated[tuple[QuizItem, ...], _POOL]
+
+    @property
+    def points(self) -> int:
+        """Points possible in every attempt, in hundredths."""
+        return sum(slot.count * slot.points for slot in self.slots)
+
+    def content(self) -> QuizContent:
+        """Return the part that students may see."""
+        prompts = tuple(item.prompt(index) for index, item in enumerate(self.items))
+        return QuizContent(self.settings, self.slots, prompts)
+
+    def review(self, prompts: Sequence[ItemPrompt], responses: Iterable[Response]) -> tuple[ItemReview, ...]:
+        """Score an attempt: one review per drawn prompt. Responses to other questions are ignored."""
+        by_item = {response.item: response for response in responses}
+        return tuple(
+            self.items[prompt.item].review(by_item.get(prompt.item, Response(prompt.item)), prompt.points)
+            for prompt in prompts
+        )
+
+    def corrected(self, index: int, item: QuizItem) -> Self:
+        """Replace one question's key and feedback, for regrading.
+
+        Raises:
+            InvalidItemError: The question is not valid.
+            InvalidQuizError: Its options changed, which would change the meaning of stored responses.
+        """
+        item.validate()
+        before, after = (
+            [(field.kind, field.label, field.options) for field in version.body.fields()]
+            for version in (self.items[index], item)
+        )
+        if before != after:
+            raise InvalidQuizError(
+                _("Students have already seen these options"),
+                hint=_("Change only the correct answers, credit and feedback, or withdraw the question."),
+            )
+        return replace(self, items=(*self.items[:index], item, *self.items[index + 1 :]))
+
+
+def in_category(item: QuizItem, category: str) -> bool:
+    """Return whether a question is in a category or below it. Everything is in ""."""
+    return not category or f"{item.category}/".startswith(f"{category}/")
+
+
+def build_quiz(plan: QuizPlan, bank: Mapping[int, QuizItem], secret: bytes) -> QuizKey:
+    """Copy a plan's questions out of the bank.
+
+    Args:
+        plan: Fixed questions and text-only items are never drawn at random.
+        bank: Questions by ID.
+        secret: Fresh random bytes, which hide the author's order of questions and options. Discard them.
+
+    Raises:
+        InvalidQuizError: The quiz is empty or too large, a question was deleted, or a draw has too few.
+    """
+    slots = plan_slots(plan, bank)
+    ids = shuffled(sorted({item for slot in slots for item in slot.pool}), secret)
+    indexes = {item: index for index, item in enumerate(ids)}
+    items = [bank[item] for item in ids]
+    if plan.settings.shuffle_options:
+        items = [
+            replace(item, body=item.body.scrambled(derive_seed(secret, "options", index)))
+            for index, item in enumerate(items)
+        ]
+    slots = [replace(slot, pool=tuple(sorted(indexes[item] for item in slot.pool))) for slot in slots]
+    key = QuizKey(plan.settings, tuple(slots), tuple(items))
+    if len(items) > MAX_BANK_ITEMS or max(len(encode(key)), len(encode(key.content()))) > MAX_QUIZ_BYTES:
+        raise InvalidQuizError(
+            _("The quiz is too large"), hint=_("Use smaller images or smaller categories.")
+        )
+    return key
+
+
+def plan_slots(plan: QuizPlan, bank: Mapping[int, QuizItem]) -> list[QuizSlot]:
+    """Check a plan and return one slot per entry, with bank IDs in its pool. Raises like `build_quiz`."""
+    fixed = [entry.item for entry in plan.entries if isinstance(entry, FixedQuestion)]
+    if len(bank.keys() & fixed) < len(fixed):
+        raise InvalidQuizError(
+            _("A question was deleted from the bank or is in the quiz twice"),
+            hint=_("Remove it from the quiz."),
+        )
+    slots = []
+    for entry in plan.entries:
+        if isinstance(entry, FixedQuestion):
+            slots.append(QuizSlot((entry.item,), 1, bank[entry.item].prompt().points))
+        else:
+            pool = {
+                key for key, item in bank.items() if in_category(item, entry.category) and item.body.fields()
+            }
+            slots.append(QuizSlot(tuple(sorted(pool.difference(fixed))), entry.count, entry.points))
+    for entry, slot in zip(plan.entries, slots, strict=True):
+        pool = set(slot.pool)
+        needed = sum(
+            other.count for other in slots if other is slot or (other.pool and pool.issuperset(other.pool))
+        )
+        if isinstance(entry, RandomDraw) and needed > len(pool):
+            raise InvalidQuizError(
+                _("Too few questions to draw from: {needed} needed, {available} available").format(
+                    needed=needed, available=len(pool)
+                ),
+                location=entry.category,
+                hint=_("Add questions to the category, or draw fewer."),
+            )
+    if not 0 < sum(slot.count for slot in slots) <= MAX_QUESTIONS:
+        raise InvalidQuizError(_("A quiz needs 1 to {limit} questions").format(limit=MAX_QUESTIONS))
+    return slots
+
+
+def _draw(slots: Sequence[QuizSlot], seed: bytes) -> list[tuple[int, int]]:
+    """Return (index, points) pairs. Pools are nested or disjoint, so serving the smallest first succeeds."""
+    positions: dict[int, int] = {}
+    for position, slot in sorted(enumerate(slots), key=lambda entry: len(entry[1].pool)):
+        unused = (index for index in slot.pool if index not in positions)
+        positions |= dict.fromkeys(
+            shuffled(unused, derive_seed(seed, "draw", position))[: slot.count], position
+        )
+    return [(index, slots[positions[index]].points) for index in sorted(positions, key=positions.__getitem__)]
+
+
+def _arrange(prompts: list[ItemPrompt], settings: QuizSettings, seed: bytes) -> tuple[ItemPrompt, ...]:
+    if settings.shuffle_questions:  # questions stay below the text-only item that introduces them
+        section, ranks = 0, {}
+        for prompt in prompts:
+            section += not prompt.fields
+            ranks[prompt.item] = (section, bool(prompt.fields), derive_seed(seed, "order", prompt.item))
+        prompts = sorted(prompts, key=lambda prompt: ranks[prompt.item])
+    return tuple(_shuffle_options(prompt, seed) if settings.shuffle_options else prompt for prompt in prompts)
+
+
+def _shuffle_options(prompt: ItemPrompt, seed: bytes) -> ItemPrompt:
+    seed = derive_seed(seed, "options", prompt.item)
+    fields = (
+        replace(field, order=shuffled(range(len(field.options)), seed)) if field.shuffle else field
+        for field in prompt.fields
+    )
+    return replace(prompt, fields=tuple(fields))

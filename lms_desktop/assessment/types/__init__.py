@@ -1,0 +1,1 @@
+"""One module per question type. Each defines an `ItemBody`, which `items.AnyBody` lists."""

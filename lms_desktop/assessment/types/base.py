@@ -1,0 +1,89 @@
+"""The interface of a question type."""
+
+from collections.abc import Iterable
+from fractions import Fraction
+from typing import Annotated, ClassVar, Final, NamedTuple, Self
+
+from msgspec import Meta
+
+from lms_desktop.assessment.prompts import AnswerField, Markdown, Response
+from lms_desktop.errors import UserFacingError
+from lms_desktop.i18n import _
+from lms_desktop.trust.wire import Record
+
+FULL_CREDIT: Final = 10_000_000
+Credit = Annotated[int, Meta(ge=-10 * FULL_CREDIT, le=FULL_CREDIT)]
+"""A share of the points, where `FULL_CREDIT` is 100%. This is Moodle's precision."""
+
+
+class InvalidItemError(UserFacingError):
+    """A question is incomplete, inconsistent or not supported."""
+
+
+class Evaluation(NamedTuple):
+    """The result of scoring a response.
+
+    Attributes:
+        fraction: The share of the points, at most 1, or None if staff must grade it.
+        feedback: Markdown for this particular response. Entries may be empty.
+        parts: The fraction of each field, if there are several.
+    """
+
+    fraction: Fraction | None
+    feedback: tuple[str, ...] = ()
+    parts: tuple[Fraction, ...] = ()
+
+
+class WeightedAnswer(Record):
+    """An option or an accepted text, with what it earns."""
+
+    text: Markdown
+    credit: Credit = 0
+    feedback: Markdown = ""
+
+
+class ItemBody(Record):
+    """The part of a question that depends on its type, including the answer key. The tag names the type."""
+
+    LABEL: ClassVar[str]
+
+    @classmethod
+    def kind(cls) -> str:
+        return str(cls.__struct_config__.tag)
+
+    def fields(self) -> tuple[AnswerField, ...]:
+        """Return the inputs that students see. They must not depend on which answer is correct."""
+        return (AnswerField(self.kind()),)
+
+    def validate(self, text: str) -> None:
+        """Raise `InvalidItemError` unless this makes a usable question together with `text`."""
+
+    def scrambled(self, seed: bytes) -> Self:
+        """Forget the author's order of whatever is shuffled: authors often put the correct option first."""
+        return self
+
+    def evaluate(self, response: Response) -> Evaluation:
+        """Score any response, however malformed. By default, staff grade whatever is not blank."""
+        return Evaluation(None if response.is_answered else Fraction(0))
+
+    def solution(self) -> tuple[str, ...]:
+        """Return the `Response.values` of a best answer, or () if there is no key."""
+        return ()
+
+
+def credit_fraction(credit: int) -> Fraction:
+    """Convert a credit to a fraction, reading 33.33333% as a third."""
+    exact = Fraction(credit, FULL_CREDIT)
+    simple = exact.limit_denominator(100)
+    return simple if abs(simple - exact) < Fraction(1, 100_000) else exact
+
+
+def require_correct_answer(shares: Iterable[int]) -> None:
+    if not any(credit > 0 for credit in shares):
+        raise InvalidItemError(_("No answer is marked as correct"), hint=_("Give an answer some credit."))
+
+
+def validate_options(options: tuple[WeightedAnswer, ...]) -> None:
+    if len(options) < 2 or not all(option.text.strip() for option in options):
+        raise InvalidItemError(_("An option is missing or empty"), hint=_("Enter at least two options."))
+    require_correct_answer(option.credit for option in options)

@@ -1,0 +1,15 @@
+"""Write a longer text, which staff grade."""
+
+from lms_desktop.assessment.prompts import (
+    Markdown,
+)
+from lms_desktop.assessment.types.base import (
+    ItemBody,
+)
+from lms_desktop.i18n import N_
+
+
+class Essay(ItemBody, tag="essay"):
+    LABEL = N_("Essay")
+
+    grading_notes: Markdown = ""

@@ -1,0 +1,107 @@
+"""Type a number, possibly with a unit. The first answer in range counts. Arithmetic is exact."""
+
+from fractions import Fraction
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from lms_desktop.assessment.numbers import normalise_unit, parse_quantity
+from lms_desktop.assessment.prompts import (
+    PARTS,
+    AnswerField,
+    Line,
+    Markdown,
+    Response,
+)
+from lms_desktop.assessment.types.base import (
+    FULL_CREDIT,
+    Credit,
+    Evaluation,
+    InvalidItemError,
+    ItemBody,
+    credit_fraction,
+    require_correct_answer,
+)
+from lms_desktop.i18n import N_, _
+from lms_desktop.trust.wire import Record
+
+ANY_NUMBER: Final = "*"
+
+
+class NumericAnswer(Record):
+    """Accepts `value` ± `tolerance`, both as `parse_quantity` reads them. `value` may be `ANY_NUMBER`."""
+
+    value: Line
+    tolerance: Line = "0"
+    credit: Credit = FULL_CREDIT
+    feedback: Markdown = ""
+    excludes_lower: bool = False
+    excludes_upper: bool = False
+
+    def accepts(self, number: Fraction) -> bool:
+        if self.value == ANY_NUMBER:
+            return True
+        error, tolerance = number - exact_number(self.value), abs(exact_number(self.tolerance))
+        is_excluded = self.excludes_lower if error < 0 else self.excludes_upper
+        return abs(error) < tolerance or (abs(error) == tolerance and not is_excluded)
+
+
+class NumericUnit(Record):
+    """An accepted unit. If the answers are in metres, "cm" has the multiplier 100, as in Moodle."""
+
+    name: Line
+    multiplier: Line = "1"
+
+
+class Numeric(ItemBody, tag="numeric"):
+    """A missing or unknown unit loses the share `unit_penalty` of the credit.
+
+    Without a penalty the unit is optional, but an unknown one is wrong: 5 kg is not 5 m.
+    """
+
+    LABEL = N_("Numeric")
+
+    answers: Annotated[tuple[NumericAnswer, ...], PARTS] = ()
+    units: Annotated[tuple[NumericUnit, ...], PARTS] = ()
+    unit_penalty: Annotated[int, Meta(ge=0, le=FULL_CREDIT)] = 0
+
+    def fields(self) -> tuple[AnswerField, ...]:
+        return (AnswerField(self.kind(), has_unit=bool(self.units)),)
+
+    def validate(self, text: str) -> None:
+        require_correct_answer(answer.credit for answer in self.answers)
+        for answer in self.answers:
+            answer.accepts(Fraction(0))
+        if not all(unit.name.strip() and exact_number(unit.multiplier) > 0 for unit in self.units):
+            raise InvalidItemError(_("Each unit needs a name and a multiplier above zero"))
+
+    def evaluate(self, response: Response) -> Evaluation:
+        if (quantity := parse_quantity(response.value(), decimal_comma=response.decimal_comma)) is None:
+            return Evaluation(Fraction(0))
+        multipliers = {normalise_unit(unit.name): unit.multiplier for unit in self.units}
+        number, share = quantity.value, Fraction(1)
+        if multiplier := multipliers.get(normalise_unit(quantity.unit)):
+            number /= exact_number(multiplier)
+        elif self.units and self.unit_penalty:
+            share -= credit_fraction(self.unit_penalty)
+        elif self.units and quantity.unit:
+            return Evaluation(Fraction(0))
+        for answer in self.answers:
+            if answer.accepts(number):
+                return Evaluation(credit_fraction(answer.credit) * share, (answer.feedback,))
+        return Evaluation(Fraction(0))
+
+    def solution(self) -> tuple[str, ...]:
+        value = max(self.answers, key=lambda answer: answer.credit).value
+        unit = next((unit.name for unit in self.units if exact_number(unit.multiplier) == 1), "")
+        return (f"{0 if value == ANY_NUMBER else value} {unit}".strip(),)
+
+
+def exact_number(text: str) -> Fraction:
+    """Read a number in an answer key. Raises `InvalidItemError` if it is not one."""
+    quantity = parse_quantity(text, decimal_comma=True)
+    if quantity is None or quantity.unit:
+        raise InvalidItemError(
+            _("“{text}” is not a number").format(text=text[:40]), hint=_("Write it like 1.5, 3/2 or 3e8.")
+        )
+    return quantity.value
