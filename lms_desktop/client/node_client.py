@@ -54,6 +54,7 @@ from lms_desktop.system.zmq_loop import SocketReader, new_selector_loop
 from lms_desktop.trust.wire import WireError, decode
 
 MAX_CALLS_IN_FLIGHT = 256
+MAX_QUERY_ATTEMPTS = 5
 RECONNECT_DELAY_S = 0.1
 PROBE_TIMEOUT_S = 0.3
 SOCKET_OPTIONS = (
@@ -246,9 +247,7 @@ class NodeClient:
         if not self._thread.is_alive():
             raise _unreachable_error()
         if len(self._calls) >= MAX_CALLS_IN_FLIGHT:
-            raise NodeRequestError(
-                "busy", _("The background service is busy."), hint=_("Wait a moment and try again.")
-            )
+            raise _busy_error()
         if timeout_s is None:
             timeout_s = self.timeouts.call_s
         call_id = next(self._call_ids)
@@ -279,20 +278,19 @@ class NodeClient:
         """
         name = query.__name__
         arguments = msgspec.Raw(QUERIES[name].encode_arguments(*args, **kwargs))
-        rows: list[R] = []
-        applied_index: int | None = None
-        start: int | None = 0
-        while start is not None:
-            page = await self.call(RunQuery(name, arguments, start))
-            if start and page.applied != applied_index:  # the ledger changed between pages
-                rows, start = [], 0
-                continue
-            try:
-                rows += page.decode_rows(QUERIES[name].row)
-            except WireError as error:
-                raise _bad_reply_error(name) from error
-            applied_index, start = page.applied, page.next_start
-        return rows
+        for _attempt in range(MAX_QUERY_ATTEMPTS):  # a restart or an erasure invalidates the cursor
+            rows: list[R] = []
+            page: local.RowsPage | None
+            page = await self.call(RunQuery(name, arguments))
+            while page is not None:
+                try:
+                    rows += page.decode_rows(QUERIES[name].row)
+                except WireError as error:
+                    raise _bad_reply_error(name) from error
+                if page.cursor is None:
+                    return rows
+                page = await self.call(local.FetchRows(page.cursor))
+        raise _busy_error()
 
     async def hello(self, *, timeout_s: float | None = None) -> NodeInfo:
         """Refresh and return `node`, which changes when the machine creates or joins a school."""
@@ -423,6 +421,12 @@ def _decode_reply(request: Request[Any], reply: Reply) -> object:
         return _bad_reply_error(type(request).__name__)
     except Exception as bug:  # a bug; raise it in the caller
         return bug
+
+
+def _busy_error() -> NodeRequestError:
+    return NodeRequestError(
+        "busy", _("The background service is busy."), hint=_("Wait a moment and try again.")
+    )
 
 
 def _bad_reply_error(request_name: str) -> NodeRequestError:

@@ -369,12 +369,12 @@ class RowsPage(Extensible):
 
     Attributes:
         applied: The applied index at which all the rows were read.
-        next_start: The offset of the next page, or nil on the last one.
+        cursor: Passed to `FetchRows` for the next page, or nil on the last one.
     """
 
     applied: int
     rows: msgspec.Raw
-    next_start: int | None
+    cursor: bytes | None
 
     def decode_rows(self, row_type: type[R]) -> tuple[R, ...]:
         """Decode the rows as instances of `row_type`.
@@ -389,11 +389,16 @@ class RowsPage(Extensible):
 
 
 class RunQuery(Request[RowsPage]):
-    """Run a named `school` query with an array of `arguments`, returning rows from offset `start`."""
+    """Run a named `school` query with an array of `arguments`, and return its first page."""
 
     name: Annotated[str, Meta(max_length=100)]
     arguments: msgspec.Raw
-    start: Count = 0
+
+
+class FetchRows(Request[RowsPage | None]):
+    """Get a query's next page. Nil means that the cursor is used or expired, so run the query again."""
+
+    cursor: Annotated[bytes, Meta(max_length=16)]
 
 
 class CommittedEntry(Extensible):

@@ -123,11 +123,11 @@ def test_hello_and_status_describe_the_node(cluster: ProcessCluster) -> None:
     assert machine.call(GetEntry(status.applied + 1_000)) is None
 
 
-def test_queries_are_validated_and_paginated(cluster: ProcessCluster) -> None:
+def test_queries_are_validated_and_see_earlier_writes(cluster: ProcessCluster) -> None:
     machine = cluster.machines[0]
 
-    def page(name: str, *arguments: object, start: int = 0) -> local.RowsPage:
-        return machine.call(RunQuery(name, Raw(encode(arguments)), start))
+    def page(name: str, *arguments: object) -> local.RowsPage:
+        return machine.call(RunQuery(name, Raw(encode(arguments))))
 
     def rows(result: local.RowsPage) -> Any:
         return decode(Any, bytes(result.rows))
@@ -136,14 +136,13 @@ def test_queries_are_validated_and_paginated(cluster: ProcessCluster) -> None:
     assert rejection_code(machine, RunQuery("get_person", Raw(encode(("one",))))) == "malformed"
     assert rejection_code(machine, RunQuery("get_person", Raw(encode(())))) == "malformed"
     result = page("get_person", 1)
-    assert (result.applied, result.next_start) == (machine.status.applied, None)
+    assert (result.applied, result.cursor) == (machine.status.applied, None)
     assert rows(result)[0][:3] == [1, "Ada Admin", "ada"]
     names = sorted(f"student-{number:02}" for number in range(12))
     for name in names:
         cluster.add_person(machine, name)
-    rest = page("list_people", start=5)
-    assert (rows(rest), rest.next_start) == (rows(page("list_people"))[5:], None)
-    assert rows(page("list_people", start=10_000)) == []
+        assert name in [row[1] for row in rows(page("list_people"))]
+    assert machine.call(local.FetchRows(bytes(16))) is None
 
 
 def test_submit_reports_outcome_and_is_idempotent(cluster: ProcessCluster) -> None:

@@ -280,6 +280,15 @@ class RaftHost:
         self._pending.add_request([on_rejected])
         self.step(ReadIndex(context))
 
+    def prepare_for_reader(self) -> None:
+        """Commit applied state so that other connections see it. There is no fsync if nothing has changed.
+
+        Erased data is removed from the write-ahead log too, which back-to-back reads would otherwise prevent.
+        """
+        for action in (self._commit, self.storage.purge_wal):
+            if not self.is_disk_full:
+                self.run_guarded(action)
+
     def resume_after_repair(self) -> None:
         """Resume applying entries after a corrupt segment has been repaired."""
         self.health.on_segment_repaired()

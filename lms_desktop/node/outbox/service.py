@@ -3,10 +3,6 @@
 import asyncio
 import contextlib
 from collections.abc import Coroutine, Sequence
-from types import GenericAlias
-from typing import Final
-
-from msgspec import Raw
 
 from lms_desktop.errors import Text, translatable
 from lms_desktop.node.blobs.reconciler import BlobReconciler, RequiredBlobs
@@ -24,6 +20,7 @@ from lms_desktop.node.outbox.orphans import OrphanTracker
 from lms_desktop.node.outbox.outbox import Outbox
 from lms_desktop.node.outbox.outbox_db import Item
 from lms_desktop.node.outbox.purge_cleaner import PurgeCleaner
+from lms_desktop.node.outbox.query_service import QueryService
 from lms_desktop.node.outbox.receipt_claimer import ReceiptClaimer
 from lms_desktop.node.outbox.receipts import ReceiptService
 from lms_desktop.node.outbox.scheduled_publisher import ScheduledPublisher
@@ -33,17 +30,14 @@ from lms_desktop.node.tutoring.service import TutorService
 from lms_desktop.protocol import local
 from lms_desktop.protocol.consensus import Entry, EntryType
 from lms_desktop.protocol.local import ItemState, OutboxItem
-from lms_desktop.protocol.rpc import MAX_MESSAGE_BYTES
 from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.materials import material_manifests
 from lms_desktop.school.outcomes import Changes
-from lms_desktop.school.queries import QUERIES
 from lms_desktop.school.submissions import encrypted_blob_manifests
 from lms_desktop.trust.envelope import Envelope, decode_payload
 from lms_desktop.trust.manifest import Manifest
-from lms_desktop.trust.wire import WireError, decode, encode
+from lms_desktop.trust.wire import WireError
 
-PAGE_BYTES: Final = MAX_MESSAGE_BYTES - 1024
 _BLOB_CHANGES = (
     Changes.MATERIALS | Changes.ASSIGNMENTS | Changes.SUBMISSIONS | Changes.DRAFTS | Changes.MACHINES
 )
@@ -88,6 +82,7 @@ class OutboxService:
         self._handoff = HintedHandoff(host, swarm, outbox, self.proposals, replicator, self._publish_item)
         self.scheduled_publisher = ScheduledPublisher(me, host, store, swarm, self.proposals)
         self._receipt_claimer = ReceiptClaimer(me, host, outbox, self.proposals)
+        self._queries = QueryService(host)
         self._register_handlers(server)
         host.on_applied(self._on_applied)
 
@@ -104,6 +99,7 @@ class OutboxService:
 
     async def close(self) -> None:
         """Stop all components. Pending work resumes at the next boot."""
+        await self._queries.close()
         await self._orphans.close()
         await self._receipt_claimer.close()
         await self.scheduled_publisher.close()
@@ -133,7 +129,8 @@ class OutboxService:
     # --- Requests from apps ---
 
     def _register_handlers(self, server: LocalServer) -> None:
-        server.register(local.RunQuery, self._query)
+        server.register(local.RunQuery, self._queries.run)
+        server.register(local.FetchRows, self._queries.fetch)
         server.register(local.GetEntry, self._entry)
         server.register(local.GetCommand, self._command)
         server.register(local.GetCommandResult, self._command_result)
@@ -152,27 +149,6 @@ class OutboxService:
             local.FetchChunk, lambda request: self._swarm.fetch_chunk(request.digest, self._online)
         )
         server.register(local.ListStorageSpace, lambda _request: self._replicator.free_space())
-
-    def _query(self, request: local.RunQuery) -> local.RowsPage:
-        query = QUERIES.get(request.name)
-        if query is None:
-            raise RequestRejectedError(
-                "unknown",
-                translatable("Unknown query “{name}”", name=request.name),
-                hint=translatable("Restart LMS Desktop. If the problem persists, update it."),
-            )
-        argument_types = GenericAlias(tuple, query.arguments)
-        arguments = decode(argument_types, bytes(request.arguments), limit=MAX_MESSAGE_BYTES)
-        results = query.run(self._db, *arguments)
-        rows: list[Raw] = []
-        size = 0
-        for offset in range(request.start, len(results)):
-            row = encode(results[offset])
-            size += len(row)
-            if rows and size > PAGE_BYTES:
-                return local.RowsPage(self._ledger.applied, Raw(encode(rows)), offset)
-            rows.append(Raw(row))
-        return local.RowsPage(self._ledger.applied, Raw(encode(rows)), None)
 
     def _entry(self, request: local.GetEntry) -> local.CommittedEntry | None:
         outcome = self._ledger.outcome_at(request.index)
@@ -261,6 +237,7 @@ class OutboxService:
             self._server.publish(local.Changed(int(changes), self._ledger.applied, tuple(change_set.scopes)))
             self._tutoring.on_ledger_changed(changes)
         if changes & Changes.ERASED:
+            self._queries.on_purge()
             self._host.raft.evict_entries(self._ledger.applied)
             self._purge_cleaner.on_purge(changes)
         if changes & _BLOB_CHANGES:
