@@ -207,6 +207,13 @@ class NodeStatus(Extensible):
     ahead_ms: int = 0
     majority_rollback: MajorityRollback | None = None
 
+    def only_advances(self, earlier: "NodeStatus") -> bool:
+        """Return whether this differs from an earlier status only by further log entries."""
+        position = {
+            name: getattr(self, name) for name in ("applied", "commit", "head", "digest", "timestamp_ms")
+        }
+        return self.applied >= earlier.applied and self == msgspec.structs.replace(earlier, **position)
+
     @property
     def is_removed(self) -> bool:
         """Whether an administrator removed this machine from the cluster."""

@@ -210,7 +210,9 @@ def _apply_announcement_seen(db: Database, command: AnnouncementSeen, ctx: Comma
         "INSERT OR IGNORE INTO school_announcements_seen VALUES (?, ?, ?)",
         (command.announcement, ctx.author, ctx.timestamp),
     )
-    return RuleResult((command.announcement,), Changes.ANNOUNCEMENTS, course=course, audited=False)
+    return RuleResult(
+        (command.announcement,), Changes.ANNOUNCEMENTS, course=course, audited=False, student=ctx.author
+    )
 
 
 class AnnouncementRow(Row):

@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 from lms_desktop.school.outcomes import Changes
 
 MAX_SCOPES: Final = 256
+_ACTIVITY_AREAS: Final = Changes.SUBMISSIONS | Changes.PROGRESS
 
 
 class ChangeScope(NamedTuple):
@@ -70,6 +71,11 @@ class ChangeSet:
             and (assignment is None or scope.assignment in (None, assignment))
             and (student is None or scope.student in (None, student))
         )
+
+    @property
+    def is_student_activity(self) -> bool:
+        """Whether only the submissions or progress of known students changed, as is usual in a lesson."""
+        return self.areas in _ACTIVITY_AREAS and self.students is not None
 
     @property
     def students(self) -> frozenset[int] | None:

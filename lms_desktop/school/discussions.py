@@ -413,19 +413,21 @@ def _apply_class_answer_withdraw(
 def _apply_reply_seen(db: Database, command: ReplySeen, ctx: CommandContext) -> RuleResult:
     """Record only the first time it was read."""
     post = db.execute(
-        "SELECT q.author, o.question, o.position FROM school_posts o "
+        "SELECT q.author, q.course, o.question, o.position FROM school_posts o "
         "JOIN school_threads q ON q.question = o.question WHERE o.post = ?",
         (command.item,),
     ).fetchone()
     if post is not None:
-        asker, question, position = post
+        asker, course, question, position = post
         require(asker == ctx.author, Outcome.NOT_OWNER)
         db.execute(
             "UPDATE school_posts SET seen = ? "
             "WHERE question = ? AND position <= ? AND staff AND seen IS NULL",
             (ctx.timestamp, question, position),
         )
-        return RuleResult((command.item,), Changes.DISCUSSIONS, audited=False)
+        return RuleResult(
+            (command.item,), Changes.DISCUSSIONS, course=course, audited=False, student=ctx.author
+        )
     course, asker = require_row(
         db,
         Outcome.UNKNOWN_REPLY,
@@ -438,7 +440,7 @@ def _apply_reply_seen(db: Database, command: ReplySeen, ctx: CommandContext) -> 
         "INSERT OR IGNORE INTO school_class_answers_seen VALUES (?, ?, ?)",
         (command.item, ctx.author, ctx.timestamp),
     )
-    return RuleResult((command.item,), Changes.DISCUSSIONS, audited=False)
+    return RuleResult((command.item,), Changes.DISCUSSIONS, course=course, audited=False, student=ctx.author)
 
 
 class ThreadState(IntEnum):

@@ -296,7 +296,8 @@ def _apply_grade_seen(db: Database, command: GradeSeen, ctx: CommandContext) -> 
     row = require_row(
         db,
         Outcome.UNKNOWN_GRADE,
-        "SELECT student, released FROM school_grades WHERE grade = ?",
+        "SELECT g.student, g.released, a.course, a.assignment FROM school_grades g "
+        "JOIN school_assignments a ON a.assignment = g.assignment WHERE g.grade = ?",
         (command.grade,),
     )
     require(row[0] == ctx.author, Outcome.NOT_OWNER)
@@ -304,7 +305,14 @@ def _apply_grade_seen(db: Database, command: GradeSeen, ctx: CommandContext) -> 
     db.execute(
         "UPDATE school_grades SET seen = ? WHERE grade = ? AND seen IS NULL", (ctx.timestamp, command.grade)
     )
-    return RuleResult((command.grade,), Changes.GRADES | Changes.PROGRESS, audited=False)
+    return RuleResult(
+        (command.grade,),
+        Changes.GRADES | Changes.PROGRESS,
+        course=row[2],
+        assignment=row[3],
+        audited=False,
+        student=ctx.author,
+    )
 
 
 @rule(

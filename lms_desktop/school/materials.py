@@ -269,7 +269,13 @@ def _apply_material_read(db: Database, command: MaterialRead, ctx: CommandContex
         "ON CONFLICT DO UPDATE SET revision = excluded.revision, timestamp = excluded.timestamp",
         (command.material, ctx.author, command.revision, ctx.timestamp),
     )
-    return RuleResult((command.material, command.revision), Changes.PROGRESS, course=course, audited=False)
+    return RuleResult(
+        (command.material, command.revision),
+        Changes.PROGRESS,
+        course=course,
+        audited=False,
+        student=ctx.author,
+    )
 
 
 class MaterialRow(Row):

@@ -285,19 +285,28 @@ def list_missing_submissions(
     return sorted(this_week, key=lambda status: status.due)
 
 
+_LATE = f"""
+        e.active AND NOT a.archived AND NOT k.archived
+        AND s.timestamp > r.due AND g.submission IS NOT t.submission {_TAUGHT}
+"""
+
+
 @query
 def list_late_submissions(
     db: Database, person: int, accommodations: Accommodations = ()
 ) -> list[SubmissionStatusRow]:
     """Return the late, ungraded submissions in the courses that a person teaches, sorted by due date."""
-    where = (
-        """
-        e.active AND NOT a.archived AND NOT k.archived
-        AND s.timestamp > r.due AND g.submission IS NOT t.submission
-        """
-        + _TAUGHT
-    )
-    statuses = _select_statuses(db, accommodations, _FOR_STAFF, where, person, person)
+    statuses = _select_statuses(db, accommodations, _FOR_STAFF, _LATE, person, person)
+    return [status for status in statuses if status.timing == deadlines.Timing.LATE]
+
+
+@query
+def list_late_assignment_submissions(
+    db: Database, assignment: int, person: int, accommodations: Accommodations = ()
+) -> list[SubmissionStatusRow]:
+    """Like `list_late_submissions`, for one assignment."""
+    where = f"a.assignment = ? AND {_LATE}"
+    statuses = _select_statuses(db, accommodations, _FOR_STAFF, where, assignment, person, person)
     return [status for status in statuses if status.timing == deadlines.Timing.LATE]
 
 
@@ -362,10 +371,16 @@ def list_student_progress(
 
 @query
 def list_course_progress(
-    db: Database, course: int, person: int, accommodations: Accommodations = ()
+    db: Database, course: int, person: int, accommodations: Accommodations = (), student: int = 0
 ) -> list[ProgressRow]:
-    """Return the progress of each enrolled student whom the staff member `person` can see, by name."""
+    """Return the progress of each enrolled student whom the staff member `person` can see, by name.
+
+    Args:
+        student: If not 0, return only this student.
+    """
     where = f"e.course = ? AND {can_view_student_sql('e.course', 'e.student')}"
+    if student:
+        where += f" AND e.student = {student:d}"
     sql = _PROGRESS.format(where=where, order="p.name, p.person")
     return fetch_rows(ProgressRow, db.execute(sql, (encode_accommodations(accommodations), course, person)))
 

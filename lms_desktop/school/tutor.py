@@ -265,7 +265,9 @@ def _apply_tutor_exchange(db: Database, command: TutorExchange, ctx: CommandCont
         **encrypted_column_values(command.content),
         **ctx.origin,
     )
-    return RuleResult((exchange, command.course), Changes.TUTOR, course=command.course, audited=False)
+    return RuleResult(
+        (exchange, command.course), Changes.TUTOR, course=command.course, audited=False, student=ctx.author
+    )
 
 
 class TutorSettingRow(Row):

@@ -172,3 +172,26 @@ def test_table_fitted_before_parenting_shows_all_rows(themed_app, qtbot) -> None
     with qtbot.waitExposed(window):
         window.show()
     assert table.viewport().rect().contains(table.visualRect(table.rows.index(len(STUDENTS) - 1, 0)))
+
+
+def test_reload_signals_only_the_changed_rows(table: Table[Student], qtbot) -> None:
+    changed: list[int] = []
+    table.rows.dataChanged.connect(lambda first, *_: changed.append(first.row()))
+    with qtbot.assertNotEmitted(table.rows.modelReset):
+        table.set_rows([STUDENTS[0], Student(2, "ana", 900), STUDENTS[2]])
+    assert changed == [1]
+
+
+def test_updated_row_moves_to_its_sorted_position_and_stays_selected(table: Table[Student]) -> None:
+    table.sortByColumn(1, Qt.SortOrder.AscendingOrder)
+    table.select(2)
+    table.update_rows([Student(2, "ana", 900)])
+    assert names(table) == ["Ben", "Chiara", "ana"]
+    assert table.selected_row() == Student(2, "ana", 900)
+
+
+def test_multiple_selection_survives_the_removal_of_a_row(table: Table[Student]) -> None:
+    table.setSelectionMode(table.SelectionMode.ExtendedSelection)
+    table.selectAll()
+    table.set_rows(STUDENTS[1:])
+    assert table.selected_rows() == STUDENTS[1:]

@@ -1,5 +1,6 @@
 """Create, query and edit courses, their enrolments, materials and assignments."""
 
+import dataclasses
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -38,6 +39,7 @@ from lms_desktop.school.assignments import (
     AssignmentRow,
     list_assignments,
 )
+from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses import (
     Course,
     CourseArchive,
@@ -150,6 +152,20 @@ async def load_course_details(session: Session, *, course: int) -> CourseDetails
         await list_drafts(session, course=course) if row.is_staff else (),
         get_last_deadlines(assignments, accommodations),
     )
+
+
+async def reload_progress(session: Session, details: CourseDetails, changes: ChangeSet) -> CourseDetails:
+    """Update a staff member's `details` after student activity, querying only the affected students."""
+    course, user_id = details.row.course, session.person.number
+    accommodations = await load_accommodations(session)
+    progress, materials = dict(details.progress), details.materials
+    for student in progress.keys() & (changes.students or ()):
+        own = tuple(entry for entry in accommodations if entry.student == student)
+        for row in await session.query(list_course_progress, course, user_id, own, student):
+            progress[student] = row
+    if changes.assignments is None and details.row.is_staff:  # Someone read a material.
+        materials = tuple(await session.query(list_materials, course, user_id))
+    return dataclasses.replace(details, progress=progress, materials=materials)
 
 
 def _first_or_raise(rows: list[R], message: str) -> R:

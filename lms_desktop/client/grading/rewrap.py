@@ -32,7 +32,8 @@ from lms_desktop.i18n import _
 from lms_desktop.school import limits
 from lms_desktop.school import rewrap as school_rewrap
 from lms_desktop.school.audit import Purge, list_erasures
-from lms_desktop.school.courses import CourseRow
+from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.courses import CourseRow, get_staff_key
 from lms_desktop.school.rewrap import (
     GroupRewrap,
     ItemWrappedKey,
@@ -129,6 +130,19 @@ class Rewrapper:
             log.info("deferred rewrapping: %s", type(error).__name__)
         finally:
             self._running = False
+
+    async def run_if_stale(self, changes: ChangeSet) -> None:
+        """Call `run` if an affected student has items for an old key, such as work queued offline."""
+        for course, student in {(scope.course, scope.student) for scope in changes.scopes}:
+            if course is None or student is None or await self._has_stale_items(course, student):
+                await self.run()
+                return
+
+    async def _has_stale_items(self, course: int, student: int) -> bool:
+        for key in await self._session.query(get_staff_key, course, student):
+            if key.group and await self._session.query(list_items_outside_group, course, student, key.group):
+                return True
+        return bool(await self._session.query(list_stale_items, course, student))
 
     async def _purge_overrides(self, taught: Collection[int]) -> None:
         """Purge the overrides of people whose content has been erased.

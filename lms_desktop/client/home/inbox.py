@@ -4,7 +4,7 @@ Items never contain grades, feedback or question text, so they are safe to show 
 """
 
 import time
-from collections.abc import Hashable, Sequence
+from collections.abc import Collection, Hashable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
@@ -25,7 +25,11 @@ from lms_desktop.school.outcomes import Changes, outcome_message
 from lms_desktop.school.overrides import Accommodations
 from lms_desktop.school.receipts import list_pending_claims
 from lms_desktop.school.revisions import list_edit_conflicts
-from lms_desktop.school.submission_status import SubmissionStatusRow, list_late_submissions
+from lms_desktop.school.submission_status import (
+    SubmissionStatusRow,
+    list_late_assignment_submissions,
+    list_late_submissions,
+)
 from lms_desktop.school.submissions import SubmissionRow, list_student_submissions
 
 INBOX_CHANGES = (
@@ -99,7 +103,9 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
         accommodations = await load_accommodations(session)
         items = [
             *await _question_items(session),
-            *await _late_submission_items(session, accommodations),
+            *_late_submission_items(
+                await session.query(list_late_submissions, session.person.number, accommodations)
+            ),
             *await _claim_items(session, accommodations),
         ]
         items += await _edit_conflict_items(session)
@@ -108,6 +114,29 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
         items += await _administrator_items(session)
     items += _announcement_items(session, announcements)
     items += _outbox_items(await session.outbox())
+    return _sort_items(items)
+
+
+async def reload_submission_items(
+    session: Session, inbox: Sequence[InboxItem], assignments: Collection[int]
+) -> tuple[InboxItem, ...]:
+    """Update a staff member's inbox after students have submitted to these assignments."""
+    accommodations = await load_accommodations(session)
+    items = [
+        item
+        for item in inbox
+        if item.kind != InboxKind.CLAIM and not (item.kind == InboxKind.LATE and item.number in assignments)
+    ]
+    for assignment in assignments:
+        items += _late_submission_items(
+            await session.query(
+                list_late_assignment_submissions, assignment, session.person.number, accommodations
+            )
+        )
+    return _sort_items(items + await _claim_items(session, accommodations))
+
+
+def _sort_items(items: Sequence[InboxItem]) -> tuple[InboxItem, ...]:
     return tuple(sorted(items, key=lambda item: (item.timestamp_ms != 0, -item.timestamp_ms)))
 
 
@@ -202,10 +231,10 @@ async def _question_items(session: Session) -> list[InboxItem]:
     ]
 
 
-async def _late_submission_items(session: Session, accommodations: Accommodations) -> list[InboxItem]:
+def _late_submission_items(statuses: Sequence[SubmissionStatusRow]) -> list[InboxItem]:
     """Return an item per assignment that has ungraded late submissions."""
     late: dict[int, list[SubmissionStatusRow]] = {}
-    for row in await session.query(list_late_submissions, session.person.number, accommodations):
+    for row in statuses:
         late.setdefault(row.assignment, []).append(row)
     items = []
     for assignment, rows in late.items():

@@ -18,6 +18,7 @@ from lms_desktop.client.people import people
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _
 from lms_desktop.school.assignments import Assignment, AssignmentRow
+from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses import CourseRow, GroupRow, MemberRow
 from lms_desktop.school.deadlines import DeadlineSource, has_passed
 from lms_desktop.school.outcomes import Changes
@@ -490,7 +491,7 @@ class CoursePage(Page):
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self.setAcceptDrops(True)
-        self._course = route.key
+        self._course = self.course_id = route.key
         self.details: courses_api.CourseDetails | None = None
         self._title = label("", "display", wrap=True)
         self._code = label("", "muted", wrap=True)
@@ -559,6 +560,18 @@ class CoursePage(Page):
             for item in details.assignments
         )
         self.refresh_after((*due_dates, *details.last_deadlines.values()))
+
+    async def apply_changes(self, changes: ChangeSet) -> None:
+        """For staff, student activity changes only that student's row and the materials' read counts."""
+        if self.details is None or not self.details.members or not changes.is_student_activity:
+            await self.load()
+            return
+        self.details = details = await courses_api.reload_progress(self.session, self.details, changes)
+        students = changes.students or ()
+        self.people.details = details
+        self.people.table.update_rows([member for member in details.members if member.person in students])
+        if changes.assignments is None:
+            self.materials.show_read_counts(details)
 
     def show_course(self, details: courses_api.CourseDetails) -> None:
         """Update the header and every tab."""

@@ -18,7 +18,7 @@ from PySide6.QtGui import (
     QMouseEvent,
     QShowEvent,
 )
-from PySide6.QtWidgets import QAbstractButton, QApplication, QFrame, QMenu, QWidget
+from PySide6.QtWidgets import QAbstractButton, QApplication, QFrame, QLabel, QMenu, QWidget
 
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import drafts as drafts_api
@@ -73,6 +73,10 @@ ITEM_ID_PROPERTY = "item_id"
 _ITEM_MIME_TYPE = "application/x-lms-desktop-item"
 
 
+def _format_read_count(course: CourseRow, item: MaterialRow) -> str:
+    return _("Read by {read} of {students}").format(read=item.readers, students=course.students)
+
+
 class MaterialsTab(CourseTab):
     """Lists materials by section. Staff can drop files to add them and drag items to reorder them."""
 
@@ -81,6 +85,7 @@ class MaterialsTab(CourseTab):
         self.setAcceptDrops(True)
         self._files = FileActions(self, page.context, page.tasks)
         self._outline: list[api.OutlineItem] = []  # in display order
+        self._read_badges: dict[int, QLabel] = {}
         self._item_widgets: list[tuple[api.OutlineItem, QWidget]] = []
         self._pending_moves = 0  # moves sent but not yet committed
         self.unread_count = 0  # materials whose current revision the student has not read
@@ -122,11 +127,19 @@ class MaterialsTab(CourseTab):
             self._outline = api.build_outline(details.materials, details.sections)
             self._rebuild(details)
 
+    def show_read_counts(self, details: courses_api.CourseDetails) -> None:
+        """Update the "Read by" badges without rebuilding the list."""
+        self.details = details
+        for item in details.materials:
+            if (badge := self._read_badges.get(item.material)) is not None:
+                badge.setText(_format_read_count(details.row, item))
+
     def _rebuild(self, details: courses_api.CourseDetails) -> None:
         self._actions.setVisible(details.can_edit)
         self._hint.setVisible(details.can_edit and bool(self._outline))
         self.unread_count = sum(self._is_unread(details.row, entry) for entry in details.materials)
         self._item_widgets = []
+        self._read_badges = {}
         self._index_status.clear()
         clear_layout(self._cards)
         rows: DividedRows | None = None
@@ -221,8 +234,8 @@ class MaterialsTab(CourseTab):
         if item.archived:
             return (pill(_("Archived")),)
         if course.is_staff:
-            read = _("Read by {read} of {students}").format(read=item.readers, students=course.students)
-            return (pill(read),)
+            badge = self._read_badges[item.material] = pill(_format_read_count(course, item))
+            return (badge,)
         if self.session.person.role != Role.STUDENT or not self._is_unread(course, item):
             return ()
         return (pill(_("New"), "accent") if item.read is None else pill(_("Updated"), "warning"),)

@@ -463,6 +463,7 @@ class RosterPage(StudentListPage):
         super().__init__(
             context, route, columns, filters, extend, exempt, identity=lambda status: status.student
         )
+        self.assignment_id = route.key
         self._staff_actions = (extend, exempt)
         self.roster: AssignmentRoster | None = None
         self.table.row_activated.connect(

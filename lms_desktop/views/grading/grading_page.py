@@ -113,7 +113,7 @@ class GradingPage(Page):
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
-        self._assignment = route.key
+        self._assignment = self.assignment_id = route.key
         self._initial_student: int | None = route.item
         self._roster: api.GradingRoster | None = None
         self._row: GradingRow | None = None

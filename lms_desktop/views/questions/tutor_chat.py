@@ -86,7 +86,7 @@ class TutorChatPage(Page):
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
-        self._course = route.key
+        self._course = self.course_id = route.key
         self._assignment: int | None = route.item
         self._is_course_wide = route.item is None
         self._course_title = ""

@@ -71,7 +71,7 @@ class TutorManagementPage(Page):
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
-        self._course = route.key
+        self._course = self.course_id = route.key
         self._title = label("", "muted")
         self._status = label("", "small")
         self._indexing_note = label("", "small", wrap=True)

@@ -10,9 +10,10 @@ from PySide6.QtCore import Qt, QTimer, Signal
 from PySide6.QtGui import QAction, QResizeEvent
 from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QTabWidget, QWidget
 
-from lms_desktop.client.courses import course as courses_api
+from lms_desktop.client.checkpoint import LedgerState
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home import inbox as inbox_api
+from lms_desktop.client.home.change_filter import ChangeFilter
 from lms_desktop.client.node_client import ConnectionChanged, Event
 from lms_desktop.client.questions import discussions as discussions_api
 from lms_desktop.client.recovery import changes as lost_changes
@@ -21,7 +22,7 @@ from lms_desktop.client.submissions import submit, unsubmitted, working_copies
 from lms_desktop.client.submissions.lost_submissions import LostSubmissionMonitor
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.protocol.local import Changed, ItemChanged, NodeStatus, StatusChanged
-from lms_desktop.school.changes import ChangeScope, ChangeSet
+from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.screen.autosave import flush_drafts
 from lms_desktop.views.screen.intervals import Intervals
@@ -68,6 +69,7 @@ MAX_HISTORY = 50
 INBOX_WIDTH = 58
 NARROW_WIDTH = 1000  # pixels; in a narrower window the sidebar collapses into a menu button
 MAX_BADGE_COUNT = 99
+CHECKPOINT_DELAY_MS = 30_000
 REFRESH_INTERVAL_MS = 10 * 60 * 1000  # no event reports an overdue backup or an offline machine
 
 
@@ -107,6 +109,9 @@ class Shell(QWidget):
             intervals=intervals,
         )
         self._lost_work = LostSubmissionMonitor(session)
+        self._change_filter = ChangeFilter(session)
+        self._inbox_changes = ChangeSet()
+        self._node_status: NodeStatus | None = None
         self.page: Page | None = None
         self.inbox: tuple[inbox_api.InboxItem, ...] = ()
         self._notifier = DesktopNotifier(self, preferences)
@@ -146,8 +151,10 @@ class Shell(QWidget):
         self._refresh_timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
         self._refresh_timer.timeout.connect(self._refresh_if_unlocked)
         self._refresh_timer.start()
+        self._checkpoint_timer = QTimer(self, singleShot=True, interval=CHECKPOINT_DELAY_MS)
+        self._checkpoint_timer.timeout.connect(self.refresh_status)
         self._refresh_debouncer = ReloadTimer(
-            self, self.tasks, "navigation", self._refresh_if_unlocked, intervals.sidebar_debounce_ms
+            self, self.tasks, "navigation", self._apply_inbox_changes, intervals.sidebar_debounce_ms
         )
         self.refresh_navigation()
         self.navigate(Route(NAV_ITEMS[session.person.role][0][0]))
@@ -329,6 +336,14 @@ class Shell(QWidget):
         if not self.session.locked:
             self.refresh_navigation()
 
+    def _apply_inbox_changes(self) -> None:
+        changes, self._inbox_changes = self._inbox_changes, ChangeSet()
+        if self.session.locked or self.session.person.role is Role.STUDENT or not changes.is_student_activity:
+            self._refresh_if_unlocked()
+        elif submissions := changes.select(Changes.SUBMISSIONS):
+            self.tasks.start(self._load_inbox(submissions.assignments), key="navigation")
+            self.tasks.start(self.context.rewrapper.run_if_stale(submissions))
+
     def refresh_status(self) -> None:
         """Reload the sync status in the header."""
         self.tasks.start(self._load_status(), key="status")
@@ -360,7 +375,7 @@ class Shell(QWidget):
             )
 
     async def _load_navigation(self) -> None:
-        self.sidebar.set_courses(await courses_api.list_courses(self.session, archived=True))
+        self.sidebar.set_courses(await self._change_filter.load_courses())
         self._update_title()
         await self.session.wait_for_keys()  # do not notify, sign or store anything before authentication
         await self._load_inbox()
@@ -396,8 +411,11 @@ class Shell(QWidget):
         for warning in await self._lost_work.run():
             self.messages.warning(warning)
 
-    async def _load_inbox(self) -> tuple[inbox_api.InboxItem, ...]:
-        self.inbox = await inbox_api.load_inbox(self.session)
+    async def _load_inbox(self, assignments: frozenset[int] | None = None) -> tuple[inbox_api.InboxItem, ...]:
+        if assignments is None:
+            self.inbox = await inbox_api.load_inbox(self.session)
+        else:
+            self.inbox = await inbox_api.reload_submission_items(self.session, self.inbox, assignments)
         count = len(self.inbox)
         self.inbox_badge.setText(str(count) if count <= MAX_BADGE_COUNT else f"{MAX_BADGE_COUNT}+")
         self.inbox_badge.setVisible(count > 0)
@@ -428,28 +446,38 @@ class Shell(QWidget):
         if self.page is None:
             return  # locked: nothing can be decrypted, and unlocking reloads everything
         match event:
-            case Changed(flags=flags, scopes=scopes):
-                if flags & inbox_api.INBOX_CHANGES:
-                    self._refresh_debouncer.schedule()
-                if flags & Changes.SCHOOL:
-                    self.tasks.start(self._reload_school_settings(), key="school")
-                if self.page is not None:
-                    self.page.on_changes(
-                        ChangeSet(map(ChangeScope._make, scopes)) or ChangeSet.unscoped(flags)
-                    )
+            case Changed():
+                self._on_changes(self._change_filter.select(event, self.page.course_id))
             case ItemChanged():
                 self.refresh_status()
                 if self.page is not None:
                     self.page.on_outbox_item(event.item)
             case StatusChanged(status=status):
-                self.show_node_status(status)
-                self.refresh_status()
+                self._on_status(status)
             case ConnectionChanged(connected=connected):
                 if connected:
                     self.messages.resolved.emit(CONNECTION_SOURCE)
                     self.refresh()
                 else:
                     self._show_status(0)
+
+    def _on_changes(self, changes: ChangeSet) -> None:
+        if inbox_changes := changes.select(inbox_api.INBOX_CHANGES):
+            self._inbox_changes |= inbox_changes
+            self._refresh_debouncer.schedule()
+        if changes.areas & Changes.SCHOOL:
+            self.tasks.start(self._reload_school_settings(), key="school")
+        if self.page is not None:
+            self.page.on_changes(changes)
+
+    def _on_status(self, status: NodeStatus) -> None:
+        """Every command in the school advances the log. If that is all, the checkpoint update can wait."""
+        is_routine = self._node_status is not None and status.only_advances(self._node_status)
+        if not is_routine or self.session.checkpoints.state is not LedgerState.CURRENT:
+            self.show_node_status(status)
+            self.refresh_status()
+        elif not self._checkpoint_timer.isActive():
+            self._checkpoint_timer.start()
 
     async def _reload_school_settings(self) -> None:
         await self.session.refresh_settings()
@@ -459,6 +487,7 @@ class Shell(QWidget):
 
     def show_node_status(self, status: NodeStatus) -> None:
         """Apply the node's status: update the clock offset and the warning banner."""
+        self._node_status = status
         set_cluster_clock_offset(status.ahead_ms)
         self._has_quorum, self._is_removed = status.quorum, status.is_removed
         self._has_lost_entries = status.majority_rollback is not None
@@ -548,6 +577,7 @@ class Shell(QWidget):
 
     async def suspend(self, timeout_s: float = 2.0) -> None:
         """Close the page, cancel tutor requests and wait for running tasks. Call before wiping the keys."""
+        self._checkpoint_timer.stop()
         flush_drafts(self)
         if self.page is not None:
             self.page.close_page()
@@ -562,6 +592,7 @@ class Shell(QWidget):
 
     def resume(self) -> None:
         """Reopen the page that `suspend` closed."""
+        self._change_filter = ChangeFilter(self.session)  # it missed events while locked
         self._show_page(self._route)
         self.refresh_navigation()
         self.context.presence.mark_present()
@@ -570,6 +601,7 @@ class Shell(QWidget):
         """Stop all timers, subscriptions and tasks. Call before signing out."""
         self._unsubscribe()
         self._refresh_timer.stop()
+        self._checkpoint_timer.stop()
         self._refresh_debouncer.stop()
         self._notifier.stop()
         if self.page is not None:

@@ -69,7 +69,7 @@ class AssignmentPage(Page):
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
-        self._assignment = route.key
+        self._assignment = self.assignment_id = route.key
         self._details: AssignmentDetails | None = None
         self._folder: Path | None = None  # The student's local work folder.
         self._title = label("", "display", wrap=True)

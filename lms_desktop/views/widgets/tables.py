@@ -12,6 +12,8 @@ from typing import Any, Generic, TypeVar
 
 from PySide6.QtCore import (
     QAbstractTableModel,
+    QItemSelection,
+    QItemSelectionModel,
     QModelIndex,
     QPersistentModelIndex,
     QRectF,
@@ -89,8 +91,38 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
         """Replace the rows. They keep their order unless the user has sorted by a column."""
         self.beginResetModel()
         self._unsorted = list(rows)
-        self._sort()
+        self._rows = self._sorted(self._unsorted)
         self.endResetModel()
+
+    def replace_rows(self, rows: Sequence[Row], identity: Callable[[Row], Any]) -> bool:
+        """Like `set_rows`, but signal only the changed rows if none was added, removed or moved.
+
+        Returns:
+            False if the model had to be reset.
+        """
+        ordered = self._sorted(rows)
+        if list(map(identity, ordered)) != list(map(identity, self._rows)):
+            self.set_rows(rows)
+            return False
+        before, self._unsorted, self._rows = self._rows, list(rows), ordered
+        for number, (old, new) in enumerate(zip(before, ordered, strict=True)):
+            if old is not new and old != new:
+                self._emit_row_changed(number)
+        return True
+
+    def update_rows(self, rows: Sequence[Row], identity: Callable[[Row], Any]) -> None:
+        """Replace and signal the rows that have the same identities, and restore the sort order."""
+        updated = {identity(row): row for row in rows}
+        self._unsorted = [updated.get(identity(row), row) for row in self._unsorted]
+        for number, row in enumerate(self._rows):
+            if identity(row) in updated:
+                self._rows[number] = updated[identity(row)]
+                self._emit_row_changed(number)
+        if self._sorted_by is not None and self._sorted(self._unsorted) != self._rows:
+            self.sort(*self._sorted_by)
+
+    def _emit_row_changed(self, number: int) -> None:
+        self.dataChanged.emit(self.index(number, 0), self.index(number, len(self.columns) - 1))
 
     def row_at(self, number: int) -> Row:
         """Return the row at a zero-based display position."""
@@ -135,7 +167,7 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
         self.layoutAboutToBeChanged.emit()
         before = list(self._rows)
         self._sorted_by = (column, order) if 0 <= column < len(self.columns) else None
-        self._sort()
+        self._rows = self._sorted(self._unsorted)
         positions = {id(row): position for position, row in enumerate(self._rows)}
         old = self.persistentIndexList()
         self.changePersistentIndexList(
@@ -143,14 +175,13 @@ class RowsModel(QAbstractTableModel, Generic[Row]):
         )
         self.layoutChanged.emit()
 
-    def _sort(self) -> None:
-        self._rows = list(self._unsorted)
+    def _sorted(self, rows: Sequence[Row]) -> list[Row]:
         if self._sorted_by is None:
-            return
+            return list(rows)
         number, order = self._sorted_by
         column = self.columns[number]
         key = column.key or (lambda row: column.text(row).casefold())
-        self._rows.sort(key=key, reverse=order == Qt.SortOrder.DescendingOrder)
+        return sorted(rows, key=key, reverse=order == Qt.SortOrder.DescendingOrder)
 
 
 def _alignment(column: Column[Any]) -> Qt.AlignmentFlag:
@@ -265,14 +296,29 @@ class Table(QTableView, Generic[Row]):
     def set_rows(self, rows: Sequence[Row]) -> None:
         """Replace the rows, keeping the selection on those that remain."""
         selected_ids = {self._identity(row) for row in self.selected_rows()}
-        self.rows.set_rows(rows)
-        for number, row in enumerate(self.rows.rows):
-            if self._identity(row) in selected_ids:
-                self.selectRow(number)
-        if selected_ids and not self.selected_rows():
-            self.row_selected.emit(None)
+        if self.rows.replace_rows(rows, self._identity):
+            self.viewport().update()  # cells may depend on more than their row, such as the time
+            if selected_ids:
+                self.row_selected.emit(self.selected_row())
+        elif selected_ids:
+            self._restore_selection(selected_ids)
         self._resize_columns()
         self.updateGeometry()
+
+    def update_rows(self, rows: Sequence[Row]) -> None:
+        """Replace and repaint only these rows, matched by identity. Unknown rows are ignored."""
+        self.rows.update_rows(rows, self._identity)
+
+    def _restore_selection(self, ids: set[Any]) -> None:
+        numbers = [number for number, row in enumerate(self.rows.rows) if self._identity(row) in ids]
+        if not numbers:
+            self.row_selected.emit(None)
+            return
+        self.selectRow(numbers[0])
+        others = QItemSelection()
+        for number in numbers[1:]:
+            others.select(self.rows.index(number, 0), self.rows.index(number, len(self.rows.columns) - 1))
+        self.selectionModel().select(others, QItemSelectionModel.SelectionFlag.Select)
 
     def showEvent(self, event: QShowEvent) -> None:
         self._update_height()  # the header's height is only known once it is shown
