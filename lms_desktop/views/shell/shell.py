@@ -138,16 +138,7 @@ class Shell(QWidget):
         self._bridge = EventBridge(self)
         self._bridge.received.connect(self._on_event)
         self._unsubscribe = session.subscribe(self._bridge.received.emit)
-        shortcut(self, "Alt+Left", self.go_back)
-        for keys, mode in SESSION_SHORTCUTS:
-            shortcut(self, keys, lambda mode=mode: self.leave_requested.emit(mode))
-        shortcut(self, "F5", self.refresh)
-        shortcut(self, "F6", self._focus_next_pane)
-        shortcut(self, "Ctrl+K", self.show_palette)
-        shortcut(self, "Ctrl+I", self.show_inbox)
-        shortcut(self, "?", self.show_shortcuts)
-        for number in range(1, 10):
-            shortcut(self, f"Ctrl+{number}", lambda number=number: self.sidebar.activate_item(number))
+        self._add_shortcuts()
         self._refresh_timer = QTimer(self, interval=REFRESH_INTERVAL_MS)
         self._refresh_timer.timeout.connect(self._refresh_if_unlocked)
         self._refresh_timer.start()
@@ -158,6 +149,18 @@ class Shell(QWidget):
         )
         self.refresh_navigation()
         self.navigate(Route(NAV_ITEMS[session.person.role][0][0]))
+
+    def _add_shortcuts(self) -> None:
+        shortcut(self, "Alt+Left", self.go_back)
+        for keys, mode in SESSION_SHORTCUTS:
+            shortcut(self, keys, lambda mode=mode: self.leave_requested.emit(mode))
+        shortcut(self, "F5", self.refresh)
+        shortcut(self, "F6", self._focus_next_pane)
+        shortcut(self, "Ctrl+K", self.show_palette)
+        shortcut(self, "Ctrl+I", self.show_inbox)
+        shortcut(self, "?", self.show_shortcuts)
+        for number in range(1, 10):
+            shortcut(self, f"Ctrl+{number}", lambda number=number: self.sidebar.activate_item(number))
 
     # Layout
 

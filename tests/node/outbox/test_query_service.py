@@ -66,9 +66,9 @@ def test_cursors_are_bounded_and_do_not_outlive_an_erasure(tmp_path: Path) -> No
             assert service.fetch(FetchRows(pages[1].cursor)) is not None
             service.on_purge()
             assert service.fetch(FetchRows(pages[2].cursor)) is None
-        assert not list(tmp_path.rglob("ledger.db-wal")), "a connection is still open"
 
     run(scenario())
+    assert not list(tmp_path.rglob("ledger.db-wal")), "a connection is still open"
 
 
 def test_erasure_during_a_query_reaches_the_result_and_the_disk(tmp_path: Path, monkeypatch) -> None:
