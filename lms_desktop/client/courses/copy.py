@@ -133,9 +133,8 @@ async def preview_copy(
     original = await get_course(session, course)
     materials = await session.query(list_materials, course, session.person.number)
     assignments = await session.query(list_assignments, course)
-    decrypted = await session.decryptor.decrypt_all_as_staff(
-        await session.query(list_comment_bank, course), BankComment
-    )
+    comment_rows = await session.query(list_comment_bank, course)
+    decrypted = await session.decryptor.decrypt_all_as_staff(comment_rows, BankComment)
     comments = tuple(comment for comment in decrypted if not isinstance(comment, CannotDecryptError))
     now = await session.now_ms()
     start = min([now, *(row.published for row in materials), *(row.published for row in assignments)])
