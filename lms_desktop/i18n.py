@@ -8,10 +8,12 @@ Formats come from the Unicode CLDR through Babel, which is imported on first use
 """
 
 import gettext
+import importlib
 import os
 import re
 from dataclasses import dataclass
 from datetime import date
+from functools import cache
 from types import MappingProxyType
 
 from lms_desktop.resources import resource
@@ -57,8 +59,18 @@ def current_language() -> str:
     return _active.tag
 
 
+@cache
+def _load_babel() -> None:
+    """Import Babel, which reads `TZ` on import and raises if it names a folder such as "Europe"."""
+    try:
+        importlib.import_module("babel.localtime")
+    except (OSError, ValueError):
+        os.environ["TZ"] = "UTC"  # The C library treats an invalid value the same way.
+
+
 def decimal_separator() -> str:
     """Return the decimal separator of the active language."""
+    _load_babel()
     from babel import numbers
 
     return numbers.get_decimal_symbol(_active.tag)
@@ -66,6 +78,7 @@ def decimal_separator() -> str:
 
 def format_decimal(number: float, digits: int = 1) -> str:
     """Format a number with `digits` decimal places: "1.2" in English, "1,2" in French."""
+    _load_babel()
     from babel import numbers
 
     return numbers.format_decimal(number, "0." + "0" * digits, _active.tag)
@@ -73,6 +86,7 @@ def format_decimal(number: float, digits: int = 1) -> str:
 
 def format_integer(number: int) -> str:
     """Format an integer with the thousands separator of the active language, as in "2,000"."""
+    _load_babel()
     from babel import numbers
 
     return numbers.format_decimal(number, locale=_active.tag)
@@ -91,6 +105,7 @@ def format_long_date(day: date, *, year: bool = True) -> str:
 
 
 def _format_date(day: date, pattern: str) -> str:
+    _load_babel()
     from babel import dates
 
     if day.day == 1:  # CLDR patterns cannot express the French "1er"

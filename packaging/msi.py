@@ -52,6 +52,7 @@ See https://learn.microsoft.com/windows/win32/msi/summary-list-of-all-custom-act
 """
 INSTALL = (
     'setup install --provision="[PROVISION]" --installer="[OriginalDatabase]" --options="[NODE_OPTIONS]"'
+    ' --scope="[FIREWALL_SCOPE]"'
 )
 STEPS = (
     ("CleanUp", DEFERRED, 1950, 'REMOVE="ALL" AND NOT UPGRADINGPRODUCTCODE', "setup remove --purge=[PURGE]"),
@@ -80,7 +81,7 @@ def build(bundle: Path, target: Path, version: str, date: int) -> Path:
         )
     copy_modules(target)
     set_shortcut_app_id(target)
-    secure = "OLDER;NEWER;PROVISION;NODE_OPTIONS;PURGE"
+    secure = "OLDER;NEWER;PROVISION;NODE_OPTIONS;FIREWALL_SCOPE;PURGE"
     execute_sql(
         target, f"UPDATE `Property` SET `Value` = '{secure}' WHERE `Property` = 'SecureCustomProperties'"
     )

@@ -5,6 +5,8 @@ import dis
 import importlib.util
 import os
 import re
+import subprocess
+import sys
 from collections.abc import Iterable, Iterator
 from datetime import datetime
 from pathlib import Path
@@ -258,3 +260,14 @@ def test_french_plurals_dates_and_numbers() -> None:
     assert format_points(750) == "7,5"
     assert i18n.format_decimal(1.25) == "1,2"
     assert parse_points("7,5", maximum=1000) == parse_points("7.5", maximum=1000) == 750
+
+
+def test_invalid_tz_variable_does_not_break_formatting() -> None:
+    script = (
+        "import datetime; from lms_desktop import i18n; "
+        "print(i18n.format_integer(2000), i18n.format_short_date(datetime.date(2025, 10, 3)))"
+    )
+    output = subprocess.check_output(
+        [sys.executable, "-c", script], env={**os.environ, "TZ": "Europe"}, text=True
+    )
+    assert output.strip() == "2,000 Fri 3 Oct 2025"

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from lms_desktop import config
 from lms_desktop.node import service
+from lms_desktop.node.blobs.store import DEFAULT_QUOTA_BYTES
 from lms_desktop.node.options import NodeOptions
 
 
@@ -23,7 +24,9 @@ def parse_options(arguments: Sequence[str]) -> NodeOptions:
     parser.add_argument(
         "--data", type=Path, default=None, help="data folder (default: this computer's data folder)"
     )
-    parser.add_argument("--host", default=None, help="address to listen on (default: all)")
+    parser.add_argument(
+        "--host", default=None, help="address to listen on and advertise (default: listen on all)"
+    )
     parser.add_argument(
         "--port", type=int, default=config.DEFAULT_PORT, help="consensus port (0 picks a free port)"
     )
@@ -60,6 +63,14 @@ def parse_options(arguments: Sequence[str]) -> NodeOptions:
             "provisioning file's setting, normally on)"
         ),
     )
+    parser.add_argument(
+        "--quota-gb",
+        type=_parse_gigabytes,
+        default=DEFAULT_QUOTA_BYTES,
+        dest="quota_bytes",
+        metavar="GB",
+        help=f"disk space for submissions and course files (default: {DEFAULT_QUOTA_BYTES // 10**9})",
+    )
     args = parser.parse_args(arguments)
     return NodeOptions(
         data=args.data or config.machine_data_dir(),
@@ -68,8 +79,15 @@ def parse_options(arguments: Sequence[str]) -> NodeOptions:
         files_port=args.files_port,
         name=args.name or socket.gethostname(),
         provision=args.provision,
+        quota_bytes=args.quota_bytes,
         embedded=args.embedded,
         reset_identity=args.reset_identity,
         discard_work=args.discard_work,
         discovery=None if args.discovery is None else args.discovery == "on",
     )
+
+
+def _parse_gigabytes(text: str) -> int:
+    if not text.isdecimal() or int(text) < 1:
+        raise argparse.ArgumentTypeError("enter a whole number of gigabytes, such as 500")
+    return int(text) * 10**9

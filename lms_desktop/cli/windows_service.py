@@ -25,6 +25,7 @@ from lms_desktop.system.windows.acl import SERVICE_NAME
 
 REGISTRY_KEY = r"Software\LMS Desktop"
 OPTIONS_VALUE = "NODE_OPTIONS"
+FIREWALL_SCOPE_VALUE = "FIREWALL_SCOPE"
 STOP_TIMEOUT_S = 15
 """Time allowed for a graceful shutdown. Matches the systemd unit."""
 RESTART_DELAY_MS = 5_000
@@ -42,22 +43,22 @@ def main() -> int:
     return 0
 
 
-def node_options() -> str:
-    """Return NODE_OPTIONS from the registry, or "" if it is not set."""
+def read_setting(name: str) -> str:
+    """Return an installer property from the registry, or "" if it is not set."""
     try:
         key = win32api.RegOpenKey(win32con.HKEY_LOCAL_MACHINE, REGISTRY_KEY, False, win32con.KEY_READ)
-        return str(win32api.RegQueryValueEx(key, OPTIONS_VALUE)[0])
+        return str(win32api.RegQueryValueEx(key, name)[0])
     except pywintypes.error:
         return ""
 
 
-def set_node_options(options: str) -> None:
-    """Store NODE_OPTIONS, or delete it if empty. Takes effect when the service next starts."""
+def write_setting(name: str, value: str) -> None:
+    """Keep an installer property for the service and for upgrades, or delete it if empty."""
     key = win32api.RegCreateKey(win32con.HKEY_LOCAL_MACHINE, REGISTRY_KEY)
-    if options:
-        win32api.RegSetValueEx(key, OPTIONS_VALUE, 0, win32con.REG_SZ, options)
-    elif node_options():
-        win32api.RegDeleteValue(key, OPTIONS_VALUE)
+    if value:
+        win32api.RegSetValueEx(key, name, 0, win32con.REG_SZ, value)
+    elif read_setting(name):
+        win32api.RegDeleteValue(key, name)
 
 
 def parse_ports(options: str) -> tuple[int, int]:
@@ -99,7 +100,7 @@ class NodeService(win32serviceutil.ServiceFramework):
     def __init__(self, arguments: Any) -> None:
         super().__init__(arguments)
         self._node = subprocess.Popen(
-            subprocess_command("node", "--embedded", *_split_options(node_options())),
+            subprocess_command("node", "--embedded", *_split_options(read_setting(OPTIONS_VALUE))),
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.PIPE,

@@ -1,6 +1,6 @@
 """`lms-desktop setup`: custom actions that the Windows installer runs as SYSTEM (`packaging/msi.py`).
 
-    lms-desktop setup install [--provision FILE] [--installer FILE] [--options OPTIONS]
+    lms-desktop setup install [--provision FILE] [--installer FILE] [--options OPTIONS] [--scope NETWORKS]
     lms-desktop setup remove [--purge 1]
 
 Both are idempotent and log each step to the Application event log. On failure the installer shows the last
@@ -24,6 +24,7 @@ from lms_desktop.doctor.local_checks import check_port_free
 from lms_desktop.node.machine.identity import KEY_FILE
 from lms_desktop.system.filesystem import remove_folder, replace
 from lms_desktop.system.logs import LOG_FOLDER
+from lms_desktop.system.network import LOCAL_SUBNET, parse_firewall_scope
 from lms_desktop.system.subprocesses import NO_WINDOW
 from lms_desktop.system.windows import acl, event_log
 
@@ -44,11 +45,12 @@ def main(arguments: Sequence[str]) -> int:
     install.add_argument("--provision", default="")
     install.add_argument("--installer", default="")
     install.add_argument("--options", default="")
+    install.add_argument("--scope", default="")
     subparsers.add_parser("remove").add_argument("--purge", default="")
     options = parser.parse_args(arguments)
     try:
         if options.command == "install":
-            _install(options.provision, options.installer, options.options)
+            _install(options.provision, options.installer, options.options, options.scope)
         else:
             _remove(purge=bool(options.purge))
     except (SetupError, ConfigError, OSError) as error:
@@ -62,7 +64,7 @@ def main(arguments: Sequence[str]) -> int:
     return 0
 
 
-def _install(provision: str, installer: str, options: str) -> None:
+def _install(provision: str, installer: str, options: str, scope: str) -> None:
     """Validate the input before changing anything, so that a failure leaves no partial installation."""
     data_dir = service_data_dir()
     provisioning = (
@@ -70,7 +72,14 @@ def _install(provision: str, installer: str, options: str) -> None:
         if provision
         else _read_adjacent_provisioning(Path(installer), data_dir)
     )
-    options = options or windows_service.node_options()
+    options = options or windows_service.read_setting(windows_service.OPTIONS_VALUE)
+    scope = scope or windows_service.read_setting(windows_service.FIREWALL_SCOPE_VALUE)
+    try:
+        networks = parse_firewall_scope(scope)
+    except ValueError as error:
+        raise SetupError(
+            f"FIREWALL_SCOPE is invalid ({error}). List networks such as 10.1.0.0/16,10.2.0.0/24."
+        ) from error
     ports = windows_service.parse_ports(options)
     for result in map(check_port_free, ports):
         if result.state is Health.FAULT:
@@ -80,10 +89,13 @@ def _install(provision: str, installer: str, options: str) -> None:
     if provisioning:
         (data_dir / PROVISIONING_FILE).write_bytes(provisioning)
         event_log.report("Provisioning file installed. This computer will join the school automatically.")
-    windows_service.set_node_options(options)
-    _allow_inbound("TCP", *ports)
-    _allow_inbound("UDP", MDNS_PORT)
-    event_log.report(f"Opened TCP {ports[0]} and {ports[1]} and UDP {MDNS_PORT} to the local subnet.")
+    windows_service.write_setting(windows_service.OPTIONS_VALUE, options)
+    windows_service.write_setting(windows_service.FIREWALL_SCOPE_VALUE, scope)
+    _allow_inbound("TCP", networks, *ports)
+    _allow_inbound("UDP", LOCAL_SUBNET, MDNS_PORT)
+    event_log.report(
+        f"Opened TCP {ports[0]} and {ports[1]} to {networks}, and UDP {MDNS_PORT} to the local subnet."
+    )
     windows_service.enable_restart_on_failure()
     event_log.report("LMS Desktop is installed. Its service starts at boot and restarts after a failure.")
 
@@ -102,7 +114,8 @@ def _remove(*, purge: bool) -> None:
     _run_netsh_firewall("delete", "rule", f"name={FIREWALL_RULE}")
     if purge:
         remove_folder(service_data_dir(), ignore_errors=False)
-        windows_service.set_node_options("")
+        windows_service.write_setting(windows_service.OPTIONS_VALUE, "")
+        windows_service.write_setting(windows_service.FIREWALL_SCOPE_VALUE, "")
     event_log.report(
         "LMS Desktop was uninstalled" + (" and its data was deleted." if purge else "; its data was kept.")
     )
@@ -154,11 +167,11 @@ def _create_data_folder(data_dir: Path) -> None:
     acl.grant_read_to_users(logs)
 
 
-def _allow_inbound(protocol: str, *ports: int) -> None:
-    """Allow connections from the local subnet to `ports` in every network profile."""
+def _allow_inbound(protocol: str, networks: str, *ports: int) -> None:
+    """Allow connections from `networks` to `ports` in every network profile."""
     _run_netsh_firewall("delete", "rule", f"name={FIREWALL_RULE}", f"protocol={protocol}")
     port_filter = f"localport={','.join(map(str, ports))}"
-    scope = ("remoteip=localsubnet", "profile=any", f"program={sys.executable}")
+    scope = (f"remoteip={networks}", "profile=any", f"program={sys.executable}")
     added = _run_netsh_firewall(
         "add",
         "rule",

@@ -94,7 +94,7 @@ class ClusterMember:
         host.on_role_change(self._publish_status)
         LinearizableReads(host, server)
 
-        store = BlobStore(local_machine.folder / "blobs")
+        store = BlobStore(local_machine.folder / "blobs", quota_bytes=options.quota_bytes)
         tutor = TutorService(local_machine, storage.db, store, transport, server, clock.utc_ms)
         self._outbox_service = outbox_service = OutboxService(
             local_machine, host, server, store, self._open_outbox(), tutor

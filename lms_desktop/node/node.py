@@ -363,6 +363,8 @@ class Node:
     async def _join(self, credentials: JoinCredentials, is_guest: bool) -> None:
         current = credentials
         while True:
+            host = self._options.advertised_host(seed.host for seed in current.seeds)
+            self._transport.address = host, *self._transport.address[1:]
             try:
                 cluster = await join_cluster(
                     self._transport.context,
@@ -376,7 +378,7 @@ class Node:
                 self._join_alarms = (make_alarm(Alarm.JOINING, reason=as_text(error)),)
                 self._server.publish(StatusChanged(self._status()))
             if self._options.is_discovery_enabled(self._provisioning is None or self._provisioning.discovery):
-                discovered = await discover_seeds(credentials, self._options.advertised_host())
+                discovered = await discover_seeds(credentials, host)
                 current = replace(credentials, seeds=[*credentials.seeds, *discovered])
             await asyncio.sleep(JOIN_RETRY_DELAY_S)
         restore_archived_outbox(self._folder, cluster)

@@ -1,14 +1,14 @@
-"""Start-up options of the node, and detection of the address it advertises."""
+"""Start-up options of the node."""
 
-import socket
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-import psutil
-
+from lms_desktop.node.blobs.store import DEFAULT_QUOTA_BYTES
 from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
 from lms_desktop.node.machine.timeouts import DEFAULT_TIMEOUTS, Timeouts
 from lms_desktop.node.outbox.outbox import TraceHook, no_trace
+from lms_desktop.system.network import lan_address
 
 
 @dataclass(frozen=True, slots=True)
@@ -16,7 +16,7 @@ class NodeOptions:
     """The node's startup options.
 
     `host` is the address to bind and advertise. If it is None, the node binds all interfaces and advertises
-    the first LAN address. Tests inject `clock`, `timeouts` and `trace`.
+    its LAN address. Tests inject `clock`, `timeouts` and `trace`.
     """
 
     data: Path
@@ -30,28 +30,18 @@ class NodeOptions:
     discard_work: bool = False
     discovery: bool | None = None
     """Whether to use mDNS (UDP 5353). None defers to the provisioning file."""
+    quota_bytes: int = DEFAULT_QUOTA_BYTES
+    """The maximum size of the blob store."""
     clock: Clock = SYSTEM_CLOCK
     timeouts: Timeouts = DEFAULT_TIMEOUTS
     trace: TraceHook = no_trace
 
-    def advertised_host(self) -> str:
-        """Return the address to advertise to peers. It can change while the node runs."""
-        return self.host or lan_address()
+    def advertised_host(self, peers: Iterable[str] = ()) -> str:
+        """Return the address to advertise to the hosts `peers`. It can change while the node runs."""
+        return self.host or lan_address(peers)
 
     def is_discovery_enabled(self, provisioned: bool) -> bool:
         """Return the `discovery` option if set, or else the provisioned value unless on loopback."""
         if self.discovery is not None:
             return self.discovery
         return provisioned and not self.advertised_host().startswith("127.")
-
-
-def lan_address() -> str:
-    """Return the first active IPv4 address that is not loopback or link-local, or else 127.0.0.1."""
-    statistics = psutil.net_if_stats()
-    for name, addresses in sorted(psutil.net_if_addrs().items()):
-        if name in statistics and not statistics[name].isup:
-            continue
-        for address in addresses:
-            if address.family == socket.AF_INET and not address.address.startswith(("127.", "169.254.")):
-                return str(address.address)
-    return "127.0.0.1"

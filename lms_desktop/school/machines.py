@@ -159,6 +159,7 @@ CREATE TABLE IF NOT EXISTS school_machines (
     rules INTEGER NOT NULL,
     reported_at INTEGER NOT NULL,
     storage_node INTEGER NOT NULL,
+    storage_confirmed INTEGER NOT NULL DEFAULT 0,
     gpu_host INTEGER NOT NULL,
     token INTEGER,
     timestamp INTEGER NOT NULL,
@@ -403,6 +404,11 @@ def _apply_machine_update(db: Database, command: MachineUpdate, ctx: CommandCont
         "UPDATE school_machines SET name = ?, storage_node = ?, gpu_host = ? WHERE machine = ?",
         (name, storage_node, gpu_host, command.machine),
     )
+    if command.storage_node is not None:
+        db.execute(
+            "UPDATE school_machines SET storage_confirmed = ? WHERE machine = ?",
+            (storage_node, command.machine),
+        )
     if command.retire:
         retire_machine(db, command.machine)
     return RuleResult(
@@ -443,6 +449,7 @@ class MachineRow(FirstMachine, Row):
     """A current or former cluster member.
 
     Attributes:
+        storage_confirmed: An administrator chose it as a storage node. False if it took the role by default.
         active: False once it is retired.
         rules: The newest rules version that it supports.
         token: The principal that admitted it.
@@ -452,6 +459,7 @@ class MachineRow(FirstMachine, Row):
 
     machine: int
     storage_node: bool
+    storage_confirmed: bool
     gpu_host: bool
     active: bool
     rules: int

@@ -133,6 +133,32 @@ class NamespaceNetwork(Network):
                 execute(*removal)
 
 
+class RoutedNetwork(NamespaceNetwork):
+    """One subnet per machine, connected by a router in a namespace of its own. There is no default route."""
+
+    def _connect(self, index: int) -> None:
+        router, namespace = self._namespace(self._count), self._namespace(index)
+        port, gateway = f"port{index}", f"10.79.{index}.1"
+        if index == 0:
+            execute("ip", "netns", "add", router)
+            execute(*self.command_prefix(self._count), "sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward")
+        execute("ip", "netns", "add", namespace)
+        execute("ip", "-n", router, "link", "add", port, "type", "veth", "peer", "eth0", "netns", namespace)
+        for side, device, address in ((router, port, gateway), (namespace, "eth0", self.host(index))):
+            execute("ip", "-n", side, "address", "add", f"{address}/24", "dev", device)
+            execute("ip", "-n", side, "link", "set", device, "up")
+        execute("ip", "-n", namespace, "link", "set", "lo", "up")
+        execute("ip", "-n", namespace, "route", "add", "10.79.0.0/16", "via", gateway)
+
+    def host(self, index: int) -> str:
+        return f"10.79.{index}.2"
+
+    def close(self) -> None:
+        with contextlib.suppress(subprocess.CalledProcessError):
+            execute("ip", "netns", "del", self._namespace(self._count))
+        super().close()
+
+
 def can_use_namespaces() -> bool:
     """Return whether this process can create namespaces and partition them."""
     if sys.platform != "linux" or os.geteuid() != 0 or not all(map(shutil.which, TOOLS)):

@@ -11,6 +11,7 @@ import sqlite3
 import sys
 import time
 from collections.abc import Iterator
+from contextlib import closing
 from functools import partial
 from pathlib import Path
 
@@ -24,6 +25,7 @@ from lms_desktop.protocol.local import (
     CreateSchool,
     JoinSchool,
     ListMachines,
+    ListStorageSpace,
     QuorumShortfall,
     Rebuild,
     Submit,
@@ -330,3 +332,11 @@ def test_creating_school_is_idempotent_but_second_school_is_rejected(single_node
     with pytest.raises(CallRejectedError, match="already belongs to a school"):
         machine.call(JoinSchool(single_node.provisioning(machine)))
     other.context.destroy(linger=0)
+
+
+def test_quota_option_limits_the_blob_store(tmp_path: Path) -> None:
+    with closing(ProcessCluster(tmp_path, "A")) as cluster:
+        node = cluster.machines[0].start("--quota-gb", "1")
+        cluster.create_school(node)
+        (space,) = node.call(ListStorageSpace())
+        assert 0 < space.free_bytes <= 10**9

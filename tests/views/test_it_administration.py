@@ -9,12 +9,14 @@ from msgspec import structs
 from PySide6.QtTest import QTest
 
 from lms_desktop.client.home import dashboard
+from lms_desktop.client.machines.machines import create_provisioning_file
 from lms_desktop.client.people import people
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.config import Provisioning
 from lms_desktop.school.lifecycle import DEFAULT_SAFETY_MESSAGE
 from lms_desktop.school.people import AccountRow
 from lms_desktop.views.machines.machines import presence_badge
+from lms_desktop.views.widgets.tables import PADDING
 from tests.views.accessibility import find_label_problems
 from tests.views.actor import Actor
 
@@ -238,3 +240,36 @@ def test_tutor_host_answers_sample_question(ines: Actor) -> None:
     ines.wait_until(lambda: "spring in the mountains" in dialog.answer.text())
     press_dialog_keys(ines, "sample", "Escape")
     ines.wait_until_closed("sample")
+
+
+@pytest.mark.usefixtures("cluster")
+def test_automatic_storage_computers_are_reported_until_confirmed(ines: Actor) -> None:
+    notice = "became storage computers automatically"
+    ines.wait_for_text(notice)
+    ines.press("dashboard.to_machines")
+    ines.wait_for_text(notice)
+    ines.press("machines.keep_storage")
+    ines.wait_until(lambda: "automatically" not in ines.visible_text())
+    assert sum(row.storage_node for row in ines.page.table.rows.rows) == 3
+
+
+def test_guest_file_is_reported_30_days_before_it_expires(ines: Actor, tmp_path: Path) -> None:
+    for label, days, guests in (("Room 31", 31, True), ("Standard", 7, False), ("Room 29", 29, True)):
+        ines.run(
+            create_provisioning_file(
+                ines.window.session, destination=tmp_path / label, label=label, days=days, guests=guests
+            )
+        )
+    ines.wait_for_text("“Room 29” expires on")
+    ines.press("dashboard.to_machines")
+    assert ines.visible_text().count("expires on") == 1
+
+
+def test_longest_address_fits_the_computers_table(ines: Actor) -> None:
+    ines.press("nav.machines")
+    overview, table, host = ines.freeze_page()._overview, ines.page.table, "192.168.200.200"
+    ines.page.show_machines(replace(overview, machines=(structs.replace(overview.machines[0], host=host),)))
+    assert (
+        table.columnWidth(len(table.rows.columns) - 1)
+        >= table.fontMetrics().horizontalAdvance(host) + 2 * PADDING
+    )

@@ -79,6 +79,7 @@ class AdministratorOverview:
     teaching: InstructorOverview
     backup_warning: str  # empty if backups are healthy
     is_sole_administrator: bool  # No other active administrator has signed in.
+    machine_warnings: tuple[str, ...] = ()
 
 
 async def load_student_overview(session: Session) -> StudentOverview:
@@ -128,6 +129,7 @@ async def load_administrator_overview(session: Session) -> AdministratorOverview
         storage_nodes=sum(row.storage_node for row in cluster.members),
         rejected_joins=sum(attempt.count for attempt in cluster.attempts),
         backup_warning=format_backup_warning(await get_backup_state(session)),
+        machine_warnings=tuple(filter(None, (cluster.guest_warning, cluster.storage_notice))),
         is_sole_administrator=administrators < 2,
         teaching=await load_instructor_overview(session),
     )

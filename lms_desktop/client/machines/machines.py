@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -11,7 +12,7 @@ from lms_desktop.client.files import printouts
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.config import MAX_SEEDS, Provisioning, Seed
-from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.i18n import N_, _, format_short_date, ngettext
 from lms_desktop.protocol.local import (
     AskTutor,
     ListMachines,
@@ -26,7 +27,7 @@ from lms_desktop.protocol.local import (
 from lms_desktop.protocol.peers import RejectedConnection
 from lms_desktop.protocol.tutor import SAMPLE_COURSE, AnswerFailed, AnswerSigned, TextDelta, WorkerBusy
 from lms_desktop.school import limits
-from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, format_interval, format_time_with_zone
+from lms_desktop.school.deadlines import DAY, HOUR, MINUTE, format_interval, format_time_with_zone, to_local
 from lms_desktop.school.lifecycle import (
     RulesUpgrade,
     get_school,
@@ -34,6 +35,7 @@ from lms_desktop.school.lifecycle import (
 )
 from lms_desktop.school.machines import (
     GuestTokenAdd,
+    MachineRow,
     MachineUpdate,
     TokenAdd,
     TokenRevoke,
@@ -51,6 +53,7 @@ VOTER_ROLES = ("leader", "voter")
 DAY_MS = 24 * 60 * 60 * 1000
 SAMPLE_QUESTION = N_("Where does a river begin?")
 SAMPLE_WAIT_MS = 2_000
+GUEST_EXPIRY_WARNING_MS = 30 * DAY_MS
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,6 +67,8 @@ class MachinesOverview:
         tutors: The state of the tutor on each GPU host.
         clock_warning: Non-empty if cluster time is, or recently was, ahead.
         outdated: The names of machines whose older software holds back a new rules version.
+        unconfirmed_storage: Storage nodes that no administrator has chosen. Empty in a school of one machine.
+        guest_warning: Non-empty if a guest token is about to expire or has just expired.
     """
 
     machines: tuple[MachineInfo, ...]
@@ -72,6 +77,21 @@ class MachinesOverview:
     tutors: tuple[TutorState, ...] = ()
     clock_warning: str = ""
     outdated: tuple[str, ...] = ()
+    unconfirmed_storage: tuple[MachineRow, ...] = ()
+    guest_warning: str = ""
+
+    @property
+    def storage_notice(self) -> str:
+        """Names the machines that became storage nodes automatically. Empty if there are none."""
+        if not self.unconfirmed_storage:
+            return ""
+        return ngettext(
+            "{names} became a storage computer automatically. It must stay on and never be reset. "
+            "Confirm it or choose another.",
+            "{names} became storage computers automatically. They must stay on and never be reset. "
+            "Confirm them or choose others.",
+            len(self.unconfirmed_storage),
+        ).format(names=", ".join(row.name for row in self.unconfirmed_storage))
 
     @property
     def members(self) -> tuple[MachineInfo, ...]:
@@ -93,6 +113,7 @@ async def load_overview(session: Session, *, include_tutors: bool = True) -> Mac
     if include_tutors and any(row.gpu_host for row in machines):
         with contextlib.suppress(NodeUnreachableError, NodeRequestError):
             tutors = await session.link.call(ListTutors(), timeout_s=TUTOR_STATE_TIMEOUT_S)
+    members = [row for row in await session.query(list_machines) if row.active]
     return MachinesOverview(
         machines,
         response.rejected,
@@ -104,7 +125,30 @@ async def load_overview(session: Session, *, include_tutors: bool = True) -> Mac
             for row in machines
             if is_newer and row.active and row.rules_version <= school.rules_version
         ),
+        tuple(row for row in members if row.storage_node and not row.storage_confirmed and len(members) > 1),
+        format_guest_warning(await session.query(list_tokens), await session.now_ms(), school.zone),
     )
+
+
+def format_guest_warning(tokens: Sequence[TokenRow], now: int, zone: str) -> str:
+    """Return a warning about guest tokens within 30 days of their expiry, or "".
+
+    It ends when the token is revoked, or has expired and has a replacement with the same label.
+    """
+    guest_tokens = [row for row in tokens if row.active and row.is_guest_token]
+    valid_labels = {row.label for row in guest_tokens if row.expires > now}
+    warnings = [
+        (
+            _("The guest provisioning file “{label}” expires on {date}.")
+            if row.expires > now
+            else _("The guest provisioning file “{label}” expired on {date}.")
+        ).format(label=row.label, date=format_short_date(to_local(row.expires, zone).date()))
+        for row in guest_tokens
+        if abs(row.expires - now) <= GUEST_EXPIRY_WARNING_MS
+        and (row.expires > now or row.label not in valid_labels)
+    ]
+    advice = _("Guest computers cannot join without a valid file. Put a new one in their disk image.")
+    return " ".join([*warnings, advice]) if warnings else ""
 
 
 def has_quorum_without(overview: MachinesOverview, machine: MachineInfo) -> bool:

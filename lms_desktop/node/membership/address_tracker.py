@@ -33,7 +33,8 @@ _log = logging.getLogger(__name__)
 class AddressTracker:
     """Advertises this machine's address and cycles through candidate addresses of unreachable peers.
 
-    `locate` returns this machine's current IP address. Without `use_mdns`, only known addresses are tried.
+    `locate` returns this machine's current IP address on the route to the given hosts. Without `use_mdns`,
+    only known addresses are tried.
     """
 
     def __init__(
@@ -41,7 +42,7 @@ class AddressTracker:
         local_machine: LocalMachine,
         host: RaftHost,
         membership: MembershipManager,
-        locate: Callable[[], str],
+        locate: Callable[[list[str]], str],
         *,
         use_mdns: bool,
     ) -> None:
@@ -101,7 +102,11 @@ class AddressTracker:
         return {*self._host.voters, *self._host.ledger.storage_nodes()} - {self._host.machine}
 
     def _refresh_local_address(self) -> None:
-        address = self._locate(), *self._transport.address[1:]
+        peers = map(self._host.ledger.machine, self._tracked_peers())
+        hosts = [record.peer.host for record in peers if record is not None]
+        # The ledger is empty just after joining.
+        hosts = hosts or [peer.host for peer in self._local_machine.cluster.peers.values()]
+        address = self._locate(hosts), *self._transport.address[1:]
         if address != self._transport.address:
             _log.info("local address changed to %s", address[0])
             self._transport.address = address

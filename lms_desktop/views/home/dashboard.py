@@ -494,6 +494,13 @@ class AdministratorDashboard(TeachingDashboard):
                     ),
                 )
             )
+        if overview.machine_warnings:
+            review = button(
+                _("Review computers"),
+                "dashboard.to_machines",
+                on_click=lambda: self.navigate_to("machines", 0, _("Computers")),
+            )
+            main.append(Banner("\n".join(overview.machine_warnings), "warning", review))
         tile_layout = MasonryLayout(min_width=TILE_WIDTH)
         headings = {"people": _("People"), "machines": _("Computers")}
         for name, number, text, route in (

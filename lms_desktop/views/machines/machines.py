@@ -107,6 +107,13 @@ class MachinesPage(Page):
             _("Enable no&w ..."), "machines.upgrade", on_click=self._confirm_upgrade
         )
         self._outdated = Banner("", "accent", self._upgrade_button)
+        self._guest_expiry = Banner("", "warning")
+        self._keep_storage_button = button(
+            _("&Confirm"),
+            "machines.keep_storage",
+            on_click=lambda: self.tasks.start(self._keep_storage(), busy=self._keep_storage_button),
+        )
+        self._storage_notice = Banner("", "accent", self._keep_storage_button)
         self._shutdown_check = button(
             _("&Shutdown check"),
             "machines.shutdown_check",
@@ -167,7 +174,7 @@ class MachinesPage(Page):
                 Column(
                     "", lambda item: presence_badge(item)[0], 80, tone=lambda item: presence_badge(item)[1]
                 ),
-                Column(_("Role"), format_role, 170),
+                Column(_("Role"), format_role, 140),
                 Column(
                     _("Tutor"),
                     lambda item: tutor_badge(item, self._tutor_on(item))[0],
@@ -207,7 +214,9 @@ class MachinesPage(Page):
                     90,
                     muted=True,
                 ),
-                Column(_("Address"), lambda item: f"{item.host}:{item.port}", 110, muted=True),
+                Column(
+                    _("Address"), lambda item: item.host, 145, tip=lambda item: f"{item.host}:{item.port}"
+                ),
             ],
             identity=lambda item: item.machine,
         )
@@ -253,6 +262,8 @@ class MachinesPage(Page):
                 self._clock,
                 self._tutor,
                 self._outdated,
+                self._guest_expiry,
+                self._storage_notice,
                 FlowLayout(self._rename, self._storage_button, self._gpu, self._remove, self._stop),
                 self.table,
                 self._tutors,
@@ -309,6 +320,8 @@ class MachinesPage(Page):
         self._rebuild.setVisible(status.needs_rebuild and self._is_administrator)
         self._alarm.set_message(status.alarm_text, "danger")
         self._clock.set_message(overview.clock_warning, "warning")
+        self._guest_expiry.set_message(overview.guest_warning, "warning")
+        self._storage_notice.set_message(overview.storage_notice if self._is_administrator else "")
         diverged = ", ".join(
             item.name
             for item in overview.machines
@@ -389,6 +402,11 @@ class MachinesPage(Page):
         machine = self.table.selected_row()
         if machine is not None:
             RenameMachineDialog(self, self.context, machine, self.refresh).open()
+
+    async def _keep_storage(self) -> None:
+        for row in self._overview.unconfirmed_storage if self._overview else ():
+            await api.set_storage_node(self.session, machine=row.machine, storage_node=True)
+        self.refresh()
 
     def _confirm_storage_role(self) -> None:
         machine = self.table.selected_row()

@@ -19,14 +19,14 @@ class Search:
         self.online = False
         self.tried: list[Address] = []
         transport = SimpleNamespace(address=("10.0.0.1", 4000, 5000), is_online=lambda machine: self.online)
-        ledger = SimpleNamespace(storage_nodes=lambda: [1, 2])
+        ledger = SimpleNamespace(storage_nodes=lambda: [1, 2], machine=lambda number: None)
         host: Any = SimpleNamespace(machine=1, voters=(1, 2), transport=transport, ledger=ledger)
         membership: Any = SimpleNamespace(
             known_addresses=lambda machine: known,
             try_address=lambda machine, address: self.tried.append(address),
         )
-        this_machine: Any = None
-        self.tracker = AddressTracker(this_machine, host, membership, lambda: "10.0.0.1", use_mdns=False)
+        this_machine: Any = SimpleNamespace(cluster=SimpleNamespace(peers={}))
+        self.tracker = AddressTracker(this_machine, host, membership, lambda _: "10.0.0.1", use_mdns=False)
 
     def discover(self, address: Address, machine: int = 2) -> None:
         self.tracker.on_discovered(DiscoveredPeer(machine, "", *address))
