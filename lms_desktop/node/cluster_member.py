@@ -176,6 +176,7 @@ class ClusterMember:
         self._tick_callbacks = (
             *(component.tick for component in to_tick),
             outbox_service.scheduled_publisher.tick,
+            outbox_service.latest_values.tick,
             drop_monitor.tick,
         )
         to_close = (

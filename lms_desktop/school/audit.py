@@ -278,6 +278,15 @@ def list_erasures(db: Database) -> list[ErasureRow]:
     return fetch_rows(ErasureRow, db.execute(sql))
 
 
+def last_erasure_time(db: Database, person: int) -> int:
+    """Return when all of a person's content was last erased, as Unix time in ms, or 0 if it never was."""
+    sql = f"""
+        SELECT max(timestamp) FROM school_audit INDEXED BY school_audit_erasures
+        WHERE kind = {Purge.KIND} AND person = ? AND code = 0
+        """
+    return db.execute(sql, (person,)).fetchone()[0] or 0
+
+
 def machine_audit_variant(command: MachineUpdate) -> int:
     """Return the ``count`` that selects the audit message for a machine update.
 

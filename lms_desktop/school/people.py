@@ -30,6 +30,7 @@ from lms_desktop.school.schema import (
     Erasable,
     Name,
     Number,
+    Numbers,
     PublicKey,
     Signature,
     Username,
@@ -566,3 +567,17 @@ def list_signing_keys(db: Database, principal: int) -> list[SigningKeyRow]:
             {"principal": principal},
         ),
     )
+
+
+class PersonSigningKeyRow(Row):
+    """A public signing key that a person has or had."""
+
+    person: int
+    signing: bytes
+
+
+@query
+def list_signing_keys_of(db: Database, people: Numbers) -> list[PersonSigningKeyRow]:
+    """Return the current and former public signing keys of several people."""
+    sql = "SELECT person, signing FROM school_person_keys WHERE person = ?"
+    return [row for person in people for row in fetch_rows(PersonSigningKeyRow, db.execute(sql, (person,)))]

@@ -11,6 +11,7 @@ from lms_desktop.node.blobs.swarm import Swarm
 from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.errors import RequestRejectedError
+from lms_desktop.node.latest_values.service import LatestValueService
 from lms_desktop.node.ledger.erasure import attached_blob
 from lms_desktop.node.ledger.ledger import EntryOutcome
 from lms_desktop.node.outbox.blob_replicator import COURSE_FILE_KINDS, BlobReplicator
@@ -83,6 +84,7 @@ class OutboxService:
         self.scheduled_publisher = ScheduledPublisher(me, host, store, swarm, self.proposals)
         self._receipt_claimer = ReceiptClaimer(me, host, outbox, self.proposals)
         self._queries = QueryService(host)
+        self.latest_values = LatestValueService(me, host, server, store, swarm, self._referenced)
         self._register_handlers(server)
         host.on_applied(self._on_applied)
 
@@ -94,6 +96,7 @@ class OutboxService:
         self._dispatcher.resume()
         self.reconciler.start()
         self._handoff.start()
+        self.latest_values.start()
         self._purge_cleaner.start()
         self._receipt_claimer.start()
 
@@ -104,6 +107,7 @@ class OutboxService:
         await self._receipt_claimer.close()
         await self.scheduled_publisher.close()
         await self._handoff.close()
+        await self.latest_values.close()
         self._dispatcher.close()
         await self._purge_cleaner.close()
         await self._replicator.close()
@@ -240,6 +244,7 @@ class OutboxService:
             self._queries.on_purge()
             self._host.raft.evict_entries(self._ledger.applied)
             self._purge_cleaner.on_purge(changes)
+            self.latest_values.on_purge()
         if changes & _BLOB_CHANGES:
             self.reconciler.wake()
 
@@ -252,7 +257,11 @@ class OutboxService:
     def _referenced(self) -> set[bytes] | None:
         if self._ledger.applied < self._host.raft.commit_index or not self._orphans.loaded:
             return None
+        autosaved = self.latest_values.manifests()
+        if autosaved is None:
+            return None
         referenced = {
+            *autosaved,
             *material_manifests(self._db),
             *(manifest for manifest, _ in encrypted_blob_manifests(self._db)),
         }

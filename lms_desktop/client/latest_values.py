@@ -1,0 +1,153 @@
+"""Write and read the replicated latest-value store, which holds autosaves and presence outside the log.
+
+Both work without a quorum. Callers encrypt what they store, because any machine can read a value.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from msgspec.structs import replace
+
+from lms_desktop.client.errors import InvalidInputError, NodeRequestError
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.protocol.latest_values import GetValues, ListValueReplicas, PutValue, ReadValues, ValueAck
+from lms_desktop.school.people import list_signing_keys_of
+from lms_desktop.trust.latest_value import MAX_VALUE_BLOBS, MAX_VALUE_BYTES, LatestValue, ValueKey
+from lms_desktop.trust.wire import WireError
+
+MAX_PAGES: Final = 128
+
+
+@dataclass(slots=True, kw_only=True)
+class ValueWriter:
+    """Writes successive versions of one of the user's values. `LatestValue` describes the attributes.
+
+    A new writer needs either a `takeover` above that of the slot's current value, or a slot of its own.
+    """
+
+    session: Session
+    topic: str
+    subject: int
+    ttl_s: int
+    slot: bytes = b""
+    takeover: int = 0
+    attempt: int = 0
+    counter: int = 0
+    _log_time: int | None = None
+
+    async def sign(self, ciphertext: bytes, blobs: Mapping[bytes, int] | None = None) -> LatestValue:
+        """Sign the next version, for `put_value`.
+
+        Args:
+            blobs: The `Manifest.total_size` by manifest hash of uploaded blobs to replicate with the value.
+
+        Raises:
+            InvalidInputError: The value exceeds `MAX_VALUE_BYTES` or `MAX_VALUE_BLOBS`.
+            SignedOutError: The session is locked.
+        """
+        session, blobs = self.session, blobs or {}
+        if len(ciphertext) > MAX_VALUE_BYTES or len(blobs) > MAX_VALUE_BLOBS:
+            raise InvalidInputError(_("Your work is too large to save."), hint=_("Remove some of it."))
+        if self._log_time is None:
+            self._log_time = (await session.status()).timestamp_ms
+        self.counter += 1
+        return LatestValue(
+            self.topic,
+            self.subject,
+            session.person.number,
+            self.slot,
+            self.takeover,
+            self.counter,
+            self._log_time,
+            self.ttl_s,
+            ciphertext,
+            self.attempt,
+            tuple(blobs),
+            sum(blobs.values()),
+        ).sign(session.cluster_id, session.keys.signing)
+
+
+async def put_value(session: Session, value: LatestValue, *, wait_s: float = 3.0) -> ValueAck:
+    """Store a value on this machine and wait up to `wait_s` (at most 10) for it to be durable.
+
+    The node keeps replicating it afterwards, even across restarts. Repeat the call to learn its progress.
+
+    Raises:
+        NodeRequestError: With the code `superseded`, `full`, `bad_signature` or `erased`.
+        NodeUnreachableError: The node did not respond.
+    """
+    link = session.link
+    return await link.call(PutValue(value.raw, int(wait_s * 1000)), timeout_s=wait_s + link.timeouts.call_s)
+
+
+@dataclass(frozen=True, slots=True)
+class ReceivedValue:
+    """A value whose signature has been verified.
+
+    Attributes:
+        age_ms: The time since a storage node first received it, or any machine if no storage node has it. It
+            does not depend on the clocks of different machines agreeing.
+        witnessed: A storage node has it.
+    """
+
+    value: LatestValue
+    age_ms: int
+    witnessed: bool
+
+
+async def read_values(
+    session: Session, topic: str, subject: int, *, author: int = 0, thorough: bool = True
+) -> list[ReceivedValue]:
+    """Return the newest reachable value of each (author, slot), in ascending order of version.
+
+    Anyone with an account can write about any subject, so check that the authors are the expected ones.
+
+    Args:
+        author: Only this person's values, or everyone's if 0.
+        thorough: Also wait up to two seconds for replicas that seem to be off. Pass False when polling.
+    """
+    copies: dict[bytes, tuple[bool, int]] = {}
+
+    async def read_replica(machine: int, is_storage_node: bool) -> None:
+        request = GetValues(topic, subject, author)
+        with contextlib.suppress(NodeRequestError, WireError):
+            for _page in range(MAX_PAGES):
+                page = await session.link.call(ReadValues(machine, request))
+                for raw, age_ms in page.values:
+                    copies[raw] = max(copies.get(raw, (False, 0)), (is_storage_node, age_ms))
+                if not (page.has_more and page.values):
+                    break
+                last = LatestValue.parse(page.values[-1][0])
+                request = replace(request, after=(last.author, last.slot))
+
+    replicas = await session.link.call(ListValueReplicas(thorough))
+    await asyncio.gather(*(read_replica(*replica) for replica in replicas))
+    candidates = []
+    for raw in copies:
+        with contextlib.suppress(WireError):
+            value = LatestValue.parse(raw)
+            if (value.topic, value.subject) == (topic, subject) and author in (0, value.author):
+                candidates.append(value)
+    newest: dict[ValueKey, ReceivedValue] = {}
+    for value in sorted(await verified_values(session, candidates), key=lambda value: value.version):
+        witnessed, age_ms = copies[value.raw]
+        newest[value.key] = ReceivedValue(value, age_ms, witnessed)
+    return sorted(newest.values(), key=lambda received: received.value.version)
+
+
+async def verified_values(session: Session, values: list[LatestValue]) -> list[LatestValue]:
+    """Return the values that their authors signed, with a current key or one from before a reset."""
+    keys: dict[int, list[bytes]] = {value.author: [] for value in values}
+    for row in await session.query(list_signing_keys_of, tuple(keys)):
+        keys[row.person].append(row.signing)
+    return await asyncio.to_thread(
+        lambda: [
+            value
+            for value in values
+            if any(value.verify(session.cluster_id, key) for key in keys[value.author])
+        ]
+    )

@@ -1,0 +1,1 @@
+"""The replicated latest-value store, for autosaves and presence. It needs no leader or quorum."""

@@ -1,0 +1,175 @@
+"""Pushes the values written on this machine to their replicas.
+
+This is a sloppy quorum, as in Dynamo (DeCandia et al., 2007). Every machine derives the same preference list
+from its ledger. A value goes to the first three machines on it, and to the others while those cannot make it
+durable. Readers merge the whole list. Each peer has one request in flight, so batches grow with the load.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import Final
+
+from lms_desktop.node.consensus.host import RaftHost
+from lms_desktop.node.errors import PeerError
+from lms_desktop.node.machine.runtime import cancel_and_wait
+from lms_desktop.protocol.latest_values import (
+    MAX_BATCH_BYTES,
+    MAX_BATCH_VALUES,
+    MAX_REPLICAS,
+    PutStatus,
+    ReplicateValues,
+    ValueAck,
+)
+from lms_desktop.trust.latest_value import LatestValue, ValueKey
+
+DURABLE_COPIES: Final = 2
+PRIMARY_REPLICAS: Final = 3
+FALLBACK_DELAY_S: Final = 0.4
+REQUEST_TIMEOUT_S: Final = 3.0
+
+
+@dataclass(slots=True, eq=False)
+class ValueReplication:
+    """The progress of one value.
+
+    Attributes:
+        statuses: The latest response of each machine.
+        tried: The machines that it was sent to since the last tick.
+        use_fallbacks: The primary replicas did not make it durable in time.
+        settled: Set once it is durable, or known to be superseded.
+    """
+
+    value: LatestValue
+    statuses: dict[int, PutStatus]
+    tried: set[int] = field(default_factory=set)
+    use_fallbacks: bool = False
+    settled: asyncio.Event = field(default_factory=asyncio.Event)
+
+
+class ValueReplicator:
+    """Retries each value until all primary replicas have it, or it is replaced or deleted."""
+
+    def __init__(self, host: RaftHost) -> None:
+        self._host = host
+        self._pending: dict[ValueKey, ValueReplication] = {}
+        self._senders: dict[int, asyncio.Task[None]] = {}
+        self._membership: object = None
+        self._replicas: list[int] = []
+        self._persistent: set[int] = set()
+
+    def replicas(self) -> list[int]:
+        """Return the preference list: voters, other storage nodes, other members, then the newest guests."""
+        ledger, voters = self._host.ledger, self._host.voters
+        if self._membership != (ledger.machines_version, voters):
+            self._membership = ledger.machines_version, voters
+            active = [record for record in ledger.machines() if record.active]
+            self._persistent = {record.number for record in active if record.guest_token is None}
+            active.sort(
+                key=lambda record: (
+                    record.number not in voters,
+                    not record.storage_node,
+                    (0, record.number) if record.guest_token is None else (1, -record.number),
+                )
+            )
+            self._replicas = [record.number for record in active[:MAX_REPLICAS]]
+        return self._replicas
+
+    def add(self, value: LatestValue) -> ValueReplication:
+        """Start replicating a value that is on the local disk, in place of any earlier version."""
+        replication = self._pending.get(value.key)
+        if replication is None or replication.value.version < value.version:
+            replication = ValueReplication(value, {})
+            self._pending[value.key] = replication
+            self._record(replication, self._host.machine, PutStatus.STORED)
+            self._wake(self.replicas()[:PRIMARY_REPLICAS])
+        return replication
+
+    async def wait(self, replication: ValueReplication, timeout_s: float) -> ValueAck:
+        """Wait for a value to settle, and return its state even on timeout."""
+        fallback = asyncio.get_running_loop().call_later(FALLBACK_DELAY_S, self._fall_back, replication)
+        try:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(timeout_s):
+                    await replication.settled.wait()
+        finally:
+            fallback.cancel()
+        return self._ack(replication)
+
+    def discard(self, key: ValueKey, version: tuple[int, int]) -> None:
+        """Stop replicating a value."""
+        if key in self._pending and self._pending[key].value.version == version:
+            del self._pending[key]
+
+    def tick(self) -> None:
+        """Retry whatever failed or was refused. Call once a second."""
+        for replication in self._pending.values():
+            replication.tried.clear()
+            replication.use_fallbacks = True
+        if self._pending:
+            self._wake(self.replicas())
+
+    async def close(self) -> None:
+        """Stop sending. Replication resumes at the next boot."""
+        self._pending.clear()
+        for sender in list(self._senders.values()):
+            await cancel_and_wait(sender)
+
+    def _fall_back(self, replication: ValueReplication) -> None:
+        replication.use_fallbacks = True
+        self._wake(self.replicas())
+
+    def _ack(self, replication: ValueReplication) -> ValueAck:
+        holders = {machine for machine, status in replication.statuses.items() if status is PutStatus.STORED}
+        required = max(1, min(DURABLE_COPIES, len(self._persistent)))
+        return ValueAck(len(holders), len(holders & self._persistent) >= required)
+
+    def _record(self, replication: ValueReplication, machine: int, status: PutStatus) -> None:
+        primaries = self.replicas()[:PRIMARY_REPLICAS]
+        replication.statuses[machine] = status
+        # One replica's word must not stop a value from reaching the others.
+        is_complete = not any(_lacks(replication, primary) for primary in primaries)
+        if is_complete or self._ack(replication).durable:
+            replication.settled.set()
+        if is_complete:
+            self.discard(replication.value.key, replication.value.version)
+
+    def _wake(self, machines: Iterable[int]) -> None:
+        for machine in machines:
+            if machine != self._host.machine and machine not in self._senders:
+                self._senders[machine] = asyncio.create_task(self._send(machine))
+
+    async def _send(self, machine: int) -> None:
+        try:
+            while batch := self._next_batch(machine):
+                request = ReplicateValues(tuple(replication.value.raw for replication in batch))
+                with contextlib.suppress(PeerError):
+                    statuses = await self._host.transport.request(machine, request, REQUEST_TIMEOUT_S)
+                    for replication, status in zip(batch, statuses, strict=False):
+                        self._record(replication, machine, status)
+        finally:
+            del self._senders[machine]
+
+    def _next_batch(self, machine: int) -> list[ValueReplication]:
+        is_primary = machine in self.replicas()[:PRIMARY_REPLICAS]
+        # Voters are heard from every few seconds, so a silent one is not worth polling for a spare copy.
+        is_down = machine in self._host.voters and not self._host.transport.is_online(machine)
+        batch: list[ValueReplication] = []
+        size = 0
+        for replication in self._pending.values():
+            if replication.settled.is_set():
+                is_wanted = is_primary and not is_down
+            else:
+                is_wanted = is_primary or replication.use_fallbacks
+            if is_wanted and machine not in replication.tried and _lacks(replication, machine):
+                replication.tried.add(machine)
+                batch.append(replication)
+                size += len(replication.value.raw)
+                if size >= MAX_BATCH_BYTES or len(batch) == MAX_BATCH_VALUES:
+                    break
+        return batch
+
+
+def _lacks(replication: ValueReplication, machine: int) -> bool:
+    return replication.statuses.get(machine) not in (PutStatus.STORED, PutStatus.SUPERSEDED)

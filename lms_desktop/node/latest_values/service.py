@@ -1,0 +1,210 @@
+"""Serves the latest-value store to apps and peers, and deletes values that expire or are erased."""
+
+import asyncio
+import contextlib
+import logging
+import sqlite3
+from collections.abc import Callable, Collection
+from typing import Final
+
+from lms_desktop.errors import translatable
+from lms_desktop.i18n import N_
+from lms_desktop.node.blobs.store import BlobStore
+from lms_desktop.node.blobs.swarm import Swarm
+from lms_desktop.node.consensus.host import RaftHost
+from lms_desktop.node.errors import NodeError, RequestRejectedError
+from lms_desktop.node.latest_values.replicator import ValueReplicator
+from lms_desktop.node.latest_values.store import ValueInfo, ValueQuota, ValueStore
+from lms_desktop.node.machine.runtime import cancel_and_wait
+from lms_desktop.node.transport.cluster_file import LocalMachine
+from lms_desktop.node.transport.local_server import LocalServer
+from lms_desktop.node.transport.peer_transport import Sender
+from lms_desktop.protocol.latest_values import (
+    GetValues,
+    ListValueReplicas,
+    PutStatus,
+    PutValue,
+    ReadValues,
+    ReplicateValues,
+    ValueAck,
+)
+from lms_desktop.school.audit import last_erasure_time
+from lms_desktop.school.people import active_signing_key
+from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.latest_value import LatestValue
+from lms_desktop.trust.manifest import Manifest
+
+READ_TIMEOUT_S: Final = 2.0
+BLOB_WAIT_S: Final = 1.0
+SWEEP_INTERVAL_S: Final = 600.0
+_QUOTA: Final = ValueQuota()
+_REFUSALS: Final = {
+    PutStatus.SUPERSEDED: N_("A newer version was saved on another computer. Continue there, or reopen it."),
+    PutStatus.FULL: N_(
+        "There is no space left for autosaves. Stay at this computer and tell your instructor."
+    ),
+    PutStatus.BAD_SIGNATURE: N_("Your account was reset or deactivated. Sign in again."),
+    PutStatus.ERASED: N_("This was erased by an administrator."),
+}
+_log = logging.getLogger(__name__)
+
+
+class LatestValueService:
+    """The node's part of the store. Create it on the event loop.
+
+    Args:
+        referenced: Returns all manifests still in use on this machine, or None if that is not known yet.
+    """
+
+    def __init__(
+        self,
+        me: LocalMachine,
+        host: RaftHost,
+        server: LocalServer,
+        blobs: BlobStore,
+        swarm: Swarm,
+        referenced: Callable[[], Collection[bytes] | None],
+    ) -> None:
+        self._host = host
+        self._cluster_id = me.cluster.cluster_id
+        self._blobs = blobs
+        self._swarm = swarm
+        self._referenced = referenced
+        self._store = ValueStore(me.folder, self._cluster_id, host.clock.utc_ms, _QUOTA)
+        self._replicator = ValueReplicator(host)
+        self._downloads: dict[int, tuple[tuple[bytes, ...], asyncio.Task[bool]]] = {}
+        self._purged = asyncio.Event()
+        self._task: asyncio.Task[None] | None = None
+        transport = host.transport
+        transport.on_request(ReplicateValues, self._accept_batch)
+        transport.on_request(GetValues, lambda _sender, request: self._store.read(request))
+        server.register(PutValue, self._put)
+        server.register(ListValueReplicas, self._list_replicas)
+        server.register(
+            ReadValues, lambda read: transport.request(read.machine, read.request, READ_TIMEOUT_S)
+        )
+
+    def start(self) -> None:
+        """Resume replication from the previous boot, and start deleting old values."""
+        self._task = asyncio.create_task(self._maintain())
+
+    def tick(self) -> None:
+        """Retry replication. Call once a second."""
+        self._replicator.tick()
+
+    def on_purge(self) -> None:
+        """Delete the values of anyone whose data has just been erased."""
+        self._purged.set()
+
+    def manifests(self) -> set[bytes] | None:
+        """Return the blobs that stored values refer to, or None if that is not known yet."""
+        contents = self._store.contents()
+        return None if contents is None else {manifest for info in contents for manifest in info.blobs}
+
+    async def close(self) -> None:
+        """Stop all tasks and close the database."""
+        for task in (self._task, *(task for _blobs, task in self._downloads.values())):
+            await cancel_and_wait(task)
+        await self._store.close()
+        await self._replicator.close()
+
+    def _list_replicas(self, request: ListValueReplicas) -> tuple[tuple[int, bool], ...]:
+        host, replicas = self._host, self._replicator.replicas()
+        if not request.thorough:
+            replicas = list(filter(host.transport.is_online, replicas)) or replicas
+        return tuple((machine, host.ledger.is_storage_node(machine)) for machine in {host.machine, *replicas})
+
+    async def _put(self, request: PutValue) -> ValueAck:
+        value = LatestValue.parse(request.value)
+        status = await self._accept(value, self._host.machine)
+        if status is not PutStatus.STORED:
+            raise _refusal(status)
+        replication = self._replicator.add(value)
+        ack = await self._replicator.wait(replication, request.wait_ms / 1000)
+        for status in (PutStatus.SUPERSEDED, PutStatus.FULL):
+            if not ack.durable and status in replication.statuses.values():
+                raise _refusal(status)
+        return ack
+
+    async def _accept_batch(self, sender: Sender, request: ReplicateValues) -> tuple[PutStatus, ...]:
+        values = [LatestValue.parse(raw) for raw in request.values]
+        return tuple(await asyncio.gather(*(self._accept(value, sender.machine) for value in values)))
+
+    async def _accept(self, value: LatestValue, source: int) -> PutStatus:
+        db, is_local = self._host.ledger.db, source == self._host.machine
+        public_key = active_signing_key(db, value.author)
+        if public_key is None:
+            return PutStatus.BAD_SIGNATURE
+        if value.log_time < last_erasure_time(db, value.author):
+            return PutStatus.ERASED
+        if value.blobs and not is_local:
+            if not value.verify(self._cluster_id, public_key):
+                return PutStatus.BAD_SIGNATURE
+            if not await self._has_blobs(value, source):
+                return PutStatus.MISSING_BLOBS  # The previous version stays until this one is complete.
+        return await self._store.put(value, public_key, is_local=is_local)
+
+    async def _has_blobs(self, value: LatestValue, source: int) -> bool:
+        """Wait briefly for a value's blobs. One download per author continues in the background."""
+        blobs, task = self._downloads.get(value.author, ((), None))
+        if task is None or (task.done() and blobs != value.blobs):
+            blobs, task = value.blobs, asyncio.create_task(self._download(value, source))
+            self._downloads[value.author] = blobs, task
+        await asyncio.wait({task}, timeout=BLOB_WAIT_S)
+        if not task.done() or blobs != value.blobs:
+            return False
+        if self._downloads.get(value.author) == (blobs, task):
+            del self._downloads[value.author]
+        return task.result()
+
+    async def _download(self, value: LatestValue, source: int) -> bool:
+        def sources() -> list[int]:
+            return list({source, *filter(self._host.transport.is_online, self._replicator.replicas())})
+
+        remaining = min(value.blob_bytes, _QUOTA.author_blob_bytes)
+        try:
+            for digest in value.blobs:
+                remaining -= Manifest.decode(await self._swarm.fetch_manifest(digest, sources)).total_size
+                if remaining < 0:
+                    return False
+                await self._swarm.fetch(digest, sources)
+        except (NodeError, TrustError, OSError) as error:
+            _log.info("could not download the files of an autosave: %s", error)
+            return False
+        return True
+
+    async def _maintain(self) -> None:
+        has_resumed = False
+        while True:
+            self._purged.clear()
+            try:
+                if not has_resumed:
+                    for value in await self._store.local_values():
+                        self._replicator.add(value)
+                    has_resumed = True
+                await self._sweep()
+            except (NodeError, sqlite3.Error, OSError):
+                _log.exception("could not clean up the value store; will retry")
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(SWEEP_INTERVAL_S):
+                    await self._purged.wait()
+
+    async def _sweep(self) -> None:
+        db, contents = self._host.ledger.db, self._store.contents() or []
+        erased_at = {author: last_erasure_time(db, author) for author in {info.author for info in contents}}
+        erased = [info for info in contents if info.log_time < erased_at[info.author]]
+        obsolete = [*erased, *filter(self._has_expired, contents)]
+        for info in obsolete:
+            self._replicator.discard(info.key, info.version)
+        if obsolete:
+            await self._store.delete(obsolete)
+        blobs = {manifest for info in erased for manifest in info.blobs}
+        if blobs and (referenced := self._referenced()) is not None:
+            await asyncio.to_thread(self._blobs.delete, blobs - set(referenced), frozenset(referenced))
+
+    def _has_expired(self, info: ValueInfo) -> bool:
+        return info.expires_ms <= self._host.clock.utc_ms() and not info.attempt
+
+
+def _refusal(status: PutStatus) -> RequestRejectedError:
+    return RequestRejectedError(status.name.lower(), translatable(_REFUSALS[status]))

@@ -1,0 +1,63 @@
+"""The signed records of the latest-value store, which holds autosaves and presence outside the log."""
+
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from lms_desktop.trust.primitives import domain_tag
+from lms_desktop.trust.signed import SignedRecord
+from lms_desktop.trust.wire import Count, Hash, Number
+
+MAX_VALUE_BYTES: Final = 768 * 1024
+MAX_VALUE_BLOBS: Final = 2_048
+MAX_TTL_S: Final = 60 * 86_400
+
+Topic = Annotated[str, Meta(min_length=1, max_length=32)]
+Slot = Annotated[bytes, Meta(max_length=32)]
+ValueKey = tuple[str, int, int, bytes]
+"""(topic, subject, author, slot). The store holds one value per key."""
+
+
+class LatestValue(SignedRecord):
+    """One version of a last-writer-wins register that only its author can write.
+
+    Attributes:
+        topic: The kind of value.
+        subject: The ID of what it is about, such as an assignment.
+        slot: Distinguishes an author's values about one subject. Computers that write to different slots
+            never replace each other's values.
+        takeover: Increases when the author continues on another computer, like a fencing token.
+        counter: Increases with each save within a takeover.
+        log_time: The timestamp of a log entry that the author had seen. Any later erasure of the author's
+            data covers this value.
+        ttl_s: How long a machine keeps the value after receiving it.
+        attempt: The value does not expire until this quiz attempt is submitted. 0 for none.
+        blobs: The manifests of files that are replicated and retained with the value.
+        blob_bytes: Their total stored size.
+    """
+
+    TAG = domain_tag("latest-value")
+    MAX_BYTES = MAX_VALUE_BYTES + 34 * MAX_VALUE_BLOBS + 512
+
+    topic: Topic
+    subject: Count
+    author: Number
+    slot: Slot
+    takeover: Count
+    counter: Count
+    log_time: Count
+    ttl_s: Annotated[int, Meta(ge=1, le=MAX_TTL_S)]
+    ciphertext: Annotated[bytes, Meta(max_length=MAX_VALUE_BYTES)]
+    attempt: Count = 0
+    blobs: Annotated[tuple[Hash, ...], Meta(max_length=MAX_VALUE_BLOBS)] = ()
+    blob_bytes: Annotated[int, Meta(ge=0, le=1 << 40)] = 0
+
+    @property
+    def key(self) -> ValueKey:
+        """The register that this value belongs to."""
+        return self.topic, self.subject, self.author, self.slot
+
+    @property
+    def version(self) -> tuple[int, int]:
+        """Orders the values of one key. Clocks play no part."""
+        return self.takeover, self.counter

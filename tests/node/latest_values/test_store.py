@@ -1,0 +1,69 @@
+"""One machine's copy of the latest-value store."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.node.latest_values.store import ValueQuota, ValueStore
+from lms_desktop.protocol.latest_values import GetValues, PutStatus
+from lms_desktop.trust.latest_value import LatestValue
+from lms_desktop.trust.primitives import SigningKey
+
+CLUSTER = bytes(32)
+KEY = SigningKey(bytes(32))
+DEFAULT_QUOTA = ValueQuota()
+
+
+def value(key: SigningKey = KEY, **fields: object) -> LatestValue:
+    return replace(LatestValue("test", 1, 7, b"", 1, 1, 0, 60, bytes(500)), **fields).sign(CLUSTER, key)
+
+
+def put_all(
+    folder: Path, *values: LatestValue, quota: ValueQuota = DEFAULT_QUOTA
+) -> tuple[list[PutStatus], list[LatestValue]]:
+    """Open the store, put the values and return their statuses and the store's contents."""
+
+    async def run() -> tuple[list[PutStatus], list[LatestValue]]:
+        store = ValueStore(folder, CLUSTER, lambda: 0, quota)
+        statuses = await asyncio.gather(*(store.put(new, KEY.public, is_local=True) for new in values))
+        page = await store.read(GetValues("test", 1, 0))
+        await store.close()
+        return statuses, [LatestValue.parse(raw) for raw, _age in page.values]
+
+    return asyncio.run(run())
+
+
+def test_revived_computer_cannot_overwrite_a_later_takeover(tmp_path: Path) -> None:
+    newer = value(takeover=2)
+    put_all(tmp_path, value(), newer)
+    assert put_all(tmp_path, value(counter=99), newer) == ([PutStatus.SUPERSEDED, PutStatus.STORED], [newer])
+
+
+def test_only_the_author_can_write_a_value(tmp_path: Path) -> None:
+    assert put_all(tmp_path, value(SigningKey.generate())) == ([PutStatus.BAD_SIGNATURE], [])
+
+
+@pytest.mark.parametrize(
+    "quota",
+    [
+        ValueQuota(total_bytes=1000),
+        ValueQuota(author_bytes=1000),
+        ValueQuota(author_values=1),
+        ValueQuota(author_blob_bytes=9),
+    ],
+)
+def test_full_store_refuses_new_values_and_evicts_nothing(tmp_path: Path, quota: ValueQuota) -> None:
+    statuses, stored = put_all(
+        tmp_path, value(), value(slot=b"2", blob_bytes=10), value(counter=2), quota=quota
+    )
+    assert statuses == [PutStatus.STORED, PutStatus.FULL, PutStatus.STORED]
+    assert stored == [value(counter=2)]
+
+
+def test_corrupt_database_is_replaced(tmp_path: Path) -> None:
+    put_all(tmp_path, value())
+    (path,) = tmp_path.glob("*.db")
+    path.write_bytes(b"damaged" * 1000)
+    assert put_all(tmp_path, value(counter=2))[1] == [value(counter=2)]
