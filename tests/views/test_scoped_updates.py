@@ -2,16 +2,18 @@
 
 from pathlib import Path
 
+from msgspec.structs import replace
 from PySide6.QtWidgets import QPushButton
 
 from lms_desktop.client.courses import course as courses_api
-from lms_desktop.client.home.inbox import load_inbox
+from lms_desktop.client.home.inbox import InboxKind, load_inbox
 from lms_desktop.protocol.local import Changed
+from lms_desktop.school.assignments import AssignmentPublish
 from lms_desktop.school.materials import MaterialRead, list_unread_materials
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submission_status import list_outstanding_assignments
 from lms_desktop.views.screen.page import Route
-from lms_desktop.views.widgets.formatting import now_ms
+from lms_desktop.views.widgets.formatting import HOUR_MS, now_ms
 from tests.e2e.lab import submit_file
 from tests.views.actor import Actor
 from tests.views.school import open_session
@@ -76,3 +78,22 @@ def test_other_courses_and_classmates_cause_no_queries(open_app, run, monkeypatc
     assert queries == []
     publish(course, 1, student)
     assert queries
+
+
+def test_late_submission_reaches_the_inbox_without_a_reload(
+    open_app, school, run, monkeypatch, tmp_path: Path
+) -> None:
+    mia, omar = run(open_session(school, "mia")), open_app("A").sign_in("omar")
+    status = run(mia.query(list_outstanding_assignments, mia.person.number, now_ms()))[0]
+    content = replace(run(courses_api.get_assignment(mia, status.assignment)).content, due=now_ms() - HOUR_MS)
+    overdue = run(
+        omar.window.session.send(AssignmentPublish(status.course, content), label="Publish")
+    ).record_id
+    queries = record_queries(open_course(omar, status.course), monkeypatch)
+    (tmp_path / "work.txt").write_text("My work")
+
+    run(submit_file(mia, overdue, tmp_path / "work.txt"))
+    omar.settle()
+
+    assert (InboxKind.LATE, overdue) in [(item.kind, item.number) for item in omar.window.shell.inbox]
+    assert "list_late_submissions" not in queries
