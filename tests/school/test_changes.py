@@ -6,9 +6,9 @@ from lms_desktop.school.outcomes import Changes
 
 def test_select_keeps_the_scopes_that_may_match() -> None:
     changes = ChangeSet([ChangeScope(Changes.GRADES, 1, 10, 7), ChangeScope(Changes.GRADES, 2, 20)])
-    assert changes.select(Changes.GRADES, course=1).students == {7}
+    assert changes.select(Changes.GRADES, course=1).students == frozenset({7})
     assert changes.select(Changes.GRADES, assignment=20).students is None
-    assert changes.select(Changes.GRADES, student=8).assignments == {20}
+    assert changes.select(Changes.GRADES, student=8).assignments == frozenset({20})
     assert not changes.select(Changes.GRADES, course=3)
     assert not changes.select(Changes.PEOPLE)
     assert (changes | ChangeSet.unscoped(Changes.GRADES)).select(Changes.GRADES, course=3)

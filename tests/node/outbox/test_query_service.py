@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 from types import SimpleNamespace
+from typing import cast
 
 import pytest
 from msgspec import Raw
@@ -40,7 +41,8 @@ def rename_everyone(node: InProcessNode, name: str) -> None:
     node.storage.db.execute("UPDATE school_people SET name = ?", (name,))
 
 
-def names(service: QueryService, page: RowsPage) -> list[str]:
+def names(service: QueryService, page: RowsPage | None) -> list[str]:
+    assert page is not None
     (row,) = page.decode_rows(PersonRow)
     return [row.name, *(names(service, service.fetch(FetchRows(page.cursor))) if page.cursor else ())]
 
@@ -61,17 +63,19 @@ def test_pages_show_the_state_applied_when_the_query_arrived(tmp_path: Path) -> 
 def test_cursors_are_bounded_and_do_not_outlive_an_erasure(tmp_path: Path) -> None:
     async def scenario() -> None:
         async with one_row_pages(tmp_path) as (_node, service):
-            pages = [await service.run(PEOPLE) for _ in range(MAX_CURSORS + 1)]
-            assert service.fetch(FetchRows(pages[0].cursor)) is None
-            assert service.fetch(FetchRows(pages[1].cursor)) is not None
+            cursors = [(await service.run(PEOPLE)).cursor or b"" for _ in range(MAX_CURSORS + 1)]
+            assert service.fetch(FetchRows(cursors[0])) is None
+            assert service.fetch(FetchRows(cursors[1])) is not None
             service.on_purge()
-            assert service.fetch(FetchRows(pages[2].cursor)) is None
+            assert service.fetch(FetchRows(cursors[2])) is None
 
     run(scenario())
     assert not list(tmp_path.rglob("ledger.db-wal")), "a connection is still open"
 
 
-def test_erasure_during_a_query_reaches_the_result_and_the_disk(tmp_path: Path, monkeypatch) -> None:
+def test_erasure_during_a_query_reaches_the_result_and_the_disk(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     reading, resume = threading.Event(), threading.Event()
 
     def slow_query(db: sqlite3.Connection) -> list[PersonRow]:
@@ -87,7 +91,7 @@ def test_erasure_during_a_query_reaches_the_result_and_the_disk(tmp_path: Path, 
             result = asyncio.create_task(service.run(PEOPLE))
             await until(reading.is_set)
             rename_everyone(node, "Erased")
-            node.storage.erase(2, node.storage.entry(2).payload)
+            node.storage.erase(2, node.school.entries[1].payload)
             service.on_purge()
             resume.set()
             assert names(service, await result) == ["Erased"] * 4
@@ -108,7 +112,7 @@ def test_client_starts_over_when_its_cursor_expires(tmp_path: Path) -> None:
                     service.on_purge()
                 return await service.run(request) if isinstance(request, RunQuery) else service.fetch(request)
 
-            rows = await NodeClient.query(SimpleNamespace(call=call), list_people)
+            rows = await NodeClient.query(cast(NodeClient, SimpleNamespace(call=call)), list_people)
             assert rows == list_people(node.storage.db)
             assert requests.count(RunQuery) == 2
 
