@@ -46,6 +46,8 @@ class Provisioning:
         guest: The token is for machines whose disks are reset at boot, so the file is not deleted.
         discovery: Whether mDNS discovery (UDP 5353) is enabled.
         expires: Token expiry in Unix milliseconds, or 0 if unspecified.
+        voter_pin: For guests, a hash of the voters' keys when the file was made. Without it they use no
+            snapshot.
     """
 
     cluster_id: bytes
@@ -54,6 +56,7 @@ class Provisioning:
     guest: bool = False
     discovery: bool = True
     expires: int = 0
+    voter_pin: bytes = b""
 
     def to_json(self) -> bytes:
         """Serialise to indented JSON, with keys and IDs in hex and the token in base32."""
@@ -77,6 +80,8 @@ class Provisioning:
             document["discovery"] = False
         if self.expires:
             document["expires"] = self.expires
+        if self.voter_pin:
+            document["voter_pin"] = self.voter_pin.hex()
         return json.dumps(document, indent=2).encode("ascii") + b"\n"
 
     @classmethod
@@ -98,7 +103,7 @@ class Provisioning:
                 raise ConfigError(
                     _("The provisioning file requires a newer version. Update LMS Desktop on this computer.")
                 )
-            if set(document) - {"discovery", "expires"} != {
+            if set(document) - {"discovery", "expires", "voter_pin"} != {
                 "format",
                 "version",
                 "cluster_id",
@@ -114,6 +119,7 @@ class Provisioning:
             if type(expires := document.get("expires", 0)) is not int:
                 raise ValueError("expires must be an integer")
             seeds = tuple(_parse_seed(item) for item in document["seeds"])
+            voter_pin = bytes.fromhex(document.get("voter_pin", ""))
             token = _decode_base32(document["token"])
             cluster_id = bytes.fromhex(document["cluster_id"])
         except (ValueError, KeyError, TypeError, UnicodeDecodeError, binascii.Error) as error:
@@ -124,7 +130,7 @@ class Provisioning:
             ) from error
         if len(cluster_id) != 32 or len(token) != TOKEN_BYTES or not 1 <= len(seeds) <= MAX_SEEDS:
             raise ConfigError(_("The provisioning file is incomplete. Ask your administrator for a new one."))
-        return cls(cluster_id, seeds, token, guest, discovery, expires)
+        return cls(cluster_id, seeds, token, guest, discovery, expires, voter_pin)
 
 
 def _parse_json_object(data: bytes) -> dict[str, Any]:

@@ -46,7 +46,6 @@ TOOLS = (
     "pytest-timeout",
     "pytest-xdist",
     "hypothesis",
-    "msgpack",
     "gguf",
 )
 """Needed to freeze and test the app under Wine."""

@@ -23,9 +23,7 @@ from lms_desktop import config
 from lms_desktop.client.errors import ClientError, NodeRequestError, NodeUnreachableError
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import _, format_integer
-from lms_desktop.node.storage.segment_files import SEGMENTS_DIR, SegmentDirectory
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
-from lms_desktop.node.storage.segments import SegmentStore, TieredLogReader
 from lms_desktop.protocol.local import CatchUp, CommittedEntry, GetEntry, GetStatus
 from lms_desktop.school import deadlines
 from lms_desktop.school.lifecycle import (
@@ -234,9 +232,6 @@ class _OfflineLedger:
 
     def __init__(self, path: Path) -> None:
         self._db = sqlite3.connect(f"{path.resolve().as_uri()}?mode=ro", uri=True, timeout=RESPONSE_TIMEOUT_S)
-        self._log = TieredLogReader(
-            self._db, SegmentStore(self._db, SegmentDirectory(path.with_name(SEGMENTS_DIR)))
-        )
         self.close = self._db.close
 
     async def query(self, query: QueryFunction[P, R], /, *args: P.args, **kwargs: P.kwargs) -> list[R]:
@@ -244,7 +239,7 @@ class _OfflineLedger:
 
     async def entry(self, index: int) -> CommittedEntry | None:
         result = self._db.execute(
-            "SELECT timestamp, code, envelope FROM ledger_outcomes WHERE idx = ?", (index,)
+            "SELECT head, timestamp, code, envelope FROM ledger_outcomes WHERE idx = ?", (index,)
         ).fetchone()
         voters = self._db.execute(
             "SELECT voters FROM ledger_voters WHERE idx >= "
@@ -254,8 +249,8 @@ class _OfflineLedger:
         configurations = tuple(decode(tuple[int, ...], row[0]) for row in voters)
         if result is None:
             return None
-        timestamp, code, envelope_hash = result
-        return CommittedEntry(self._log.head_at(index), timestamp, code, envelope_hash, configurations)
+        head, timestamp, code, envelope_hash = result
+        return CommittedEntry(head, timestamp, code, envelope_hash, configurations)
 
 
 async def _query_context(

@@ -21,6 +21,7 @@ from lms_desktop.node.machine.identity import (
 )
 from lms_desktop.node.recovery.disaster_recovery import run_pending_recovery
 from lms_desktop.node.recovery.restore import discard_interrupted_restore
+from lms_desktop.node.snapshots.installer import discard_snapshot
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.cluster_file import ClusterInfo
@@ -87,6 +88,8 @@ def open_node_state(
         )
     ledger = Ledger(storage.db, storage, pinned=expected_id)
     stack.callback(ledger.close)
+    if ledger.applied < storage.snapshot_index or provisioning is None or not provisioning.guest:
+        discard_snapshot(storage, ledger)  # An update has recreated the tables, or it is no longer a guest.
     cluster, cloned_identity = _resolve_membership(folder, identity, ledger, cluster)
     if cloned_identity is None and storage.incarnation != identity.incarnation:
         identity = _renew(folder, storage, identity)

@@ -39,6 +39,8 @@ from lms_desktop.node.replication.gossip import GOSSIP_INTERVAL_S, Gossip, Local
 from lms_desktop.node.replication.learner import ReplicationClient, ReplicationServer
 from lms_desktop.node.replication.maintenance import LogMaintenance
 from lms_desktop.node.replication.missing_content import ContentFetcher
+from lms_desktop.node.snapshots.old_entries import OldEntryFetcher
+from lms_desktop.node.snapshots.producer import SnapshotProducer
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.local_server import LocalServer
@@ -110,6 +112,8 @@ class ClusterMember:
             local_machine, host, gossip, replication_server, maintenance.fetch_segments
         )
         content_fetcher = ContentFetcher(host, gossip)
+        snapshots = SnapshotProducer(local_machine, host)
+        old_entries = OldEntryFetcher(host, server)
 
         notices = NoticeSender(local_machine, transport)
         self._majority_rollback = majority_rollback = MajorityRollbackDetector(
@@ -170,6 +174,8 @@ class ClusterMember:
             membership,
             address_tracker,
             content_fetcher,
+            snapshots,
+            old_entries,
             backups,
         )
         drop_monitor = DropMonitor(transport.dropped, host.alarms, self._name_of)
@@ -186,6 +192,8 @@ class ClusterMember:
             removal,
             maintenance,
             content_fetcher,
+            snapshots,
+            old_entries,
             backups,
             tutor,
             address_tracker,
@@ -273,7 +281,7 @@ class ClusterMember:
             tuple(
                 self._machine_info(record, observations.get(record.number))
                 for record in records
-                if record.active or record.guest_token is None  # Guests leave a retired record every day.
+                if record.active or record.guest_token is None
             ),
             tuple(
                 replace(attempt, address=f"{names[attempt.key]} ({attempt.address})")

@@ -38,6 +38,7 @@ from lms_desktop.node.recovery.archive import (
     schedule_rejoin,
 )
 from lms_desktop.node.recovery.restore import RestoreService
+from lms_desktop.node.snapshots.installer import SnapshotInstaller, discard_snapshot
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.authenticator import Authenticator
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
@@ -72,7 +73,7 @@ class Node:
         self._member: ClusterMember | None = None
         self._join_task: asyncio.Task[None] | None = None
         self._join_alarms: tuple[ActiveAlarm, ...] = ()
-        """Why the last attempt to join failed."""
+        """Why the last attempt to join failed, or how far a snapshot has been installed."""
         self.machine_name = options.name
         self.lifecycle = Lifecycle()
 
@@ -153,6 +154,9 @@ class Node:
         """Resume as a member of the stored cluster, or join the one in the provisioning file."""
         if state.cluster is not None and state.cloned_identity is not None:
             self._start_joining(JoinCredentials.from_cloned_identity(state.cluster, state.cloned_identity))
+        elif state.cluster is not None and self._needs_snapshot:
+            self.lifecycle.transition_to(MachineState.JOINING)
+            self._join_task = self._loop.create_task(self._finish_joining(state.cluster))
         elif state.cluster is not None:
             self._start_member(state.cluster)
         elif self._provisioning is not None:
@@ -375,17 +379,45 @@ class Node:
                 )
                 break
             except PeerError as error:
-                self._join_alarms = (make_alarm(Alarm.JOINING, reason=as_text(error)),)
-                self._server.publish(StatusChanged(self._status()))
+                self._report_joining(make_alarm(Alarm.JOINING, reason=as_text(error)))
             if self._options.is_discovery_enabled(self._provisioning is None or self._provisioning.discovery):
                 discovered = await discover_seeds(credentials, host)
                 current = replace(credentials, seeds=[*credentials.seeds, *discovered])
             await asyncio.sleep(JOIN_RETRY_DELAY_S)
         restore_archived_outbox(self._folder, cluster)
+        discard_snapshot(self._storage, self._ledger)
         self._storage.set_incarnation(self.identity.incarnation)  # Until now, the disk kept its old vote.
         cluster_file.save_cluster_info(self._folder, cluster)
         if is_guest:
             guest.record_join(self._folder, self._clock.utc_ms())
         self._ledger.pin(cluster.cluster_id)
-        self._join_task = None
-        self._start_member(cluster)
+        await self._finish_joining(cluster)
+
+    @property
+    def _needs_snapshot(self) -> bool:
+        file = self._provisioning
+        return file is not None and file.guest and bool(file.voter_pin) and not self._storage.last_index
+
+    async def _finish_joining(self, cluster: ClusterInfo) -> None:
+        try:
+            if self._needs_snapshot:
+                assert self._provisioning is not None
+                self._storage.commit()  # A failed installation must not roll back the empty tables.
+                await SnapshotInstaller(
+                    LocalMachine(self._folder, self.identity, cluster),
+                    self._provisioning,
+                    self._storage,
+                    self._ledger,
+                    self._transport,
+                    lambda percent: self._report_joining(make_alarm(Alarm.LOADING_SNAPSHOT, percent=percent)),
+                ).run()
+            self._join_task = None
+            self._start_member(cluster)
+        except Exception as error:  # The service manager restarts the node, which tries again.
+            _log.exception("could not start after joining")
+            self.lifecycle.fail(error)
+
+    def _report_joining(self, alarm: ActiveAlarm) -> None:
+        if self._join_alarms != (alarm,):
+            self._join_alarms = (alarm,)
+            self._server.publish(StatusChanged(self._status()))

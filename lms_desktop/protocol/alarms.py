@@ -175,6 +175,12 @@ class Alarm(Enum):
         N_("If the problem persists, use a new provisioning file."),
         self_healing=True,
     )
+    LOADING_SNAPSHOT = _AlarmSpec(
+        "loading_snapshot",
+        N_("This computer is downloading the school's data ({percent}%)."),
+        N_("Leave this computer on. You can sign in when it has finished."),
+        self_healing=True,
+    )
     REMOVED = _AlarmSpec(
         "removed",
         N_("An administrator removed this computer from the school. Work saved here will not sync."),

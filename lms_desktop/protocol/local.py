@@ -430,7 +430,10 @@ class GetEntry(Request[CommittedEntry | None]):
 
 
 class GetCommand(Request[bytes | None]):
-    """Get the envelope committed at a log index, or nil if there is none or it was erased."""
+    """Get the envelope committed at a log index, or nil if there is none or it was erased.
+
+    A guest downloads one from before its snapshot, and fails with `no_storage_node` if it cannot.
+    """
 
     index: Count
 

@@ -12,7 +12,7 @@ from typing import Annotated, Final, TypeAlias
 from msgspec import Meta
 
 from lms_desktop.protocol import consensus
-from lms_desktop.protocol.consensus import Entry, Incarnation, Timestamp
+from lms_desktop.protocol.consensus import Configuration, Entry, Incarnation, Position, Timestamp
 from lms_desktop.protocol.rpc import MAX_WAIT_MS, CommandRequest, Request
 from lms_desktop.protocol.tutor import AnswerUpdate, DocumentStatuses, MessageText, QuestionId, WorkerState
 from lms_desktop.trust.envelope import (
@@ -24,7 +24,9 @@ from lms_desktop.trust.envelope import (
     ClientSessionId,
 )
 from lms_desktop.trust.manifest import MAX_MANIFEST_BYTES
+from lms_desktop.trust.primitives import domain_tag, tagged_hash
 from lms_desktop.trust.signed import CommitAnnouncement
+from lms_desktop.trust.voter_chain import RawSignature, VoterChain
 from lms_desktop.trust.wire import MAX_ARRAY_ITEMS, Count, Hash, Number, Record, encode
 
 PROTOCOLS: Final = (1, 1)
@@ -44,6 +46,7 @@ MAX_PULL_WAIT_MS: Final = 2_000
 MAX_REDIRECT_TARGETS: Final = 16
 MAX_ROLLBACK_COUNTS: Final = 64
 MODEL_CHUNK_BYTES: Final = 1 << 20
+_SNAPSHOT_TAG: Final = domain_tag("snapshot")
 
 Protocol = Annotated[int, Meta(ge=1, le=255)]
 Port = Annotated[int, Meta(ge=1, le=65_535)]
@@ -357,12 +360,14 @@ class PullEntries(Request[PulledEntries | SegmentsAvailable | PullRedirect]):
 
     `starved` means that the caller has received nothing for a long time. If a different entry is committed at
     `after`, a voter responds with an announcement of it and any other machine fails with `head_mismatch`.
+    A caller whose log starts `from_snapshot` cannot use segments, so a voter sends it old entries instead.
     """
 
     after: Count
     head: Hash
     wait_ms: Annotated[int, Meta(ge=0, le=MAX_PULL_WAIT_MS)]
     starved: bool
+    from_snapshot: bool = False
 
 
 class GetEntryPayload(Request[bytes | None]):
@@ -373,6 +378,69 @@ class GetEntryPayload(Request[bytes | None]):
 
 class GetReadIndex(Request[Count]):
     """Get the leader's commit index once a quorum has confirmed its leadership (Raft's ReadIndex)."""
+
+
+# --- Files port: snapshots ---
+
+
+class SnapshotManifest(Record):
+    """Describes the ledger's tables after the entry at `position`. It is identical on every storage node.
+
+    Attributes:
+        position: Includes the head of the log's hash chain.
+        state_digest: The head of the hash chain over the outcomes.
+        configuration: The Raft configuration in force, from the entry at `configuration_index`.
+        schema: A hash of the table definitions.
+        chunks: (size in bytes, hash) of each chunk of rows.
+    """
+
+    epoch: Number
+    epoch_id: Incarnation
+    position: Position
+    state_digest: Hash
+    configuration_index: Number
+    configuration: Configuration
+    schema: Hash
+    chunks: Annotated[tuple[tuple[Count, Hash], ...], Meta(max_length=MAX_ARRAY_ITEMS)] = ()
+
+    def message(self, cluster_id: bytes, nonce: bytes) -> bytes:
+        """Return the snapshot's digest as a voter signs it for the guest that chose `nonce`."""
+        return _SNAPSHOT_TAG + cluster_id + nonce + tagged_hash(_SNAPSHOT_TAG, encode(self))
+
+
+class SnapshotOffer(Record):
+    """The responder's snapshots, each with its signature, and the proof of who the voters are.
+
+    `pending` means that it is writing a newer snapshot.
+    """
+
+    genesis: Payload
+    voters: VoterChain
+    snapshots: Annotated[tuple[tuple[SnapshotManifest, RawSignature], ...], Meta(max_length=2)]
+    pending: bool
+
+
+class GetSnapshotOffer(Request[SnapshotOffer | None]):
+    """Ask a peer to sign its snapshots. The response is nil if its ledger is empty or may be corrupt."""
+
+    nonce: Incarnation
+
+
+class GetSnapshotChunk(Request[bytes | None]):
+    """Get a chunk of the snapshot at a log index, or nil if absent. May fail with `busy`."""
+
+    index: Number
+    chunk: Count
+
+
+class GetVoterChain(Request[VoterChain]):
+    """Get this epoch's changes of voters, with the signatures that the responder has."""
+
+
+class GetLogEntry(Request[Entry | None]):
+    """Get an applied entry, which may be erased, or nil if the responder lacks it."""
+
+    index: Number
 
 
 # --- Files port: blobs and outbox ---

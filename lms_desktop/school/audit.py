@@ -414,14 +414,15 @@ _ONE_PERSON = (
     "ORDER BY position DESC LIMIT :limit"
 )
 _AUDIT = """
-SELECT u.position, u.timestamp, u.author, q.kind AS signer, coalesce(p.name, m.name, t.label, o.name) AS name,
-    u.kind, u.code,
+SELECT u.position, u.timestamp, u.author, q.kind AS signer,
+    coalesce(p.name, m.name, g.name, t.label, o.name) AS name, u.kind, u.code,
     coalesce(r.title, '') AS course_title, u.person AS about, coalesce(s.name, '') AS about_name,
     coalesce(u.count, 0) AS count, u.subject
 FROM ({filtered}) f JOIN school_audit u ON u.position = f.position
 LEFT JOIN school_principals q ON q.number = u.author
 LEFT JOIN school_people p ON p.person = u.author
 LEFT JOIN school_machines m ON m.machine = u.author
+LEFT JOIN school_former_guests g ON g.machine = u.author
 LEFT JOIN school_tokens t ON t.token = u.author
 LEFT JOIN school_invitations i ON i.invitation = u.author
 LEFT JOIN school_people o ON o.person = i.person

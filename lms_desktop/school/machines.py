@@ -1,7 +1,8 @@
 """Cluster membership records: join tokens, machines and their roles.
 
 A token with no ``uses`` limit belongs to a guest room. A machine with a ``room`` is a guest until
-``expires``, which becomes NULL when it is retired.
+``expires``. Once it has expired or rebooted, its record is deleted. Only its name and signing key are kept,
+for the audit log and for the tutor answers that it signed.
 """
 
 from typing import Annotated
@@ -35,6 +36,7 @@ from lms_desktop.school.schema import (
     Host,
     Name,
     Number,
+    Numbers,
     Port,
     PublicKey,
     Signature,
@@ -167,9 +169,21 @@ CREATE TABLE IF NOT EXISTS school_machines (
     expires INTEGER
 );
 CREATE INDEX IF NOT EXISTS school_machines_guests ON school_machines (expires) WHERE expires IS NOT NULL;
+CREATE TABLE IF NOT EXISTS school_former_guests (machine INTEGER PRIMARY KEY, name TEXT NOT NULL);
 """)
 INITIAL_STORAGE_NODES = 3
 """A joining machine becomes a storage node while there are fewer non-guest machines than this."""
+
+
+def require_known_machine(db: Database, machine: int) -> None:
+    """Reject the command unless the machine has ever joined. Queued work may name a former guest."""
+    sql = "SELECT 1 FROM school_principals WHERE number = ? AND kind = ?"
+    require_row(db, Outcome.UNKNOWN_MACHINE, sql, (machine, PrincipalKind.MACHINE))
+
+
+def admits_guests(db: Database, timestamp: int) -> bool:
+    """Return whether any guest token is valid at `timestamp` (Unix ms)."""
+    return any(row.is_guest_token and row.active and timestamp <= row.expires for row in list_tokens(db))
 
 
 def require_unused_curve_key(db: Database, curve: bytes) -> None:
@@ -346,7 +360,7 @@ def _count_other_guests(db: Database, info: FirstMachine, ctx: CommandContext) -
 
 
 def _retire_guests(db: Database, info: FirstMachine, ctx: CommandContext) -> tuple[int, ...]:
-    """Retire all expired guests, and this computer's identity from before it was reset."""
+    """Retire and delete all expired guests, and this computer's identity from before it was reset."""
     retired = db.execute(
         "SELECT machine FROM school_machines "
         "WHERE expires IS NOT NULL AND (expires <= ? OR (room = ? AND hardware = ?)) ORDER BY machine",
@@ -354,6 +368,11 @@ def _retire_guests(db: Database, info: FirstMachine, ctx: CommandContext) -> tup
     ).fetchall()
     for (machine,) in retired:
         retire_machine(db, machine)
+        db.execute(
+            "INSERT INTO school_former_guests SELECT machine, name FROM school_machines WHERE machine = ?",
+            (machine,),
+        )
+        db.execute("DELETE FROM school_machines WHERE machine = ?", (machine,))
     return tuple(machine for (machine,) in retired)
 
 
@@ -473,6 +492,15 @@ class MachineRow(FirstMachine, Row):
         return self.room is not None
 
 
+class MachineIdentityRow(Row):
+    """The name and public signing key of a current or former machine."""
+
+    machine: int
+    name: str
+    signing_public: bytes
+    active: bool
+
+
 class TokenRow(Row):
     """A join token. ``active`` is False once it is revoked, and ``uses`` is None for a guest room."""
 
@@ -491,7 +519,7 @@ class TokenRow(Row):
 
 @query
 def list_machines(db: Database) -> list[MachineRow]:
-    """Return all machines, including retired ones, whose receipts must remain verifiable."""
+    """Return all machines but former guests. Removed ones are included, to verify their receipts."""
     return fetch_rows(
         MachineRow,
         db.execute(
@@ -499,6 +527,17 @@ def list_machines(db: Database) -> list[MachineRow]:
             "FROM school_machines m JOIN school_principals q ON q.number = m.machine ORDER BY m.machine"
         ),
     )
+
+
+@query
+def list_machine_identities(db: Database, former_guests: Numbers) -> list[MachineIdentityRow]:
+    """Return the machines of `list_machines`, and any former guests among the given IDs."""
+    sql = f"""
+        SELECT m.machine, m.name, q.public AS signing_public, q.active FROM (
+            SELECT machine, name FROM school_machines UNION ALL SELECT machine, name FROM school_former_guests
+            WHERE machine IN ({", ".join("?" * len(former_guests))})
+        ) m CROSS JOIN school_principals q ON q.number = m.machine"""
+    return fetch_rows(MachineIdentityRow, db.execute(sql, former_guests))
 
 
 @query

@@ -14,6 +14,7 @@ from lms_desktop.school.encrypted_items import (
     encrypted_column_values,
     validate_encrypted_item,
 )
+from lms_desktop.school.machines import require_known_machine
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.overrides import (
     ACCOMMODATIONS_CTE,
@@ -136,9 +137,7 @@ def _check_submission(db: Database, command: Submission, ctx: CommandContext) ->
     author = ctx.author
     assignment, _deadline = _require_open_assignment(db, command.assignment, command.permit, ctx)
     require(command.size <= assignment.max_bytes, Outcome.SUBMISSION_TOO_LARGE)
-    require_row(
-        db, Outcome.UNKNOWN_MACHINE, "SELECT 1 FROM school_machines WHERE machine = ?", (command.machine,)
-    )
+    require_known_machine(db, command.machine)
     require(command.details.student is not None, Outcome.WRONG_KEY)
     validate_encrypted_item(db, assignment.course, author, command.details)
     require(

@@ -17,6 +17,7 @@ from lms_desktop.school.encrypted_items import (
     encrypted_column_values,
     validate_encrypted_item,
 )
+from lms_desktop.school.machines import require_known_machine
 from lms_desktop.school.materials import Files, Material
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
@@ -29,7 +30,6 @@ from lms_desktop.school.rules import (
     insert,
     register_tables,
     require,
-    require_row,
     require_unused_id,
     rule,
     select_int,
@@ -147,6 +147,11 @@ CREATE INDEX IF NOT EXISTS school_exchanges_author ON school_exchanges (
     author, course, position, staff_group);
 CREATE INDEX IF NOT EXISTS school_exchanges_conversation ON school_exchanges (conversation, position);
 """)
+ON_DEMAND_COLUMNS = {("school_exchanges", "ciphertext"): "length(ciphertext) > 1"}
+"""Maps (table, column) to the SQL condition under which a snapshot leaves the value empty.
+
+A guest downloads these ciphertexts from the log when someone reads them. No rule may depend on them.
+"""
 
 
 def require_own_conversation(db: Database, conversation: bytes, course: int, author: int) -> None:
@@ -236,9 +241,7 @@ def _apply_tutor_exchange(db: Database, command: TutorExchange, ctx: CommandCont
     require_course_assignment(db, command.course, command.assignment)
     is_member = is_enrolled(db, command.course, ctx.author) or is_staff(db, command.course, ctx.author)
     require(is_member, Outcome.NOT_IN_COURSE)
-    require_row(
-        db, Outcome.UNKNOWN_MACHINE, "SELECT 1 FROM school_machines WHERE machine = ?", (command.machine,)
-    )
+    require_known_machine(db, command.machine)
     require(command.content.student is not None, Outcome.WRONG_KEY)
     validate_encrypted_item(db, command.course, ctx.author, command.content)
     require_own_conversation(db, command.conversation, command.course, ctx.author)

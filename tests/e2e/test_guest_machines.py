@@ -87,7 +87,7 @@ def test_wiped_guest_rejoins_and_its_old_record_is_retired(tmp_path: Path) -> No
 
                 async def replaced() -> bool:
                     rows = {row.machine: row.active for row in await guests(classroom)}
-                    return len(rows) == 2 and not rows[first.machine]
+                    return len(rows) == 1 and first.machine not in rows
 
                 await eventually(replaced)
                 page = await machines.load_overview(classroom.admin)
@@ -118,7 +118,7 @@ def test_wiped_guest_rejoins_and_its_old_record_is_retired(tmp_path: Path) -> No
 
                 async def renewed() -> bool:
                     rows = {row.machine: row.active for row in await guests(classroom)}
-                    return len(rows) == 3 and not rows[second.machine]
+                    return len(rows) == 1 and second.machine not in rows
 
                 await eventually(renewed)
 

@@ -12,12 +12,14 @@ from lms_desktop.node.consensus.validation import TIME_SYNC_GRACE_MS
 from lms_desktop.node.machine.runtime import SYSTEM_CLOCK, Clock
 
 
-def main() -> int:
-    ahead_ms = int(sys.argv[1])
-    clock = Clock(
+def skewed_clock(ahead_ms: int) -> Clock:
+    return Clock(
         lambda: SYSTEM_CLOCK.monotonic_ms() + TIME_SYNC_GRACE_MS, lambda: SYSTEM_CLOCK.utc_ms() + ahead_ms
     )
-    return service.run(replace(parse_options(sys.argv[2:]), clock=clock))
+
+
+def main() -> int:
+    return service.run(replace(parse_options(sys.argv[2:]), clock=skewed_clock(int(sys.argv[1]))))
 
 
 if __name__ == "__main__":

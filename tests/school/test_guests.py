@@ -61,13 +61,16 @@ def test_reset_guest_replaces_its_previous_identity(world: World) -> None:
     token, other = add_guest_room(world), add_guest_room(world, "Room 2")
     world.accept(token, join(world, token, "PC 1", "hardware 1"))
     world.accept(other, join(world, other, "Elsewhere", "hardware 1"))
+    previous = machines.list_machines(world.db)[1].machine
     applied = world.apply(token, join(world, token, "PC 1 again", "hardware 1"))
     _, storage_node, retired = applied.result.effects
     assert storage_node is False
-    assert retired == (machines.list_machines(world.db)[1].machine,)
+    assert retired == (previous,)
     assert active(world) == ["A", "Elsewhere", "PC 1 again"]
-    replaced = machines.list_machines(world.db)[1]
-    assert (replaced.is_guest, replaced.expires) == (True, None)
+    assert len(machines.list_machines(world.db)) == len(machines.list_machine_identities(world.db, ())) == 3
+    identity = machines.MachineIdentityRow(previous, "PC 1", signing_key_for("PC 1").public, False)
+    assert identity in machines.list_machine_identities(world.db, (previous,))
+    machines.require_known_machine(world.db, previous)  # Its queued work is still accepted.
 
 
 def test_joining_retires_expired_guests(world: World) -> None:

@@ -15,6 +15,7 @@ from lms_desktop.config import MAX_SEEDS, Provisioning, Seed
 from lms_desktop.i18n import N_, _, format_short_date, ngettext
 from lms_desktop.protocol.local import (
     AskTutor,
+    GetEntry,
     ListMachines,
     ListTutors,
     MachineInfo,
@@ -47,6 +48,7 @@ from lms_desktop.school.schema import Command
 from lms_desktop.trust.keyring import derive_join_keys, generate_join_token
 from lms_desktop.trust.primitives import random_bytes
 from lms_desktop.trust.tutor_messages import QUESTION_ID_BYTES, TutorAnswer, TutorQuestion
+from lms_desktop.trust.voter_chain import voter_pin
 
 TUTOR_STATE_TIMEOUT_S = 5.0
 VOTER_ROLES = ("leader", "voter")
@@ -205,8 +207,17 @@ async def create_provisioning_file(
         token,
         guests,
         expires=expires,
+        voter_pin=await _pin_voters(session) if guests else b"",
     )
     return await asyncio.to_thread(printouts.write_file, destination, file.to_json())
+
+
+async def _pin_voters(session: Session) -> bytes:
+    entry = await session.link.call(GetEntry((await session.status()).applied))
+    if entry is None:
+        return b""
+    machines = await session.query(list_machines)
+    return voter_pin((row.machine, row.signing_public) for row in machines if row.machine in entry.voters[-1])
 
 
 async def list_provisioning_tokens(session: Session) -> tuple[TokenRow, ...]:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from lms_desktop.client.errors import NodeRequestError
 from lms_desktop.client.files import csv_export
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import N_, _
@@ -91,7 +92,10 @@ async def _add_command_details(session: Session, row: AuditRow) -> AuditRow:
     """Fill in which machine setting an entry changed. Only the log has this, not the ledger tables."""
     if row.kind != MachineUpdate.KIND or row.is_rejected:
         return row
-    raw = await session.link.call(GetCommand(row.position))
+    try:
+        raw = await session.link.call(GetCommand(row.position))
+    except NodeRequestError:  # A guest that is offline.
+        return row
     if raw is None:
         return row
     return replace(row, count=machine_audit_variant(decode(MachineUpdate, Envelope.parse(raw).body)))

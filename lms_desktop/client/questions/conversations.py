@@ -1,14 +1,18 @@
 """Listing, decrypting and exporting tutor conversations."""
 
 import asyncio
+import contextlib
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from msgspec import structs
+
+from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.course import get_course
 from lms_desktop.client.courses.sources import Source
 from lms_desktop.client.encryption import ExchangeContent
-from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError, NodeRequestError
 from lms_desktop.client.files import printouts
 from lms_desktop.client.questions.exchanges import (
     Exchange,
@@ -19,16 +23,18 @@ from lms_desktop.client.questions.exchanges import (
 from lms_desktop.client.session import Session
 from lms_desktop.documents.text.markup import message_to_plain_text
 from lms_desktop.i18n import _
-from lms_desktop.protocol.local import GetEnvelope
+from lms_desktop.protocol.local import GetCommand, GetEnvelope
 from lms_desktop.school import deadlines
 from lms_desktop.school import tutor as school_tutor
 from lms_desktop.school.assignments import list_assignments
 from lms_desktop.school.queries import QueryFunction
+from lms_desktop.school.schema import ERASED_CIPHERTEXT
 from lms_desktop.school.tutor import ExchangeRow, TutorExchange, list_conversation_exchanges
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.tutor_messages import AnswerStatus
 from lms_desktop.trust.wire import decode
 
+CONCURRENT_DOWNLOADS = 4
 MAX_LISTED_EXCHANGES = 500
 """A course's conversation list covers only this many of the most recent exchanges."""
 
@@ -190,15 +196,34 @@ async def load_assignment_titles(session: Session, course: int) -> dict[int, str
 
 async def decrypt_own_exchanges(session: Session, rows: Sequence[ExchangeRow]) -> tuple[Exchange, ...]:
     """Decrypt and verify the user's own exchanges. Failures are reported in `Exchange.error`."""
+    rows = await _download_ciphertexts(session, rows)
     decrypted = await asyncio.to_thread(session.decryptor.decrypt_all_as_student, rows, ExchangeContent)
     return await _verify_exchanges(session, rows, decrypted)
 
 
 async def decrypt_exchanges_as_staff(session: Session, rows: Sequence[ExchangeRow]) -> tuple[Exchange, ...]:
     """Decrypt and verify exchanges with the staff keys. Failures are reported in `Exchange.error`."""
+    rows = await _download_ciphertexts(session, rows)
     return await _verify_exchanges(
         session, rows, await session.decryptor.decrypt_all_as_staff(rows, ExchangeContent)
     )
+
+
+async def _download_ciphertexts(session: Session, rows: Sequence[ExchangeRow]) -> list[ExchangeRow]:
+    """Fill in the ciphertexts that a guest's snapshot omits. They stay empty while it is offline."""
+    complete = list(rows)
+
+    async def download(offset: int) -> None:
+        raw = await session.link.call(GetCommand(rows[offset].position))
+        ciphertext = (
+            decode(TutorExchange, Envelope.parse(raw).body).content.ciphertext if raw else ERASED_CIPHERTEXT
+        )
+        complete[offset] = structs.replace(rows[offset], ciphertext=ciphertext)
+
+    with contextlib.suppress(NodeRequestError):
+        omitted = [offset for offset, row in enumerate(rows) if not row.ciphertext]
+        await run_concurrently(omitted, download, limit=CONCURRENT_DOWNLOADS)
+    return complete
 
 
 async def list_pending_exchanges(session: Session, *, course: int | None = None) -> list[ExchangeRow]:
@@ -243,8 +268,12 @@ async def _verify_exchanges(
     session: Session, rows: Sequence[ExchangeRow], decrypted: Sequence[ExchangeContent | CannotDecryptError]
 ) -> tuple[Exchange, ...]:
     verifier = await ExchangeVerifier.load(
-        session, (row.course for row in rows), (row.author for row in rows)
+        session, (row.course for row in rows), (row.author for row in rows), (row.machine for row in rows)
     )
+    offline = CannotDecryptError(
+        _("This conversation could not be downloaded. Check the network connection.")
+    )
+    decrypted = [content if row.ciphertext else offline for row, content in zip(rows, decrypted, strict=True)]
     headers = [
         ExchangeHeader(
             row.conversation,

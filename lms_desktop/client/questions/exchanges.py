@@ -13,7 +13,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.formats.tracebacks import find_traceback
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.tutor import RECORD_LOOKUP_REASONS, RelevanceReason
-from lms_desktop.school.machines import MachineRow, list_machines
+from lms_desktop.school.machines import MachineIdentityRow, list_machine_identities
 from lms_desktop.school.people import list_signing_keys
 from lms_desktop.school.tutor import DocumentRow
 from lms_desktop.trust.errors import TrustError
@@ -172,15 +172,17 @@ class ExchangeVerifier:
     """Verifies exchanges against the signing keys of the school's machines and of the authors."""
 
     cluster_id: bytes
-    machines: Mapping[int, MachineRow]
+    machines: Mapping[int, MachineIdentityRow]
     keys: Mapping[int, tuple[bytes, ...]]
     documents: Mapping[int, DocumentRow]
 
     @classmethod
     async def load(
-        cls, session: Session, courses: Iterable[int], authors: Iterable[int]
+        cls, session: Session, courses: Iterable[int], authors: Iterable[int], machines: Iterable[int] = ()
     ) -> "ExchangeVerifier":
         """Load the keys and documents needed for exchanges of these courses and authors.
+
+        The keys of former guests are loaded only if they are among `machines`.
 
         Raises:
             NodeUnreachableError: The local node did not respond.
@@ -191,7 +193,7 @@ class ExchangeVerifier:
             keys[author] = tuple(row.public for row in rows)
         return cls(
             session.cluster_id,
-            {row.machine: row for row in await session.query(list_machines)},
+            {row.machine: row for row in await session.query(list_machine_identities, tuple(set(machines)))},
             keys,
             {
                 document.document: document

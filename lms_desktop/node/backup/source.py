@@ -81,6 +81,11 @@ class LedgerSource:
         row = db.execute("SELECT applied, head, digest, timestamp, genesis FROM ledger_state").fetchone()
         if row is None or row[4] is None:
             raise _no_school_error(data)
+        if db.execute("SELECT 1 FROM raft_snapshot").fetchone():
+            raise BackupError(
+                translatable("A guest computer does not have the school's full history"),
+                hint=translatable("Make the backup on a storage computer."),
+            )
         index, head, digest, timestamp, self.genesis = row
         genesis = Genesis.parse(self.genesis)
         (epoch,) = db.execute("SELECT max(epoch) FROM school_epochs").fetchone()

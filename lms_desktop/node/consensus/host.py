@@ -215,7 +215,8 @@ class RaftHost:
 
     def entry(self, index: int) -> Entry | None:
         """Return the local log entry at `index`, which may be uncommitted, or None if there is none."""
-        return self._read_entries(index, index + 1, 1)[0] if 0 < index <= self.raft.log.last.index else None
+        is_stored = self.storage.snapshot_index < index <= self.raft.log.last.index
+        return self._read_entries(index, index + 1, 1)[0] if is_stored else None
 
     def voters_with_entry(self, index: int) -> tuple[int, ...]:
         """Return the voters known to have durably stored the committed entry at `index`."""
@@ -460,7 +461,7 @@ class RaftHost:
             raise disk_full_error(self.storage.path) from error
         if len(outcomes) < len(entries):
             entries = entries[: len(outcomes)]
-            if self.ledger.blocked_index is None:
+            if self.ledger.halt_reason is not None:
                 self.health.on_ledger_halted()
         self._apply_queue.record_batch_time(len(entries), self._loop.time() - started_at)
         self._pending.on_applied(entries, outcomes, self.leader)

@@ -28,7 +28,8 @@ MAX_CACHED_SESSIONS: Final = 4096
 SCHEMA: Final = (
     """CREATE TABLE ledger_outcomes (
         idx INTEGER PRIMARY KEY, timestamp INTEGER NOT NULL, code INTEGER NOT NULL, effects BLOB NOT NULL,
-        digest BLOB NOT NULL, envelope BLOB NOT NULL, seq INTEGER, client_session INTEGER) STRICT""",
+        digest BLOB NOT NULL, envelope BLOB NOT NULL, seq INTEGER, client_session INTEGER,
+        head BLOB NOT NULL) STRICT""",
     "CREATE UNIQUE INDEX ledger_command_ids ON ledger_outcomes (seq, client_session)"
     " WHERE client_session IS NOT NULL",
     """CREATE TABLE ledger_client_sessions (
@@ -36,7 +37,7 @@ SCHEMA: Final = (
         UNIQUE (author, client_session)) STRICT""",
     "CREATE TABLE ledger_duplicates (idx INTEGER PRIMARY KEY, first INTEGER NOT NULL) STRICT",
 )
-"""`ledger_outcomes` has each entry's timestamp, outcome code, effects hash and state digest and, for a
+"""`ledger_outcomes` has each entry's timestamp, head, outcome code, effects hash and state digest and, for a
 command, its envelope hash and the ID that it consumed.
 
 `ledger_command_ids` is ordered by `seq` first, so that concurrent sessions touch few pages.
@@ -96,6 +97,12 @@ class _SessionState:
     next_seq: int
 
 
+def recorded_position(db: sqlite3.Connection, index: int) -> tuple[bytes, int] | None:
+    """Return (head hash, timestamp) of an applied entry, even one from before a snapshot, or None."""
+    row = db.execute("SELECT head, timestamp FROM ledger_outcomes WHERE idx = ?", (index,)).fetchone()
+    return (row[0], row[1]) if row else None
+
+
 class ClientSessions:
     """Reads and writes the outcome and session tables, and appends to the audit log.
 
@@ -105,7 +112,9 @@ class ClientSessions:
     def __init__(self, db: sqlite3.Connection) -> None:
         self._db = db
         self._cache: dict[tuple[int, bytes], _SessionState] = {}
-        self._pending_outcomes: list[tuple[int, int, int, bytes, bytes, bytes, int | None, int | None]] = []
+        self._pending_outcomes: list[
+            tuple[int, int, int, bytes, bytes, bytes, int | None, int | None, bytes]
+        ] = []
         self._pending_audit: list[AuditEntry] = []
 
     def invalidate(self) -> None:
@@ -141,7 +150,7 @@ class ClientSessions:
             session.next_seq = seq + 1
         code = int(result.code)  # avoids SQLite's adapter lookup
         self._pending_outcomes.append(
-            (entry.index, entry.timestamp, code, effects, digest, hash_of_envelope, seq, number)
+            (entry.index, entry.timestamp, code, effects, digest, hash_of_envelope, seq, number, entry.head)
         )
         if result.audit is not None:
             self._pending_audit.append(result.audit)

@@ -18,7 +18,7 @@ import sqlite3
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Final, Protocol
 
-from lms_desktop.node.ledger.client_sessions import ClientSessions, CommandKey
+from lms_desktop.node.ledger.client_sessions import ClientSessions, CommandKey, recorded_position
 from lms_desktop.node.ledger.signatures import attested_times
 from lms_desktop.protocol.consensus import Entry, EntryType
 from lms_desktop.school.assignments import AssignmentEdit, AssignmentPublish
@@ -73,6 +73,34 @@ class ErasableLog(Protocol):
         """Replace an entry's payload with its erased form."""
 
 
+class EntriesMissingError(Exception):
+    """A purge names entries from before the snapshot. It is retried once they have been fetched."""
+
+
+class OldEntries:
+    """Entries from before a guest's snapshot, held in memory for the purge that names them.
+
+    Attributes:
+        missing: The indexes that the ledger is waiting for.
+    """
+
+    def __init__(self) -> None:
+        self.missing: set[int] = set()
+        self._entries: dict[int, Entry] = {}
+
+    def supply(self, entry: Entry) -> None:
+        """Add an entry that was verified against the hash chain."""
+        self._entries[entry.index] = entry
+        self.missing.discard(entry.index)
+
+    def take(self, indexes: Collection[int]) -> dict[int, Entry]:
+        """Return and forget these entries, or raise `EntriesMissingError` unless all have been supplied."""
+        self.missing = set(indexes) - self._entries.keys()
+        if self.missing:
+            raise EntriesMissingError
+        return {index: self._entries.pop(index) for index in indexes}
+
+
 class LogHistory:
     """Implements `rules.LogView` for a ledger, and erases entries once a purge is accepted."""
 
@@ -83,7 +111,9 @@ class LogHistory:
         client_sessions: ClientSessions,
         cluster_id: bytes,
         voters_since: Callable[[int], Sequence[Collection[int]]],
+        old_entries: OldEntries,
     ) -> None:
+        self._old_entries = old_entries
         self._db = db
         self._log = log
         self._client_sessions = client_sessions
@@ -94,16 +124,21 @@ class LogHistory:
         self._unerased: set[int] = set()
 
     def head_at(self, index: int) -> bytes | None:
-        return self._log.head_at(index) if 0 < index <= self._log.last_index else None
+        self._client_sessions.flush()
+        position = recorded_position(self._db, index)
+        return None if position is None else position[0]
 
     def erased_forms(self, entries: Collection[int]) -> Mapping[int, tuple[int, bytes]]:
         self._erased_payloads, self._manifests, self._unerased = {}, {}, set()
         digests: dict[int, tuple[int, bytes]] = {}
-        for index in self._client_sessions.with_duplicates(entries):
-            erased = self._erased_form(index)
+        stored = {index: self._log.entry(index) for index in self._client_sessions.with_duplicates(entries)}
+        fetched = self._old_entries.take([index for index, entry in stored.items() if entry is None])
+        for index, entry in stored.items():
+            erased = self._erased_form(entry or fetched[index])
             if erased is not None:
                 self._erased_payloads[index] = encode(erased)
                 digests[index] = erased.kind, tagged_hash(_ERASED_FORM_TAG, self._erased_payloads[index])
+        self._unerased |= fetched.keys()  # The write-ahead log may still have their rows.
         return digests
 
     def erase_entries(self, entries: Iterable[int]) -> None:
@@ -118,9 +153,9 @@ class LogHistory:
                 "INSERT OR IGNORE INTO erasures VALUES (?, ?)", (index, self._manifests.get(index))
             )
 
-    def _erased_form(self, index: int) -> ErasedPayload | None:
-        entry = self._log.entry(index)
-        if entry is None or entry.type != EntryType.COMMAND:
+    def _erased_form(self, entry: Entry) -> ErasedPayload | None:
+        index = entry.index
+        if entry.type != EntryType.COMMAND:
             return None
         erased = ErasedPayload.parse(entry.payload)
         if erased is not None:
@@ -188,10 +223,16 @@ class PurgeLookahead:
     """Incrementally scans committed entries for the purge that justifies an erased entry.
 
     `may_purge` is only a plausibility check of a purge's author. Permission and signature are verified when
-    the purge itself is applied.
+    the purge itself is applied. `outcome_at` gives the envelope hashes of entries from before a snapshot.
     """
 
-    def __init__(self, log: ErasableLog, may_purge: Callable[[Envelope], bool]) -> None:
+    def __init__(
+        self,
+        log: ErasableLog,
+        may_purge: Callable[[Envelope], bool],
+        outcome_at: Callable[[int], tuple[int, bytes] | None],
+    ) -> None:
+        self._outcome_at = outcome_at
         self._log = log
         self._may_purge = may_purge
         self._purge_indexes: dict[bytes, int] = {}
@@ -237,10 +278,13 @@ class PurgeLookahead:
 
     def _envelope_hash_at(self, index: int) -> bytes:
         entry = self._log.entry(index)
-        erased = ErasedPayload.parse(entry.payload) if entry is not None else None
+        if entry is None:
+            outcome = self._outcome_at(index)
+            return b"" if outcome is None else outcome[1]
+        erased = ErasedPayload.parse(entry.payload)
         if erased is not None:
             return erased.envelope_hash
         try:
-            return envelope_hash(decode_payload(entry.payload)[0]) if entry is not None else b""
+            return envelope_hash(decode_payload(entry.payload)[0])
         except WireError:
             return b""

@@ -13,14 +13,20 @@ program.
 import contextlib
 import logging
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Final
 
 from lms_desktop.errors import as_text, translatable
 from lms_desktop.node.ledger import clock_correction, tables
 from lms_desktop.node.ledger.client_sessions import EntryOutcome as EntryOutcome
 from lms_desktop.node.ledger.client_sessions import FinalOutcome
-from lms_desktop.node.ledger.erasure import ErasableLog, LogHistory, PurgeLookahead
+from lms_desktop.node.ledger.erasure import (
+    EntriesMissingError,
+    ErasableLog,
+    LogHistory,
+    OldEntries,
+    PurgeLookahead,
+)
 from lms_desktop.node.ledger.signatures import NO_COMMAND_ID, ParsedCommand, attested_times
 from lms_desktop.node.ledger.view import FIRST_EPOCH, LedgerView
 from lms_desktop.protocol.consensus import Configuration, Entry, EntryType, Server, decode_configuration
@@ -80,7 +86,9 @@ class Ledger(LedgerView):
         head: The hash chain over all applied entries.
         digest: The state digest, a hash chain over their outcomes.
         voters: The voters as of the last applied entry.
-        blocked_index: An erased entry that cannot be applied until its purge or its full payload arrives.
+        blocked_index: An erased entry that cannot be applied until its purge or its full payload arrives,
+            or a purge that is waiting for `old_entries`.
+        ends_batch: Says whether `apply` must return after an entry, so that a snapshot can be taken there.
         epoch_id: Identifies the disaster recovery that started the current epoch.
     """
 
@@ -93,7 +101,9 @@ class Ledger(LedgerView):
         self.genesis: Genesis | None = None
         self._history: LogHistory | None = None
         self.blocked_index: int | None = None
-        self._lookahead = PurgeLookahead(log, self._may_purge)
+        self._lookahead = PurgeLookahead(log, self._may_purge, self.outcome_at)
+        self.old_entries = OldEntries()
+        self.ends_batch: Callable[[EntryOutcome], bool] = lambda _: False
         self.epoch_id = GENESIS_EPOCH_ID
         if tables.are_current(db):
             self.reload()
@@ -132,7 +142,8 @@ class Ledger(LedgerView):
         """Apply committed entries in order, in the open transaction, skipping those already applied.
 
         Returns:
-            One outcome per newly applied entry. It stops early if it sets `halt_reason` or `blocked_index`.
+            One outcome per newly applied entry. It stops early at `ends_batch`, or if it sets `halt_reason`
+            or `blocked_index`.
 
         Raises:
             sqlite3.OperationalError: The disk is full, for example. The whole call is rolled back.
@@ -224,6 +235,8 @@ class Ledger(LedgerView):
                     self._authors.invalidate()
                 if changes & _MACHINE_CHANGES:
                     self.machines_version += 1
+                if self.ends_batch(result):
+                    break
             self._client_sessions.flush()
             if self.applied != before:
                 self._db.execute(
@@ -380,6 +393,9 @@ class Ledger(LedgerView):
                 self._halt_outdated(entry.index)
                 return None
             result = rules.apply_command(self._db, envelope.kind, envelope.body, context)
+        except EntriesMissingError:  # The rule has written nothing yet.
+            self.blocked_index = entry.index
+            return None
         except _PROGRAMMING_ERRORS as error:
             raise _RuleCrashError from error
         return self._finish_command(entry, parsed, envelope, result)
@@ -422,7 +438,7 @@ class Ledger(LedgerView):
     @property
     def is_scanning_for_purge(self) -> bool:
         """Whether unscanned entries may unblock `blocked_index`, so `apply` should be retried at once."""
-        return self._lookahead.has_unscanned
+        return self._lookahead.has_unscanned and not self.old_entries.missing
 
     def _is_purged(self, entry: Entry, erased: ErasedPayload) -> bool:
         """Return whether the command's kind is erasable and a committed purge names it."""
@@ -527,5 +543,10 @@ class Ledger(LedgerView):
         self._history = None
         if self.cluster_id is not None:
             self._history = LogHistory(
-                self._db, self._log, self._client_sessions, self.cluster_id, self.voters_since
+                self._db,
+                self._log,
+                self._client_sessions,
+                self.cluster_id,
+                self.voters_since,
+                self.old_entries,
             )

@@ -54,7 +54,7 @@ _SELECT_MACHINES = (
 
 
 def list_machines(db: sqlite3.Connection) -> tuple[MachineRecord, ...]:
-    """Return every machine ever enrolled, including removed ones, ordered by number."""
+    """Return all machines, including removed ones but not former guests, ordered by number."""
     return tuple(_record_from_row(row) for row in db.execute(f"{_SELECT_MACHINES} ORDER BY number"))
 
 

@@ -30,27 +30,29 @@ def create(db: sqlite3.Connection) -> None:
 
 def drop(db: sqlite3.Connection) -> None:
     """Drop all derived tables, whichever program version created them."""
-    for name in _table_names(db):
+    for name in table_names(db):
         db.execute(f"DROP TABLE {name}")
 
 
 def are_current(db: sqlite3.Connection) -> bool:
     """Return whether the derived tables exist and match this version's schema."""
-    actual = _read_schema(db)
+    actual = read_schema(db)
     if not actual:
         return False
     scratch = sqlite3.connect(":memory:")
     try:
         create(scratch)
-        return _read_schema(scratch) == actual
+        return read_schema(scratch) == actual
     finally:
         scratch.close()
 
 
-def _table_names(db: sqlite3.Connection) -> list[str]:
+def table_names(db: sqlite3.Connection) -> list[str]:
+    """Return the names of the derived tables, sorted."""
     rows = db.execute(f"SELECT name FROM sqlite_master WHERE type = 'table' AND {_IS_DERIVED} ORDER BY name")
     return [name for (name,) in rows]
 
 
-def _read_schema(db: sqlite3.Connection) -> list[tuple[str, str | None]]:
+def read_schema(db: sqlite3.Connection) -> list[tuple[str, str | None]]:
+    """Return (name, SQL) of the derived tables and their indexes, sorted."""
     return db.execute(f"SELECT name, sql FROM sqlite_master WHERE {_IS_DERIVED} ORDER BY name").fetchall()

@@ -7,7 +7,7 @@ from typing import Final
 
 from lms_desktop.errors import Text, translatable
 from lms_desktop.node.ledger import members
-from lms_desktop.node.ledger.client_sessions import ClientSessions, FinalOutcome
+from lms_desktop.node.ledger.client_sessions import ClientSessions, FinalOutcome, recorded_position
 from lms_desktop.node.ledger.members import MachineRecord
 from lms_desktop.node.ledger.signatures import AuthorCache, SignatureVerifier
 from lms_desktop.protocol.alarms import Alarm
@@ -66,6 +66,10 @@ class LedgerView:
         row = self._db.execute("SELECT digest FROM ledger_outcomes WHERE idx = ?", (index,)).fetchone()
         return bytes(row[0]) if row else None
 
+    def position_at(self, index: int) -> tuple[bytes, int] | None:
+        """Return (head hash, timestamp) of entry `index`, or None if it is not applied."""
+        return recorded_position(self._db, index)
+
     def first_unverified_erasure(self) -> int | None:
         """Return the first entry applied in erased form that no applied purge accounts for, if any.
 
@@ -88,6 +92,15 @@ class LedgerView:
         )
         return tuple(self.voters_at(config_index) for config_index in (index, *(row[0] for row in rows)))
 
+    def voter_changes(self, after: int) -> list[tuple[int, tuple[int, ...]]]:
+        """Return (index, voters) for each of this epoch's configurations after entry `after`."""
+        rows = self._db.execute(
+            "SELECT idx, voters FROM ledger_voters"
+            " WHERE idx > ? AND idx >= (SELECT max(position) FROM school_epochs) ORDER BY idx",
+            (after,),
+        )
+        return [(index, decode(tuple[int, ...], voters)) for index, voters in rows]
+
     def outcome_at(self, index: int) -> tuple[int, bytes] | None:
         """Return (outcome code, envelope hash) of entry `index`, or None if it is not applied.
 
@@ -99,7 +112,7 @@ class LedgerView:
         return (int(row[0]), bytes(row[1] or b"")) if row else None
 
     def machines(self) -> tuple[MachineRecord, ...]:
-        """Return every machine ever enrolled. Cached until `machines_version` changes."""
+        """Return all machines except former guests. Cached until `machines_version` changes."""
         version, records = self._machines
         if version != self.machines_version:
             version, records = self._machines = self.machines_version, members.list_machines(self._db)
@@ -130,6 +143,11 @@ class LedgerView:
         """Return whether the machine is an active cluster member."""
         record = self.machine(machine)
         return record is not None and record.active
+
+    def is_guest(self, machine: int) -> bool:
+        """Return whether the machine's disk is reset at boot. A guest is never a source for recovery."""
+        record = self.machine(machine)
+        return record is not None and record.guest_token is not None
 
     def is_storage_node(self, machine: int) -> bool:
         """Return whether the machine is an active storage node."""

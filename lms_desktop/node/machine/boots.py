@@ -140,6 +140,11 @@ class BootRegistry:
         )
         return BootStatus.NEW
 
+    def forget(self, machine: int) -> None:
+        """Drop the history of a former guest."""
+        if self._histories.pop(machine, None) is not None:
+            self.is_dirty = True
+
     def confirm(self, machine: int) -> None:
         """Record that a quorum of voters knows the machine's current boot."""
         history = self._histories.get(machine)

@@ -63,6 +63,14 @@ class Timeouts:
     blob_gc_interval_s: float = 3_600.0
     """Interval between garbage collections of unreferenced blobs."""
 
+    # Snapshots
+    snapshot_interval_entries: int = 2_000
+    """Log entries between two snapshots. It must be the same on all storage nodes."""
+    snapshot_delay_s: float = 1.0
+    """Delay before a snapshot is written, so that a burst of entries causes only one."""
+    snapshot_wait_s: float = 10.0
+    """How long a guest waits for a majority of voters to sign a snapshot before it replays the log."""
+
     # Outbox and hinted handoff
     proposal_retry_s: float = 2.0
     """Initial delay before a command without an outcome is proposed again. It doubles on each retry."""

@@ -102,7 +102,7 @@ class MembershipManager:
         self._refresh()
 
     def local_record(self) -> MachineRecord | None:
-        """Return this machine's ledger record, or None if its enrolment has not been applied yet."""
+        """Return this machine's ledger record, or None before its enrolment and for a former guest."""
         return next(
             (record for record in self._ledger.machines() if record.number == self._cluster.machine), None
         )
@@ -111,10 +111,10 @@ class MembershipManager:
     def must_rejoin(self) -> bool:
         """Whether this guest must join again because its record has expired or is about to."""
         own_record = self.local_record()
-        return own_record is not None and guest.must_rejoin(
+        return self._cluster.machine <= self._ledger.max_principal_number() and guest.must_rejoin(
             self._folder,
-            active=own_record.active,
-            expires_ms=own_record.expires,
+            active=own_record is not None and own_record.active,
+            expires_ms=None if own_record is None else own_record.expires,
             now_ms=self._host.clock.utc_ms(),
         )
 
@@ -149,13 +149,19 @@ class MembershipManager:
             else:
                 peers.pop(record.number, None)
         self._transport.set_peers(peers)
-        active_guests = {
-            (row.guest_token, row.name) for row in records if row.guest_token is not None and row.active
-        }
-        rebooted = {row.curve_public for row in records if (row.guest_token, row.name) in active_guests}
-        self._update_allow_list(peers, rebooted)
+        self._update_allow_list(peers, {record.curve_public for record in records})
+        known = {*peers, *(record.number for record in records)}
+        self._forget([number for number in self._ledger_addresses if number not in known])
 
-    def _update_allow_list(self, peers: Mapping[int, Peer], rebooted: set[bytes]) -> None:
+    def _forget(self, former_guests: Sequence[int]) -> None:
+        for machine in former_guests:
+            del self._ledger_addresses[machine]
+            self._address_overrides.pop(machine, None)
+            self._alive_since_tick.pop(machine, None)
+            self._gossip.forget(machine)
+            self._transport.boots.forget(machine)
+
+    def _update_allow_list(self, peers: Mapping[int, Peer], recorded_keys: set[bytes]) -> None:
         machines = {peer.curve_public: number for number, peer in peers.items()}
         tokens = {curve: number for number, curve in self._ledger.token_curve_keys()}
         tokens[notice_keys(self._cluster.cluster_id).public] = NOTICE_TOKEN_ID
@@ -167,8 +173,8 @@ class MembershipManager:
         self._transport.authenticator.set_allow_list(allow_list)
         if previous is not None:
             for key in previous.machines.keys() - machines.keys():
-                # A rebooted guest's old connection is already dead, and TCP keepalive removes it.
-                self._transport.disconnect(key, may_rebind=key not in rebooted)
+                # A former guest's connection is already dead, and TCP keepalive removes it.
+                self._transport.disconnect(key, may_rebind=key in recorded_keys)
 
     def _save_peers(self) -> None:
         """Write changed peer addresses to `school.json`. Runs once per tick to limit disk writes."""

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from lms_desktop.node.errors import NodeError
+from lms_desktop.node.ledger.client_sessions import recorded_position
 from lms_desktop.node.outbox import outbox_db
 from lms_desktop.node.storage import database, segment_files, segment_format
 from lms_desktop.node.storage.segments import SegmentStore, TieredLogReader
@@ -67,9 +68,13 @@ def _read_folder(data_dir: Path, folder: Path) -> Iterator[Orphan]:
         _connect(source / database.LEDGER_FILE) as db,
         _connect(data_dir / database.LEDGER_FILE) as current_db,
     ):
-        log, current = _open_log(db, source), _open_log(current_db, data_dir)
+        log = _open_log(db, source)
         last = min(select_int(tables, "SELECT applied FROM ledger_state") for tables in (db, current_db))
-        fork = bisect_left(range(1, last + 1), True, key=lambda i: log.head_at(i) != current.head_at(i))
+        fork = bisect_left(
+            range(1, last + 1),
+            True,
+            key=lambda i: recorded_position(db, i) != recorded_position(current_db, i),
+        )
         if not fork:
             return
         first_new_person = select_int(

@@ -193,11 +193,11 @@ class ReceiptService:
         """Verify a receipt against the ledger and return whether it is durable. Raises `WireError`."""
         receipt = Receipt.parse(signed)
         envelope = Envelope.parse(receipt.envelope)
-        entry, outcome = self._host.entry(receipt.index), self._ledger.outcome_at(receipt.index)
+        position, outcome = self._ledger.position_at(receipt.index), self._ledger.outcome_at(receipt.index)
         cluster_id = self._ledger.cluster_id
         if (
             (envelope.author, envelope.client_session, envelope.seq) != key
-            or entry is None
+            or position is None
             or outcome is None
             or cluster_id is None
         ):
@@ -207,7 +207,7 @@ class ReceiptService:
             lambda principal: [row.public for row in list_signing_keys(self._db, principal)],
             {record.number for record in self._ledger.machines()},
             self._ledger.voters_since(receipt.index),
-            RecordedEntry(entry.head, entry.timestamp, *outcome),
+            RecordedEntry(*position, *outcome),
             [row.position for row in list_epochs(self._db)],
         )
         result = verify_receipt(receipt, context)

@@ -1,7 +1,6 @@
 """Wires up the outbox and blob components, and serves apps' queries, writes and blob requests."""
 
 import asyncio
-import contextlib
 from collections.abc import Coroutine, Sequence
 
 from lms_desktop.errors import Text, translatable
@@ -29,15 +28,14 @@ from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.node.tutoring.service import TutorService
 from lms_desktop.protocol import local
-from lms_desktop.protocol.consensus import Entry, EntryType
+from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.materials import material_manifests
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions import encrypted_blob_manifests
-from lms_desktop.trust.envelope import Envelope, decode_payload
+from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.manifest import Manifest
-from lms_desktop.trust.wire import WireError
 
 _BLOB_CHANGES = (
     Changes.MATERIALS | Changes.ASSIGNMENTS | Changes.SUBMISSIONS | Changes.DRAFTS | Changes.MACHINES
@@ -136,7 +134,6 @@ class OutboxService:
         server.register(local.RunQuery, self._queries.run)
         server.register(local.FetchRows, self._queries.fetch)
         server.register(local.GetEntry, self._entry)
-        server.register(local.GetCommand, self._command)
         server.register(local.GetCommandResult, self._command_result)
         server.register(local.Submit, self._submit)
         server.register(local.Drop, lambda request: _saved_record(self._dispatcher.drop(request.envelope)))
@@ -156,20 +153,11 @@ class OutboxService:
 
     def _entry(self, request: local.GetEntry) -> local.CommittedEntry | None:
         outcome = self._ledger.outcome_at(request.index)
-        entry = self._host.entry(request.index) if outcome is not None else None
-        if entry is None or outcome is None:
+        position = self._ledger.position_at(request.index)
+        if position is None or outcome is None:
             return None
         voters = tuple(map(tuple, self._ledger.voters_since(request.index)))
-        return local.CommittedEntry(entry.head, entry.timestamp, *outcome, voters)
-
-    def _command(self, request: local.GetCommand) -> bytes | None:
-        entry = (
-            self._host.entry(request.index) if self._ledger.outcome_at(request.index) is not None else None
-        )
-        if entry is not None and entry.type == EntryType.COMMAND:
-            with contextlib.suppress(WireError):
-                return decode_payload(entry.payload)[0]
-        return None
+        return local.CommittedEntry(*position, *outcome, voters)
 
     def _command_result(self, request: local.GetCommandResult) -> local.CommandResult | None:
         outcome = self._ledger.outcome(*request.key)

@@ -123,7 +123,8 @@ class DisasterRecovery:
         )
 
     def _head(self, index: int) -> bytes | None:
-        return self._storage.head_at(index) if 0 < index <= self._host.applied else None
+        position = self._ledger.position_at(index)
+        return None if position is None else position[0]
 
     def _handle_preview(self, request: GetRecoveryPreview) -> Awaitable[RecoveryPreview]:
         self._check_allowed()
@@ -132,7 +133,12 @@ class DisasterRecovery:
     async def _build_preview(self, request: GetRecoveryPreview) -> RecoveryPreview:
         local_index = self._storage.last_index
         ahead = sorted(
-            ((index, machine) for machine, index in self._gossip.verified_indexes().items()), reverse=True
+            (
+                (index, machine)
+                for machine, index in self._gossip.verified_indexes().items()
+                if not self._ledger.is_guest(machine)
+            ),
+            reverse=True,
         )
         return RecoveryPreview(
             self._ledger.epoch,
@@ -177,6 +183,11 @@ class DisasterRecovery:
         self._restart_node()
 
     def _check_allowed(self) -> None:
+        if self._storage.snapshot_index or self._ledger.is_guest(self._host.machine):
+            raise RecoveryRejectedError(
+                translatable("The school cannot be recovered from a guest computer"),
+                hint=translatable("Use a computer that keeps its data when it restarts."),
+            )
         for active in self._host.alarms:
             if Capability.START_EPOCH in active.alarm.disables:
                 raise RecoveryRejectedError(

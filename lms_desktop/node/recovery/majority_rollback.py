@@ -27,7 +27,6 @@ from lms_desktop.node.machine.data_dir import write_atomically
 from lms_desktop.node.raft.configuration import quorum_size
 from lms_desktop.node.replication.gossip import Gossip
 from lms_desktop.node.replication.learner import ReplicationServer
-from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import MajorityRollback
@@ -153,10 +152,8 @@ class MajorityRollbackDetector:
         )
 
     def _has_applied(self, announcement: CommitAnnouncement) -> bool:
-        with contextlib.suppress(SegmentCorruptError):
-            entry = self._host.entry(announcement.index) if self._host.applied >= announcement.index else None
-            return entry is not None and entry.head == announcement.head
-        return False
+        position = self._ledger.position_at(announcement.index)
+        return position is not None and position[0] == announcement.head
 
     def _is_majority(self, machines: Set[int]) -> bool:
         voters = self._host.voters
@@ -189,6 +186,8 @@ class MajorityRollbackDetector:
     def _consider(self, candidate: RollbackSurvivor) -> None:
         """Keep the best survivor: the furthest ahead, then a storage node, which also has the blobs."""
         if candidate.last.epoch != self._epoch:  # a replay passes through earlier epochs
+            return
+        if self._ledger.is_guest(candidate.machine):
             return
         current = self.survivor
         if (current is None or self._rank(candidate) > self._rank(current)) and not self._is_resolved(

@@ -136,6 +136,12 @@ class Gossip:
         """Register a listener for a peer's first report and for reports of a new address."""
         self._on_address_change.append(listener)
 
+    def forget(self, machine: int) -> None:
+        """Drop everything that a former guest reported."""
+        for reported in (self._reports, self._claims, self._divergent):
+            reported.pop(machine, None)
+        self._forked.discard(machine)
+
     def verified_indexes(self) -> Mapping[int, int]:
         """Return the highest log index each machine is known to have had, ignoring unsigned claims."""
         reported = {

@@ -213,7 +213,7 @@ class ReplicationServer:
                 raise PeerError("head_mismatch", f"Entry {after} has a different hash on this node")
             return PulledEntries((), self._sign_announcement(conflict).raw)
         base = self._host.raft.log.base
-        if after < base.index:
+        if after < base.index and not (request.from_snapshot and self._can_announce):
             if self._can_announce:
                 return SegmentsAvailable(self._sign_announcement(base).raw, base.term, base.timestamp)
             return self._redirect(sender.machine)
@@ -463,7 +463,11 @@ class ReplicationClient:
             self._verify_provisional()
             committed = self._commit_position()
             request = PullEntries(
-                committed.index, committed.head, self._host.timeouts.replication_poll_ms, self._is_starved
+                committed.index,
+                committed.head,
+                self._host.timeouts.replication_poll_ms,
+                self._is_starved,
+                self._host.storage.snapshot_index > 0,
             )
             response = await self._transport.request(
                 machine, request, self._host.timeouts.replication_request_timeout_s

@@ -155,6 +155,8 @@ class LogMaintenance:
 
     def fetch_segments(self, position: Position) -> bool:
         """Start downloading segments up to `position`. Return False if no segment ends there."""
+        if self._storage.snapshot_index:
+            return False
         # A machine cannot verify positions until its ledger includes its own enrolment.
         return self.fetcher.fetch_to(position, self._ledger.is_enrolled(self._host.machine))
 
@@ -192,7 +194,7 @@ class LogMaintenance:
         else:
             self._scrubbed_index = 0
         self._round += 1
-        count = storage.base.index // storage.segments.size
+        count = (storage.base.index - storage.snapshot_index) // storage.segments.size
         if count and self._round % self._host.timeouts.scrub_interval_rounds == 0:
             if self._corrupt_segment >= 0:  # A peer that has it may have come online.
                 await self._scrub_segment(self._corrupt_segment)

@@ -81,7 +81,7 @@ class ContentFetcher:
     async def _fetch_payload(self, index: int) -> None:
         """Replace a tombstone with the original payload from the first peer that has it."""
         local_entry = self._storage.entry(index)
-        if local_entry is None:
+        if local_entry is None or not is_erased(local_entry.payload):
             return
         expected_hash = payload_hash(EntryType.COMMAND, local_entry.payload)
         for machine in self._transport.online_peers():

@@ -27,6 +27,8 @@ def is_compaction_due(storage: LogStorage, applied: int, requested_segment: int 
         applied: The applied index. A full segment's worth of applied entries normally stays in `raft_log`.
         requested_segment: A segment that a peer asked for, which is due as soon as it is applied.
     """
+    if storage.snapshot_index:  # A guest discards its log when it rejoins, within a day.
+        return False
     base, size = storage.base.index, storage.segments.size
     return applied >= base + (size if requested_segment == base // size else 2 * size)
 

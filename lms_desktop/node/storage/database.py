@@ -46,6 +46,12 @@ CREATE TABLE raft_state (
     state BLOB NOT NULL,
     hash BLOB NOT NULL
 ) STRICT;
+CREATE TABLE raft_snapshot (
+    idx INTEGER PRIMARY KEY,
+    term INTEGER NOT NULL,
+    head BLOB NOT NULL,
+    timestamp INTEGER NOT NULL
+) STRICT;
 CREATE TABLE raft_log (
     idx INTEGER PRIMARY KEY,
     term INTEGER NOT NULL,
@@ -58,13 +64,15 @@ CREATE TABLE raft_log (
 """
 """`raft_state` stores the `HardState` with a hash, so that a corrupt vote is never trusted.
 
-`raft_log.hash` caches H(payload) for building the segment index.
+`raft_log.hash` caches H(payload) for building the segment index. On a guest that installed a snapshot,
+`raft_snapshot` has the position after which its log starts.
 """
 _COLUMNS: Final = (
     "idx, term, type, timestamp, payload, head, hash FROM raft_log",
     "number, term, timestamp, checkpoints, hash FROM raft_segments",
     "idx, configuration FROM raft_history",
     "idx, payload FROM raft_erasures",
+    "idx, term, head, timestamp FROM raft_snapshot",
     "incarnation FROM raft_meta",
 )
 _STATE_TAG: Final = domain_tag("raft-state")

@@ -33,6 +33,7 @@ from lms_desktop.protocol.consensus import (
     Entry,
     HardState,
     Position,
+    encode_configuration,
 )
 from lms_desktop.trust.envelope import payload_hash
 from lms_desktop.trust.errors import TrustError
@@ -45,7 +46,9 @@ class LogStorage:
     `DiskFullError` is raised. Reads raise `SegmentCorruptError` if a segment is missing or corrupt.
 
     Attributes:
-        base: The position of the last entry stored in a segment.
+        base: The position of the last entry stored in a segment or covered by a snapshot.
+        snapshot_index: The entries up to here are absent, because a guest installed a snapshot. Usually 0.
+            Such a log has no segments.
         last_index: The index of the last entry. Invariant: base.index <= last_index.
         quarantined_path: Where a corrupt database was moved on opening, if there was one.
     """
@@ -100,7 +103,9 @@ class LogStorage:
         return cls(path, database.connect(path), files, size, quarantined_path)
 
     def _reload_bounds(self) -> None:
-        self.base = self.segments.base()
+        row = self.db.execute("SELECT idx, term, head, timestamp FROM raft_snapshot").fetchone()
+        self.base = self.segments.base() if row is None else Position(*row)
+        self.snapshot_index = 0 if row is None else self.base.index
         self.last_index = self._last_index()
 
     def close(self) -> None:
@@ -127,12 +132,25 @@ class LogStorage:
     def clear(self) -> None:
         """Durably delete the log and hard state. Only safe if this machine never took part in that log."""
         self.segments.unregister_all()
-        self.base = LOG_START
+        self.db.execute("DELETE FROM raft_snapshot")
+        self.base, self.snapshot_index = LOG_START, 0
         self.write(HardState(), 1, ())
         self.commit()
         self.segments.remove_files()
 
     # --- Writing ---
+
+    def start_from_snapshot(
+        self, position: Position, configuration_index: int, configuration: Configuration
+    ) -> None:
+        """Make an empty log continue after the committed `position`, in the open transaction."""
+        self.db.execute("INSERT INTO raft_snapshot VALUES (?, ?, ?, ?)", structs.astuple(position))
+        self.db.execute(
+            "INSERT INTO raft_history VALUES (?, ?)",
+            (configuration_index, encode_configuration(configuration, 0)),
+        )
+        self.write(HardState(term=position.term, commit=position.index), None, ())
+        self._reload_bounds()
 
     def write(
         self,
@@ -290,7 +308,10 @@ class LogStorage:
         """
         with self._rollback_if_disk_full():
             self.db.execute("UPDATE raft_log SET payload = ? WHERE idx = ?", (payload, index))
-            if index <= self.base.index or (index - 1) // self.segments.size == self._compacting_segment:
+            if (
+                self.snapshot_index < index <= self.base.index
+                or (index - 1) // self.segments.size == self._compacting_segment
+            ):
                 self.segments.erase(index, payload)
         self._wal_has_erased_data = True
 
@@ -353,7 +374,7 @@ class LogStorage:
 
     def head_at(self, index: int) -> bytes:
         """Return the head hash of the entry at `index`, which must exist."""
-        return self._reader.head_at(index)
+        return self.base.head if 0 < index == self.snapshot_index else self._reader.head_at(index)
 
     def entries(self, lo: int, hi: int, max_bytes: int) -> Sequence[Entry]:
         """Return entries in [lo, hi), limited to about `max_bytes` but at least one if any exist."""

@@ -104,4 +104,4 @@ def test_running_guest_takes_a_new_identity_before_expiry(tmp_path: Path) -> Non
         cluster.wait_for_convergence()
         assert before not in {entry.machine for entry in first.call(ListMachines()).machines}
         rows = {row.machine: row for row in first.rows(list_machines)}
-        assert not rows[before].active, "the old identity must be retired"
+        assert before not in rows, "the old identity must be deleted"

@@ -1,0 +1,1 @@
+"""State snapshots, which let a guest start without replaying the whole log."""

@@ -1,0 +1,358 @@
+"""Three voters produce snapshots, and guests install them over real sockets despite faults."""
+
+import asyncio
+import shutil
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import AsyncExitStack, asynccontextmanager, closing
+from dataclasses import replace
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+import msgpack
+import pytest
+from msgspec import structs
+
+from lms_desktop.config import Provisioning, Seed
+from lms_desktop.node.ledger.ledger import Ledger
+from lms_desktop.node.machine.runtime import cancel_and_wait
+from lms_desktop.node.machine.timeouts import Timeouts
+from lms_desktop.node.snapshots import files, rows
+from lms_desktop.node.snapshots.installer import SnapshotInstaller, discard_snapshot
+from lms_desktop.node.snapshots.producer import SnapshotProducer
+from lms_desktop.node.snapshots.voter_history import VOTER_CHAIN_FILE
+from lms_desktop.node.storage.log_storage import LogStorage
+from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
+from lms_desktop.protocol.peers import GetSnapshotChunk, GetSnapshotOffer, SnapshotOffer
+from lms_desktop.school.audit import Checkpoint, Purge
+from lms_desktop.school.machines import GuestTokenAdd
+from lms_desktop.school.people import PersonRename
+from lms_desktop.school.schema import Command
+from lms_desktop.trust.envelope import encode_payload
+from lms_desktop.trust.primitives import SigningKey, random_bytes
+from lms_desktop.trust.voter_chain import voter_pin
+from lms_desktop.trust.wire import WireError
+from tests.node.endpoints import WAIT_S, Endpoint, connect_all, now_ms, until
+from tests.node.in_process import VOTERS, InProcessCluster, SeededSchool
+from tests.node.log_builder import dump_tables
+
+INTERVAL = 100
+TIMEOUTS = Timeouts(snapshot_interval_entries=INTERVAL, snapshot_delay_s=0, snapshot_wait_s=WAIT_S)
+IMPATIENT = replace(TIMEOUTS, snapshot_wait_s=0.5)
+SECRET = "Erasable Name"
+
+
+class Guest:
+    """An empty log and ledger with a transport."""
+
+    def __init__(self, lab: "SnapshotLab", number: int, timeouts: Timeouts) -> None:
+        self.folder = lab.folder / str(number)
+        self.folder.mkdir()
+        self.endpoint = Endpoint(number, timeouts=timeouts)
+        self.storage = LogStorage.open(self.folder)
+        self.ledger = Ledger(self.storage.db, self.storage, pinned=lab.school.cluster_id)
+        self.storage.commit()
+        peers = {machine: node.endpoint.peer() for machine, node in lab.running.items()}
+        cluster = ClusterInfo(lab.school.cluster_id, 1, number, peers)
+        self._me = LocalMachine(self.folder, self.endpoint.identity, cluster)
+        seeds = tuple(
+            Seed(peer.host, peer.port, peer.files_port, peer.curve_public) for peer in peers.values()
+        )
+        pin = voter_pin([(2, lab.school.machine_keys.public)])
+        self._file = Provisioning(cluster.cluster_id, seeds, bytes(32), guest=True, voter_pin=pin)
+
+    async def install(self, on_progress: Callable[[int], Any] = lambda _: None) -> bool:
+        transport = self.endpoint.transport
+        return await SnapshotInstaller(
+            self._me, self._file, self.storage, self.ledger, transport, on_progress
+        ).run()
+
+    async def close(self) -> None:
+        await self.endpoint.close()
+        self.ledger.close()
+        self.storage.close()
+
+
+class SnapshotLab(InProcessCluster):
+    """Voters whose log runs a few entries past the first snapshot."""
+
+    def __init__(self, folder: Path, stack: AsyncExitStack, *, guests: bool) -> None:
+        school = SeededSchool()
+        super().__init__(folder, school, TIMEOUTS)
+        if guests:
+            token = GuestTokenAdd("Room", SigningKey.generate().public, random_bytes(32), now_ms() + 10**9)
+            school.execute(school.admin, token)
+        school.execute(school.admin, PersonRename(school.alice.number, SECRET, "alice"))
+        self.secret_index = len(school.entries)
+        while len(school.entries) < INTERVAL + 5:
+            school.execute(school.admin, PersonRename(school.bob.number, f"Bob {len(school.entries)}", "bob"))
+        self._stack = stack
+        self._guests: list[Guest] = []
+        self.producers: dict[int, SnapshotProducer] = {}
+        for number in VOTERS:
+            self.start_voter(number)
+            stack.push_async_callback(self.stop, number)
+
+    def start_voter(self, number: int) -> None:
+        node = self.start(number)
+        node.endpoint.transport.set_header(node.local_machine.header)
+        self.producers[number] = SnapshotProducer(node.local_machine, node.host)
+
+    async def stop(self, number: int) -> None:
+        if number in self.running:
+            await self.producers.pop(number).close()
+            await self.running.pop(number).stop()
+
+    async def tick_forever(self) -> None:
+        while True:
+            for producer in self.producers.values():
+                producer.tick()
+            await asyncio.sleep(0.02)
+
+    def guest(self, timeouts: Timeouts = TIMEOUTS) -> Guest:
+        guest = Guest(self, 100 + len(self._guests), timeouts)
+        self._stack.push_async_callback(guest.close)
+        self._guests.append(guest)
+        connect_all([*(node.endpoint for node in self.running.values()), *(g.endpoint for g in self._guests)])
+        return guest
+
+    def path(self, voter: int, index: int = INTERVAL) -> Path:
+        return files.snapshot_path(self.folder / str(voter) / files.SNAPSHOTS_DIR, index)
+
+    async def offer(self, voter: int, nonce: bytes = bytes(16)) -> SnapshotOffer:
+        offer = await self.running[voter].endpoint.transport.request(voter, GetSnapshotOffer(nonce), WAIT_S)
+        assert offer is not None
+        return offer
+
+    async def wait_for_snapshots(self, index: int) -> None:
+        for voter in self.running:
+            await until(self.path(voter, index).exists)
+            while (await self.offer(voter)).pending:
+                await asyncio.sleep(0.01)
+
+    async def commit(self, command: Command) -> int:
+        leader = await self.leader()
+        envelope = self.school.sign(self.school.admin, command)
+        key = envelope.author, envelope.client_session, envelope.seq
+        leader.host.propose(encode_payload(envelope.raw, []), lambda _: None)
+        await until(lambda: all(node.ledger.outcome(*key) for node in self.running.values()))
+        outcome = leader.ledger.outcome(*key)
+        assert outcome is not None
+        assert not outcome.code
+        return outcome.index
+
+    def assert_catches_up(self, guest: Guest) -> None:
+        """Give the guest the rest of the log, and compare all its tables with a voter's."""
+        voter = next(iter(self.running.values()))
+        tail = voter.storage.entries(guest.storage.last_index + 1, voter.ledger.applied + 1, 1 << 30)
+        guest.storage.write(voter.storage.hard_state(), None, tail)
+        guest.ledger.apply(tail)
+        for index in sorted(guest.ledger.old_entries.missing):
+            guest.ledger.old_entries.supply(voter.storage.entries(index, index + 1, 1)[0])
+        guest.ledger.apply(tail)
+        assert dump_tables(guest.storage.db) == dump_tables(voter.storage.db)
+        assert rows.hash_schema(guest.storage.db) == rows.hash_schema(voter.storage.db)
+
+
+@asynccontextmanager
+async def snapshot_lab(folder: Path, *, guests: bool = True) -> AsyncIterator[SnapshotLab]:
+    async with AsyncExitStack() as stack:
+        lab = SnapshotLab(folder, stack, guests=guests)
+        stack.push_async_callback(cancel_and_wait, asyncio.create_task(lab.tick_forever()))
+        yield lab
+
+
+def with_lab(scenario: Callable[[SnapshotLab], Awaitable[None]]) -> Callable[[Path], None]:
+    """Run a scenario once every voter has its first snapshot."""
+
+    async def run(folder: Path) -> None:
+        async with snapshot_lab(folder) as lab:
+            await lab.wait_for_snapshots(INTERVAL)
+            await scenario(lab)
+
+    def test(tmp_path: Path) -> None:
+        asyncio.run(run(tmp_path))
+
+    return test
+
+
+def corrupt(path: Path) -> None:
+    path.write_bytes(path.read_bytes().replace(SECRET.encode(), SECRET.upper().encode()))
+
+
+@with_lab
+async def test_voters_write_the_same_snapshot_and_a_guest_continues_from_it(lab: SnapshotLab) -> None:
+    assert len({lab.path(voter).read_bytes() for voter in VOTERS}) == 1
+    guest = lab.guest()
+    assert await guest.install()
+    assert (guest.ledger.applied, guest.storage.entry(INTERVAL)) == (INTERVAL, None)
+    await lab.commit(Checkpoint(1, 3, lab.school.entries[2].head))
+    await lab.commit(Purge((lab.secret_index,), "Left the school"))
+    lab.assert_catches_up(guest)
+    discard_snapshot(guest.storage, guest.ledger)
+    lab.assert_catches_up(guest)
+
+
+def test_school_without_guests_takes_no_snapshots(tmp_path: Path) -> None:
+    async def run() -> None:
+        async with snapshot_lab(tmp_path, guests=False) as lab:
+            await until(lambda: all(node.ledger.applied > INTERVAL for node in lab.running.values()))
+            assert not await lab.guest().install()
+            assert not lab.path(2).parent.exists()
+
+    asyncio.run(run())
+
+
+@with_lab
+async def test_corrupt_chunks_come_from_another_source_or_the_log_is_replayed(lab: SnapshotLab) -> None:
+    corrupt(lab.path(2))
+    corrupt(lab.path(4))
+    first, second = lab.guest(), lab.guest()
+    assert await first.install()
+    corrupt(lab.path(6))
+    assert not await second.install()
+    lab.assert_catches_up(first)
+    lab.assert_catches_up(second)
+
+
+@with_lab
+async def test_one_voter_cannot_forge_a_snapshot(lab: SnapshotLab) -> None:
+    honest, path = await lab.offer(4), lab.path(4)
+    corrupt(path)
+    manifest = files.read_manifest(path)
+    chunks = [files.read_chunk(path.parent, manifest, number) for number in range(len(manifest.chunks))]
+    forged = structs.replace(manifest, chunks=tuple((len(chunk), rows.hash_chunk(chunk)) for chunk in chunks))
+
+    def offer(_: object, request: GetSnapshotOffer) -> SnapshotOffer:
+        signature = lab.school.machines[4].sign(forged.message(lab.school.cluster_id, request.nonce))
+        return structs.replace(honest, snapshots=((forged, signature),) * 2)
+
+    lab.running[4].endpoint.transport.on_request(GetSnapshotOffer, offer)
+    guest = lab.guest()
+    assert await guest.install()
+    lab.assert_catches_up(guest)
+    lab.running[6].endpoint.transport.on_request(GetSnapshotOffer, offer)  # It relays the same signature.
+    assert not await lab.guest(IMPATIENT).install()
+
+
+@with_lab
+async def test_recorded_signatures_cannot_be_replayed(lab: SnapshotLab) -> None:
+    for voter, node in lab.running.items():
+        recorded = await lab.offer(voter)
+        node.endpoint.transport.on_request(GetSnapshotOffer, lambda *_, offer=recorded: offer)
+    assert not await lab.guest(IMPATIENT).install()
+
+
+@with_lab
+async def test_snapshot_of_another_program_version_is_ignored(lab: SnapshotLab) -> None:
+    guest = lab.guest()
+    guest.storage.db.execute("CREATE TABLE school_future (id INTEGER PRIMARY KEY)")
+    assert not await guest.install()
+
+
+@with_lab
+async def test_erasure_replaces_older_snapshots_even_after_a_crash(lab: SnapshotLab) -> None:
+    outdated = lab.path(2).read_bytes()
+    assert SECRET.encode() in outdated
+    index = await lab.commit(Purge((lab.secret_index,), "Left the school"))
+    await lab.wait_for_snapshots(index)
+    assert not any(lab.path(voter).exists() for voter in VOTERS)
+    assert SECRET.encode() not in lab.path(2, index).read_bytes()
+    await lab.stop(2)
+    lab.path(2).write_bytes(outdated)
+    lab.path(2, 7).write_bytes(b"torn")
+    lab.start_voter(2)
+    assert [manifest.position.index for manifest, _ in (await lab.offer(2)).snapshots] == [index]
+    await until(lambda: list(lab.path(2).parent.iterdir()) == [lab.path(2, index)])
+    guest = lab.guest()
+    assert await guest.install()
+    assert guest.storage.snapshot_index == index
+
+
+@with_lab
+async def test_voters_are_proven_after_the_first_machine_is_gone(lab: SnapshotLab) -> None:
+    ((_, signature),) = (await lab.offer(2)).voters[-1].signatures
+    paths = [lab.running[voter].folder / VOTER_CHAIN_FILE for voter in (4, 6)]
+    await until(lambda: any(path.exists() and signature in path.read_bytes() for path in paths))
+    for voter in VOTERS:
+        await lab.stop(voter)
+    lab.start_voter(4)
+    lab.start_voter(6)
+    assert await lab.guest().install()
+
+
+@with_lab
+async def test_download_continues_when_a_source_dies(lab: SnapshotLab) -> None:
+    asked, served = asyncio.Future[int](), count()
+    for voter, node in lab.running.items():
+
+        async def serve(_: object, request: GetSnapshotChunk, voter: int = voter) -> bytes:
+            if next(served) == 4:
+                asked.set_result(voter)
+                await asyncio.Future()
+            return files.read_chunk(
+                lab.path(voter).parent, files.read_manifest(lab.path(voter)), request.chunk
+            )
+
+        node.endpoint.transport.on_request(GetSnapshotChunk, serve)
+    guest = lab.guest(replace(TIMEOUTS, transfer_request_timeout_s=1))
+    installation = asyncio.create_task(guest.install())
+    await lab.stop(await asked)
+    assert await installation
+    lab.assert_catches_up(guest)
+
+
+@with_lab
+async def test_interrupted_installation_leaves_an_empty_ledger(lab: SnapshotLab) -> None:
+    guest, image = lab.guest(), lab.folder / "image"
+    empty = dump_tables(guest.storage.db)
+
+    def crash(percent: int) -> None:
+        if percent > 50 and not image.exists():
+            shutil.copytree(guest.folder, image, ignore=shutil.ignore_patterns("*-shm"))
+            installation.cancel()
+
+    installation = asyncio.create_task(guest.install(crash))
+    with pytest.raises(asyncio.CancelledError):
+        await installation
+    with closing(LogStorage.open(image)) as crashed:
+        for storage in (crashed, guest.storage):
+            assert (storage.last_index, dump_tables(storage.db)) == (0, empty)
+    assert await guest.install()
+    lab.assert_catches_up(guest)
+
+
+@with_lab
+async def test_guest_with_a_full_disk_replays_once_there_is_space(lab: SnapshotLab) -> None:
+    guest = lab.guest()
+    guest.storage.db.execute("PRAGMA max_page_count=1")
+    assert not await guest.install()
+    guest.storage.db.execute("PRAGMA max_page_count=1000000")
+    lab.assert_catches_up(guest)
+
+
+@with_lab
+async def test_voter_that_cannot_write_a_snapshot_keeps_working(lab: SnapshotLab) -> None:
+    shutil.rmtree(lab.path(2).parent)
+    lab.path(2).parent.touch()
+    index = await lab.commit(Purge((lab.secret_index,), "Left the school"))
+    guest = lab.guest()
+    assert await guest.install()
+    assert guest.storage.snapshot_index == index
+    await lab.commit(PersonRename(lab.school.bob.number, "Robert", "bob"))
+
+
+@with_lab
+async def test_chunk_cannot_write_outside_the_ledger(lab: SnapshotLab) -> None:
+    db = lab.guest().storage.db
+    for chunk in (msgpack.packb("raft_history") + msgpack.packb([1, b""]), b"", b"\xc1"):
+        with pytest.raises(WireError):
+            rows.load_chunk(db, chunk)
+
+
+@pytest.mark.slow
+@with_lab
+async def test_thirty_guests_install_at_once(lab: SnapshotLab) -> None:
+    guests = [lab.guest() for _ in range(30)]
+    assert all(await asyncio.gather(*(guest.install() for guest in guests)))
+    assert {guest.ledger.digest for guest in guests} == {lab.running[2].ledger.digest_at(INTERVAL)}
