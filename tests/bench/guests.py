@@ -13,7 +13,6 @@ from pathlib import Path
 
 from lms_desktop.node.membership.join import JoinCredentials
 from lms_desktop.protocol.peers import ForwardedCommands
-from lms_desktop.school.machines import list_machines
 from tests.bench.writes import measure_writes
 from tests.node.joined_peer import guest_credentials, joined_peer
 from tests.node.processes import process_cluster
@@ -32,9 +31,8 @@ def measure(quick: bool) -> Mapping[str, float]:
         quiet = measure_writes(school, lambda: time.monotonic() > quiet_until)
         rebooting = thread.submit(asyncio.run, _reboot(entry, reboots))
         figures = measure_writes(school, rebooting.done)
-        retired = sum(not row.active for row in school.leader().rows(list_machines))
         return {
-            "reboots": retired,
+            "reboots": reboots,
             "duration_s": rebooting.result(),
             **figures,
             **{f"quiet_{name}": value for name, value in quiet.items()},

@@ -128,7 +128,7 @@ class Lab(DemoSchool):
         expires = int(time.time() * 1000) + DAY_MS
         await _expect_accepted(run(TokenAdd("again", signing.public, curve.public, 1, expires)))
         others = [member for member in self.machines if member is not machine and not member.is_disrupted]
-        seeds = tuple(Seed(member.host, member.port, member.files_port, _curve(member)) for member in others)
+        seeds = tuple(map(seed_of, others))
         file = Provisioning(await self._cluster_id(others[0]), seeds, token).to_json()
         await machine.wait_until_ready()
         old_id = self._numbers[machine.name]
@@ -227,7 +227,9 @@ def _is_stranded(status: NodeStatus) -> bool:
     return any(raised.alarm is Alarm.STRANDED for raised in status.alarms)
 
 
-def _curve(machine: Machine) -> bytes:
-    """A machine's public CURVE key."""
+def seed_of(machine: Machine) -> Seed:
+    """A machine's address and public CURVE key."""
     document = json.loads((machine.data / identity.KEY_FILE).read_text("ascii"))
-    return CurveKeys(bytes.fromhex(document["curve"])).public
+    return Seed(
+        machine.host, machine.port, machine.files_port, CurveKeys(bytes.fromhex(document["curve"])).public
+    )

@@ -13,6 +13,8 @@ from lms_desktop.node.storage import log_storage
 from tests.campaign.disks import Disk
 from tests.campaign.network import Network
 
+SNAPSHOT_INTERVAL = 100
+
 
 class NamespaceClient(NodeClient):
     """A client for a node that may be in another network namespace."""
@@ -53,9 +55,7 @@ class Machine(DemoNode):
 
     def set_clock(self, ahead_ms: int) -> None:
         """Skew the clock forward from the next start."""
-        node = (
-            ("-m", "tests.node.launch_skewed", str(ahead_ms)) if ahead_ms else ("-m", "lms_desktop", "node")
-        )
+        node = "-m", "tests.node.launch_snapshots", str(SNAPSHOT_INTERVAL), str(ahead_ms)
         self.command = (*self.network.command_prefix(self.index), sys.executable, *node)
 
     def mount(self) -> None:

@@ -8,7 +8,7 @@ import statistics
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import redirect_stdout
+from contextlib import closing, redirect_stdout, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
@@ -22,6 +22,7 @@ from lms_desktop.protocol.local import GetCommandResult, GetEntry
 from lms_desktop.school.schema import Command as SchoolCommand
 from tests.campaign.disks import can_mount_disks
 from tests.campaign.faults import FaultInjector
+from tests.campaign.guests import RebootingGuest
 from tests.campaign.history import History, Key, Write
 from tests.campaign.lab import FILES_PORT, PORT, Lab, ViolationError
 from tests.campaign.machines import Machine
@@ -52,6 +53,9 @@ class CampaignReport:
     longest_wait_s: float
     recoveries: Sequence[float]
     duration_s: float
+    guest_boots: int
+    snapshot_boots: int
+    guest_crashes: int
 
     def __str__(self) -> str:
         kinds = ", ".join(f"{number} {kind}" for kind, number in self.faults.items())
@@ -60,7 +64,9 @@ class CampaignReport:
             f"{self.commands} commands, {self.acknowledged} acknowledged; {self.reads} reads; "
             f"{self.files} PDFs, {self.receipts} receipts, all valid. After a fault's end the next "
             f"acknowledgement came after {statistics.median(self.recoveries):.2f} s (median; worst "
-            f"{max(self.recoveries):.2f} s); longest time without one {self.longest_wait_s:.1f} s."
+            f"{max(self.recoveries):.2f} s); longest time without one {self.longest_wait_s:.1f} s. "
+            f"{self.guest_boots} guest boots, {self.snapshot_boots} from a snapshot; "
+            f"{self.guest_crashes} crashes during installation."
         )
 
 
@@ -84,7 +90,7 @@ class Campaign:
         self._machines = machines
         self._pace = pace
         self._log = log
-        self._network = NamespaceNetwork(machines) if namespaces else Network()
+        self._network = NamespaceNetwork(machines + 1) if namespaces else Network()
         self._disks = can_mount_disks(folder / "disk-test")
         self._healed_at: list[float] = []
 
@@ -102,24 +108,37 @@ class Campaign:
             f"seed {self._seed}: {self._count} faults, {self._machines} machines, "
             f"{'namespaces' if self._network.can_partition else 'loopback'}, in {self._folder}"
         )
-        free = iter(reserve_ports(2 * self._machines))
+        free = iter(reserve_ports(2 * self._machines + 2))
         ports = [
             (PORT, FILES_PORT) if self._network.can_partition else (next(free), next(free))
-            for _ in range(self._machines)
+            for _ in range(self._machines + 1)  # The last is the guest.
         ]
         try:
             lab = Lab(
                 self._folder / "lab", self._network, "ABCDE"[: self._machines], ports, disks=self._disks
             )
             try:
-                return await self._run(lab, faults)
+                index, network = self._machines, self._network
+                guest = Machine(
+                    "G",
+                    lab.folder / "G",
+                    *ports[index],
+                    (),
+                    host=network.host(index),
+                    index=index,
+                    network=network,
+                )
+                with closing(guest):
+                    return await self._run(lab, guest, faults)
             finally:
                 lab.close()
         finally:
             self._network.close()
 
-    async def _run(self, lab: Lab, faults: Sequence[Fault]) -> CampaignReport:
+    async def _run(self, lab: Lab, guest_machine: Machine, faults: Sequence[Fault]) -> CampaignReport:
         users = await lab.open(students=2)
+        guest = RebootingGuest(lab, guest_machine, users.admin, self._seed)
+        await guest.add_token()
         load = Workload(users.admin, lab.machines, History(SCHOOL), self._folder, self._seed)
         load.start(CLIENTS, users.students)
         random = Random(self._seed)
@@ -137,16 +156,21 @@ class Campaign:
             lab.wait_healthy,
         )
         started_at = time.monotonic()
+        reboots = asyncio.create_task(guest.reboot_forever())
         try:
             await self._inject_faults(lab, load, injector, faults)
             duration_s = time.monotonic() - started_at
+            reboots.cancel()
+            with suppress(asyncio.CancelledError):
+                await reboots
             await load.stop()
             await lab.wait_converged()
+            await guest.check()
             await self._check(lab, load)
         finally:
-            for task in load.tasks:
+            for task in (reboots, *load.tasks):
                 task.cancel()
-        return self._build_report(load, faults, duration_s)
+        return self._build_report(load, guest, faults, duration_s)
 
     async def _inject_faults(
         self, lab: Lab, load: Workload, injector: FaultInjector, faults: Sequence[Fault]
@@ -242,7 +266,9 @@ class Campaign:
             else [f"the receipt of {path.name} on {machine.name}: {output.getvalue()}"]
         )
 
-    def _build_report(self, load: Workload, faults: Sequence[Fault], duration_s: float) -> CampaignReport:
+    def _build_report(
+        self, load: Workload, guest: RebootingGuest, faults: Sequence[Fault], duration_s: float
+    ) -> CampaignReport:
         commands = load.history.commands
         acknowledged = sorted(record.acknowledged for record in commands if record.acknowledged is not None)
         recoveries = [
@@ -259,6 +285,9 @@ class Campaign:
             max(waits, default=0.0),
             recoveries or [0.0],
             duration_s,
+            len(guest.states),
+            guest.from_snapshot,
+            guest.crashes,
         )
 
 

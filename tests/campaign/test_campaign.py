@@ -30,6 +30,7 @@ def test_no_write_is_lost_or_duplicated_under_faults(tmp_path: Path, seed: int) 
     assert sum(outcome.faults.values()) == FAULTS
     assert outcome.acknowledged > FAULTS
     assert outcome.receipts
+    assert outcome.snapshot_boots
 
 
 def test_schedule_is_deterministic_and_covers_every_kind() -> None:

@@ -127,7 +127,7 @@ class SnapshotLab(InProcessCluster):
     async def wait_for_snapshots(self, index: int) -> None:
         for voter in self.running:
             await until(self.path(voter, index).exists)
-            while (await self.offer(voter)).pending:
+            while (await self.offer(voter)).pending:  # noqa: ASYNC110  # a guest polls too
                 await asyncio.sleep(0.01)
 
     async def commit(self, command: Command) -> int:
