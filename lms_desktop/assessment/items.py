@@ -134,3 +134,8 @@ def used_images(images: Iterable[ItemImage], texts: Iterable[str]) -> tuple[Item
     """Return the images that `texts` refer to, sorted so that the author's order is lost."""
     source = "\n".join(texts)
     return tuple(sorted({image for image in images if image.name in source}, key=lambda image: image.name))
+
+
+def normalise_category(path: str) -> str:
+    """Remove empty parts and stray spaces from a category path."""
+    return "/".join(filter(None, map(str.strip, path.split("/"))))

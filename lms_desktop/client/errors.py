@@ -1,5 +1,8 @@
 """User-facing errors raised by the client library."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+
 from lms_desktop.errors import UserFacingError
 from lms_desktop.i18n import _
 
@@ -54,6 +57,18 @@ class EditConflictError(ClientError):
 
 class InvalidInputError(ClientError):
     """A form field is invalid. `location` is the field's name."""
+
+
+@contextmanager
+def as_input_error() -> Iterator[None]:
+    """Report a lower layer's validation error as an `InvalidInputError`."""
+    try:
+        yield
+    except ClientError:
+        raise
+    except UserFacingError as error:
+        message = f"{error.message.rstrip('.')}."
+        raise InvalidInputError(message, location=error.location, hint=error.hint) from error
 
 
 class InvalidFileError(ClientError):

@@ -39,18 +39,19 @@ _FORMATTING_TAG: Final = re.compile(
 )
 
 
-def markdown_to_html(text: str, *, is_message: bool = False) -> str:
+def markdown_to_html(text: str, *, is_message: bool = False, keep_line_breaks: bool = False) -> str:
     """Convert Markdown to HTML, which is not sanitised.
 
     Args:
         text: The Markdown source.
         is_message: The author had no preview, as with feedback or a generated answer. Line breaks and
             indentation are kept, and HTML tags other than MathML are shown literally.
+        keep_line_breaks: Keep line breaks even though the text is not a message.
 
     Returns:
         HTML in which TeX appears as `<span class="math">`, between single or double dollar signs.
     """
-    return str(_parser(is_message).render(text))
+    return str(_parser(is_message, is_message or keep_line_breaks).render(text))
 
 
 def read_tex(match: re.Match[str]) -> str:
@@ -61,8 +62,8 @@ def read_tex(match: re.Match[str]) -> str:
 
 
 @cache
-def _parser(is_message: bool) -> MarkdownIt:
-    parser = MarkdownIt("commonmark", {"html": not is_message, "breaks": is_message})
+def _parser(is_message: bool, breaks: bool) -> MarkdownIt:
+    parser = MarkdownIt("commonmark", {"html": not is_message, "breaks": breaks})
     parser.enable(["table", "strikethrough"])
     parser.block.ruler.before("table", "formula", _formula_block, {"alt": ["paragraph"]})
     parser.inline.ruler.before("escape", "formula", _formula)

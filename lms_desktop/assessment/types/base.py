@@ -14,6 +14,13 @@ from lms_desktop.trust.wire import Record
 FULL_CREDIT: Final = 10_000_000
 Credit = Annotated[int, Meta(ge=-10 * FULL_CREDIT, le=FULL_CREDIT)]
 """A share of the points, where `FULL_CREDIT` is 100%. This is Moodle's precision."""
+_STANDARD_SHARES: Final = {Fraction(top, bottom) for bottom in (4, 6, 10) for top in range(bottom + 1)} | {
+    Fraction(1, bottom) for bottom in (7, 8, 9, 20)
+}
+STANDARD_CREDITS: Final = sorted(
+    {round(sign * share * FULL_CREDIT) for share in _STANDARD_SHARES for sign in (1, -1)}, reverse=True
+)
+"""The credits that Moodle accepts."""
 
 
 class InvalidItemError(UserFacingError):

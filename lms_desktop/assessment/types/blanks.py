@@ -44,6 +44,7 @@ class FillInBlanks(ItemBody, tag="blanks"):
     LABEL = N_("Fill in the blanks")
 
     blanks: Annotated[tuple[Blank, ...], PARTS] = ()
+    all_or_nothing: bool = False
 
     def fields(self) -> tuple[AnswerField, ...]:
         return tuple(blank.body.fields()[0] for blank in self.blanks)
@@ -79,6 +80,8 @@ class FillInBlanks(ItemBody, tag="blanks"):
         ]
         parts = tuple(result.fraction or Fraction(0) for result in results)
         earned = sum(part * blank.weight for part, blank in zip(parts, self.blanks, strict=True))
+        if self.all_or_nothing and min(parts) < 1:
+            earned = 0
         feedback = tuple(text for result in results for text in result.feedback)
         return Evaluation(
             Fraction(max(earned, 0), sum(blank.weight for blank in self.blanks)), feedback, parts

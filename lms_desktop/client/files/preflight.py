@@ -16,7 +16,7 @@ from unicodedata import normalize
 
 from msgspec.structs import replace
 
-from lms_desktop.client.errors import InvalidFileError, InvalidInputError
+from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_read_error
 from lms_desktop.client.files.file_names import fold_name, portable_paths, summarize_names
 from lms_desktop.client.files.folder_scan import ExclusionPolicy, scan
 from lms_desktop.client.files.generated_files import GeneratedKind
@@ -405,3 +405,16 @@ def file_problem_error(problem: str, name: str) -> InvalidFileError:
     """Build the user-facing error for a problem code such as "empty" or "truncated"."""
     message, hint = _MESSAGES.get(problem, _MESSAGES["damaged"])
     return InvalidFileError(_(message), location=name, hint=_(hint))
+
+
+def read_limited(path: Path, max_bytes: int) -> bytes:
+    """Read a whole file. Blocking. Raises `InvalidFileError` if it is unreadable or too large."""
+    try:
+        with path.open("rb") as file:
+            data = file.read(max_bytes + 1)
+    except OSError as error:
+        raise file_read_error(path.name, error) from error
+    if len(data) > max_bytes:
+        message = _("The file is larger than {size} MB.").format(size=max_bytes // 1_000_000)
+        raise InvalidFileError(message, location=path.name, hint=_("Choose a smaller file."))
+    return data

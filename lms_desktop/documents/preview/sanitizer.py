@@ -73,9 +73,9 @@ def render_markdown(text: str, decode_image: ImageDecoder) -> RichText:
     return RichText(content.parts, content.is_truncated or len(text) > limit)
 
 
-def render_html(html: str, decode_image: ImageDecoder) -> RichText:
+def render_html(html: str, decode_image: ImageDecoder, *, find_tex: bool = True) -> RichText:
     """Render an HTML document without its scripts, styles and hidden elements."""
-    return _Sanitizer(decode_image, find_tex=True).run(html)
+    return _Sanitizer(decode_image, find_tex=find_tex).run(html)
 
 
 class _Sanitizer:

@@ -45,10 +45,13 @@ class RichTextLabel(RichTextView):
         if text == self._text:
             return
         self._text = text
-        content = render_message(text)
+        content = self._parse(text)
         if any(isinstance(part, Markup) and "<a href" in part.html for part in content.parts):
             self.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
         self.update_content(content)
+
+    def _parse(self, text: str) -> RichText:
+        return render_message(text)
 
     def _on_rendered(self) -> None:
         self._heights.clear()

@@ -1,0 +1,1 @@
+"""Widgets that show, answer and edit one question."""
