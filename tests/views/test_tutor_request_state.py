@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 from msgspec import structs
-from PySide6.QtWidgets import QLabel, QPushButton
+from PySide6.QtCore import QPoint
+from PySide6.QtWidgets import QLabel, QPushButton, QWidget
 
 from lms_desktop.client.questions import tutor as api
 from lms_desktop.client.questions.discussions import find_similar_answers
@@ -31,6 +32,15 @@ def test_relevance_result_text() -> None:
     assert relevance_label(states["queued"]) == ""
     confirmed = replace(states["answered"], confirmed=True)
     assert relevance_label(confirmed) == "Confirmed as related to this course"
+
+
+def test_generated_answer_is_above_its_sources(themed_app, qtbot) -> None:
+    card = ExchangeCard("exchange", ExchangeActions(print), "Europe/Oslo")
+    qtbot.addWidget(card)
+    card.show_state(sample_conversations.states()["answered"])
+    card.show()
+    source = card.findChild(QWidget, "exchange.source.1")
+    assert card.answer.mapTo(card, QPoint()).y() < source.mapTo(card, QPoint()).y()
 
 
 def test_safety_message_comes_first_and_replaces_refusal(themed_app, qtbot) -> None:

@@ -198,9 +198,9 @@ class ExchangeCard(QFrame):
                 self._records,
                 self._note,
                 self._relevance,
-                self._pages,
                 self._generated,
                 self._footer,
+                self._pages,  # last, because three quotes can be taller than the window
                 gap=10,
             )
         )
