@@ -78,23 +78,28 @@ def _format_table(lines: list[str]) -> str:
 
 
 def _format_prose(lines: list[str]) -> str:
-    """Rejoin wrapped lines. A blank line or a list marker starts a new block."""
+    """Rejoin wrapped lines. A blank line, a list marker or the end of a heading starts a new block."""
     blocks: list[tuple[str, list[str]]] = []  # list marker and words
-    after_blank = True
+    previous, width = "", max(map(len, lines))
     for line in map(str.strip, lines):
         if bullet := _BULLET.match(line):
             blocks.append(("- ", line[bullet.end() :].split()))
         elif number := _NUMBER.match(line):
             blocks.append((number[0], line[number.end() :].split()))
-        elif line and (after_blank or _LETTER.match(line)):
+        elif line and (not previous or _LETTER.match(line) or _ends_block(previous, line, width)):
             blocks.append(("", line.split()))
         elif line:
             blocks[-1][1].extend(line.split())
-        after_blank = not line
+        previous = line
     return "\n\n".join(
         ("\n" if kind else "\n\n").join(marker + _escape(" ".join(words)) for marker, words in group)
         for kind, group in groupby(blocks, lambda block: block[0].lstrip("0123456789"))
     )
+
+
+def _ends_block(line: str, following: str, width: int) -> bool:
+    """Return whether `line` is too short to have been wrapped, and `following` starts a new sentence."""
+    return len(line) < width / 2 and line[0].isupper() and line[-1].isalnum() and following[0].isupper()
 
 
 def _escape(text: str) -> str:

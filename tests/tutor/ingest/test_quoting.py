@@ -131,3 +131,8 @@ def test_text_after_a_large_bullet_is_not_a_superscript(tmp_path: Path) -> None:
     page.drawString(75, 700, "42")
     page.save()
     assert extract_text(tmp_path / "a.pdf", bytes(32), TextCache(tmp_path / "text")).pages[1].endswith("42")
+
+
+def test_heading_without_blank_line_is_its_own_paragraph() -> None:
+    first, second = "The search halves the range at every step, as shown by", "Knuth in his third volume."
+    assert quote(f"The invariant\n{first}\n{second}") == f"The invariant\n\n{first} {second}"
