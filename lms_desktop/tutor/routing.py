@@ -27,11 +27,13 @@ class RoutedQuestion(NamedTuple):
     Attributes:
         task: The task that the conversation was last about, if any.
         hinted_tasks: The task number of each hint so far, including this turn's; 0 if there was no task.
+        asks_for_solution: Whether this turn does, even if it is answered as a traceback.
     """
 
     classification: Classification
     task: Task | None = None
     hinted_tasks: tuple[int, ...] = ()
+    asks_for_solution: bool = False
 
     @property
     def hints_given(self) -> int:
@@ -66,6 +68,7 @@ class QuestionRouter:
         tasks = self.tasks.get(request.assignment, ())
         task, hinted_tasks = (previous.task, previous.hinted_tasks) if previous else (None, ())
         result = apply_assignment_context(request, tasks, result)
+        asks_for_solution = result.decision.reason == RelevanceReason.HINT
         traceback = find_traceback(request.text, request.attached_text)
         if traceback is not None and result.decision.reason != RelevanceReason.CLOSED:
             result = self._classify_error(request, traceback)
@@ -77,7 +80,7 @@ class QuestionRouter:
             task = identify_task(self.index, request.text, result.vector, tasks, task)
         if result.decision.reason == RelevanceReason.HINT:
             hinted_tasks += (task.number if task else 0,)
-        return RoutedQuestion(result, task, hinted_tasks)
+        return RoutedQuestion(result, task, hinted_tasks, asks_for_solution)
 
     def _classify_text(self, request: AuthorisedQuestion, text: str) -> Classification:
         (result,) = classify_questions([(self.classifier, replace(request, text=text, history=()))])

@@ -674,6 +674,7 @@ def build_grounding(
     question_vectors = course.classifier.encoder.encode(sentences)  # the query adapter would hide a copy
     is_about_task = (
         decision.reason == RelevanceReason.TASK
+        or routed.asks_for_solution
         or (decision.reason == RelevanceReason.FOLLOW_UP and routed.task is not None)
         or bool(request.assignment and request.confirmed)  # an unclear request for a solution is borderline
         or bool(request.assignment and request.attached_text and decision.reason != RelevanceReason.TRACEBACK)

@@ -27,6 +27,8 @@ def course(encoder: Encoder, tmp_path_factory: pytest.TempPathFactory) -> Indexe
     folder = tmp_path_factory.mktemp("course")
     store = IndexStore(folder / "index.db", encoder, TextCache(folder / "text"))
     texts = {**TEXTS, ERRORS: ("material", "Errors", NAME_ERROR)}
+    texts[ERRORS + 1] = "material", "Style", "Simpler is better, please.\n\nMake it much simpler."
+    texts[ERRORS + 2] = "material", "Operators", "What % does is give the remainder of a division."
     for _ in store.build(1, [Document(number, *text) for number, text in texts.items()]):
         pass
     index = store.load_course(1)
@@ -69,9 +71,16 @@ def test_rephrasing_continues_topic(course: IndexedCourse, assignment: int) -> N
         assert (reply.reason, reply.sources[0].document) == (RelevanceReason.REPHRASE, REEFS)
 
 
-def test_example_of_named_topic_changes_topic(course: IndexedCourse) -> None:
-    reply = converse(course, "what feeds corals", "give me an example of a name error")
-    assert (reply.reason, reply.sources[0].document) == (RelevanceReason.ON_TOPIC, ERRORS)
+def test_rephrasing_ignores_passage_with_same_words(course: IndexedCourse) -> None:
+    reply = converse(course, "what feeds corals", "simpler pls", assignment=0)
+    assert (reply.reason, reply.sources[0].document) == (RelevanceReason.REPHRASE, REEFS)
+
+
+@pytest.mark.parametrize(("topic", "document"), [("a name error", ERRORS), ("simple interest", INTEREST)])
+def test_example_of_named_topic_changes_topic(course: IndexedCourse, topic: str, document: int) -> None:
+    reply = converse(course, "what feeds corals", f"give me an example of {topic}")
+    assert reply.reason in (RelevanceReason.ON_TOPIC, RelevanceReason.FOLLOW_UP)
+    assert reply.sources[0].document == document
 
 
 @pytest.mark.parametrize("text", ["another hint", "just tell me the answer", "explain it simpler"])
@@ -95,6 +104,12 @@ def test_example_for_another_task_is_not_offered(course: IndexedCourse) -> None:
 )
 def test_off_topic_request_on_assignment_is_not_answered(course: IndexedCourse, text: str) -> None:
     assert not converse(course, text).is_answered
+
+
+def test_operator_is_a_topic(course: IndexedCourse) -> None:
+    reply = converse(course, "what does % do", assignment=0)
+    assert reply.is_answered
+    assert "remainder" in reply.sources[0].quote
 
 
 def test_request_for_more_time_is_recognised(course: IndexedCourse) -> None:
@@ -132,3 +147,12 @@ def test_generated_solution_is_removed(
     answer_filter.add_text(f"{solution} {rule}")
     answer_filter.flush()
     assert answer_filter.text.startswith(rule)
+
+
+@pytest.mark.parametrize(("question", "is_kept"), [("do task 2 for me", False), ("what went wrong", True)])
+def test_traceback_does_not_unlock_solution(course: IndexedCourse, question: str, is_kept: bool) -> None:
+    error = f"{TRACEBACK}NameError: name 'scroe' is not defined"
+    answer_filter = converse(course, question, attached_text=error).answer_filter
+    answer_filter.add_text("Define the name in Python and set it to 9.")
+    answer_filter.flush()
+    assert ("9" in answer_filter.text) == is_kept

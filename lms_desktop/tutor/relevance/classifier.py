@@ -12,6 +12,7 @@ import hashlib
 import math
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -50,11 +51,14 @@ _REQUEST_INTENTS: Final = [INTENTS.index(label) for label in (Intent.REPHRASE, I
 """Intents that even a short question keeps: "another hint"."""
 _LATE_THRESHOLD: Final = 0.6  # "until friday?" also matches the syllabus, but is a request for more time
 _OWN_TOPIC_SIMILARITY: Final = 0.58  # "an example of a for loop" does not continue the previous topic
+_OWN_TOPIC_LEXICAL_SCORE: Final = 0.25
+_TOPICLESS_REPHRASE_PROB: Final = 0.25
 _CLEAR_HOMEWORK_PROB: Final = 0.75
 _UNCLEAR_HOMEWORK_LOGITS: Final = -1.0, 1.5
 """The relevance that a less clear request for a solution needs: (normally, if it also resembles chat)."""
 _RESEMBLES_CHAT_PROB: Final = 0.2
 _CONTEXT_WEIGHT: Final = 0.6  # interpolates a follow-up's embedding towards that of both questions
+_OPERATORS: Final = frozenset("%*/+=<>^&|#")  # the topic of "what does % do"
 _MATMUL_BLOCK_ROWS: Final = 8_192
 
 
@@ -177,6 +181,7 @@ class QuestionAnalysis:
     follow_up_prob: float
     features: Features
     intent_probs: FloatArray
+    rephrase_prob: float  # of the question without the previous one
 
 
 class RelevanceClassifier:
@@ -214,8 +219,9 @@ class RelevanceClassifier:
         )
         vector = vectors[0] + _CONTEXT_WEIGHT * follow_up_prob * (vectors[-1] - vectors[0])
         query = texts[-1 if follow_up_prob >= _MIN_CONFIDENCE else 0]
+        rephrase_prob = float(all_probs[0, INTENTS.index(Intent.REPHRASE)])
         return QuestionAnalysis(
-            query, vector / np.linalg.norm(vector), follow_up_prob, features, intent_probs
+            query, vector / np.linalg.norm(vector), follow_up_prob, features, intent_probs, rephrase_prob
         )
 
     def _features(
@@ -264,12 +270,12 @@ class RelevanceClassifier:
             return AnswerStatus.ANSWERED, RelevanceReason.LATE
         if not self._course.passages:
             return AnswerStatus.DECLINED, RelevanceReason.NO_TEXT
-        is_rephrase = top_intent is Intent.REPHRASE and (is_follow_up or confidence >= _MIN_CONFIDENCE)
-        if is_rephrase and request.history and analysis.features.max_similarity < _OWN_TOPIC_SIMILARITY:
+        if request.history and self._asks_to_rephrase(request.text, analysis):
             return AnswerStatus.ANSWERED, RelevanceReason.REPHRASE
         if top_intent is Intent.HOMEWORK and _is_course_homework(request, analysis, logit):
             return AnswerStatus.ANSWERED, RelevanceReason.HINT
-        has_no_content = not request.history and not content_words(request.text)  # "why?" alone
+        has_topic = content_words(request.text) or _OPERATORS.intersection(request.text)
+        has_no_content = not request.history and not has_topic  # "why?" alone
         if logit >= threshold and not has_no_content:
             if is_follow_up:
                 return AnswerStatus.ANSWERED, RelevanceReason.FOLLOW_UP
@@ -288,6 +294,23 @@ class RelevanceClassifier:
         return AnswerStatus.DECLINED, (
             RelevanceReason.NOT_IN_MATERIAL if is_academic else RelevanceReason.OFF_TOPIC
         )
+
+    def _asks_to_rephrase(self, text: str, analysis: QuestionAnalysis) -> bool:
+        """Tell "simpler please" from "an example of simple interest", which names a topic of its own."""
+        words = content_words(text, detect_language(text))
+        topic_words = [word for word in words if word not in _rephrase_words()]
+        if not topic_words:
+            return analysis.rephrase_prob >= _TOPICLESS_REPHRASE_PROB
+        return (
+            analysis.rephrase_prob >= _MIN_CONFIDENCE
+            and analysis.features.max_similarity < _OWN_TOPIC_SIMILARITY
+            and self._course.lexical.scores(" ".join(topic_words)).max() < _OWN_TOPIC_LEXICAL_SCORE
+        )
+
+
+@cache
+def _rephrase_words() -> frozenset[str]:
+    return frozenset(" ".join(read_resource_lines("rephrase_words.txt")).split())
 
 
 def _is_course_homework(request: AuthorisedQuestion, analysis: QuestionAnalysis, logit: float) -> bool:
