@@ -44,6 +44,7 @@ NAMES = (
     "rush",
     "safety",
     "scans",
+    "school_year",
     "setback",
     "submit",
     "tutor",
