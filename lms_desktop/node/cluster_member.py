@@ -35,6 +35,7 @@ from lms_desktop.node.recovery.majority_rollback import MajorityRollbackDetector
 from lms_desktop.node.recovery.notices import EpochNotifier, NoticeSender
 from lms_desktop.node.recovery.rebuild import RebuildCoordinator
 from lms_desktop.node.recovery.rollback_check import RollbackCheck, load_announcement
+from lms_desktop.node.replication.catch_up import CatchUpTracker, cluster_index
 from lms_desktop.node.replication.gossip import GOSSIP_INTERVAL_S, Gossip, LocalStatus, PeerObserver
 from lms_desktop.node.replication.learner import ReplicationClient, ReplicationServer
 from lms_desktop.node.replication.maintenance import LogMaintenance
@@ -152,7 +153,7 @@ class ClusterMember:
         self._sleep_inhibitor = SleepInhibitor()
         self._ticker: asyncio.TimerHandle | None = None
         self._published_status: NodeStatus | None = None
-        self._leaderless_ticks = 0
+        self._leaderless_ticks, self._catch_up = 0, CatchUpTracker()
         to_start = (
             outbox_service,
             host,
@@ -242,6 +243,9 @@ class ClusterMember:
             self._quorum_shortfall(),
             host.health.clock.cluster_offset_ms,
             self._majority_rollback.report(),
+            catch_up_percent=None
+            if host.is_leader and not self._catch_up.percent
+            else self._catch_up.percent,
         )
 
     def _quorum_shortfall(self) -> QuorumShortfall | None:
@@ -372,6 +376,7 @@ class ClusterMember:
         for tick in self._tick_callbacks:
             tick()
         self._leaderless_ticks = self._leaderless_ticks + 1 if self.host.leader is None else 0
+        self._catch_up.update(self._ledger.applied, cluster_index(self.host, self._gossip))
         self.host.health.check_for_fork(self._options.clock.utc_ms())
         self._sleep_inhibitor.set_inhibited(self._outbox_service.unsynced_count() > 0)
         self._transport.versions.update_alarm(self.host.alarms)

@@ -189,6 +189,8 @@ class NodeStatus(Extensible):
         guest: The machine loses all its data at the next boot.
         quorum_shortfall: Set once the cluster has been unable to commit for a few seconds.
         ahead_ms: How far cluster time is ahead of the local clock, rounded to whole minutes.
+        catch_up_percent: Progress from 1 to 99 while the ledger is behind the cluster, and 0 just after a
+            boot, when that is not known yet. None if it is up to date or no voter is in contact.
     """
 
     role: str
@@ -206,6 +208,7 @@ class NodeStatus(Extensible):
     quorum_shortfall: QuorumShortfall | None = None
     ahead_ms: int = 0
     majority_rollback: MajorityRollback | None = None
+    catch_up_percent: int | None = None
 
     def only_advances(self, earlier: "NodeStatus") -> bool:
         """Return whether this differs from an earlier status only by further log entries."""
@@ -677,6 +680,12 @@ class GetTutorState(Request[TutorState]):
     """Get the status of the tutor for a course (0 for none), starting the light tutor if needed."""
 
     course: int
+
+
+class ActivateCourses(Request[None]):
+    """Have the node prefetch and index the signed-in user's courses for the next 15 minutes."""
+
+    courses: Annotated[tuple[int, ...], Meta(max_length=MAX_ARRAY_ITEMS)]
 
 
 class GetIndexStatus(Request[DocumentStatuses]):

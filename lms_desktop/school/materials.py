@@ -1,5 +1,6 @@
 """Course materials and read tracking. Materials are unencrypted and replicated to every machine."""
 
+from collections.abc import Collection
 from typing import Annotated, NamedTuple
 
 from msgspec import Meta
@@ -374,7 +375,7 @@ def manifest_published_at(db: Database, index: int) -> bytes | None:
 def material_manifests(db: Database) -> list[bytes]:
     """Return the manifest hashes of all material and assignment files, in publication order.
 
-    Every machine stores these blobs. Old revisions and archived items are included, because they can still be
+    Storage nodes store these blobs. Old revisions and archived items are included, because they can still be
     opened.
     """
     cursor = db.execute(
@@ -382,3 +383,34 @@ def material_manifests(db: Database) -> list[bytes]:
         "GROUP BY manifest ORDER BY min(position)"
     )
     return [manifest for (manifest,) in cursor]
+
+
+RECENT_FILES = 3
+
+
+def current_manifests(db: Database, courses: Collection[int] | None, now_ms: int) -> list[bytes]:
+    """Return the manifest hashes of the files to keep readable offline, newest first.
+
+    Earlier revisions, archived items and archived courses are left out.
+
+    Args:
+        courses: The courses to include completely, or None for all. Any other contributes its `RECENT_FILES`
+            newest items with files, and its assignments that are due after `now_ms`.
+    """
+    cursor = db.execute(
+        """
+        SELECT r.manifest, c.course, r.due > ?
+            OR row_number() OVER (PARTITION BY c.course ORDER BY r.position DESC) <= ?
+        FROM (SELECT course, revision FROM school_materials WHERE NOT archived
+              UNION ALL SELECT course, revision FROM school_assignments WHERE NOT archived) item
+        JOIN school_courses c ON c.course = item.course
+        JOIN school_revisions r ON r.revision = item.revision
+        WHERE r.manifest NOT NULL AND NOT c.archived ORDER BY r.position DESC
+        """,
+        (now_ms, RECENT_FILES),
+    )
+    return [
+        manifest
+        for manifest, course, is_recent in cursor
+        if is_recent or courses is None or course in courses
+    ]

@@ -200,6 +200,15 @@ def test_receipts_held_only_by_the_node_are_claimed_after_recovery(
     assert [(receipt.nonce, receipt.files) for receipt in cached] == [proof] * 3
 
 
+def test_old_receipts_are_not_prefetched(
+    session: FakeSession, receipts: dict[int, bytes], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(lost_submissions, "PREFETCHED_RECEIPTS", 2)
+    session.receipts = {index: receipts[index] for index in (8, 7, 6, 5)}
+    asyncio.run(session.new_monitor().run())
+    assert set(session.drafts.names("receipt/")) == {"receipt/1/7", "receipt/1/8"}
+
+
 def test_only_the_newest_receipts_are_cached(
     session: FakeSession, receipts: dict[int, bytes], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -57,7 +57,12 @@ from tests.screens.course import course_screens, school_announcements
 from tests.screens.files import file_screens, graded_file_screens
 from tests.screens.grading import grading_screens
 from tests.screens.materials import material_screens
-from tests.screens.student import feedback_file_screens, submission_screens, withdraw_screen
+from tests.screens.student import (
+    catching_up_screen,
+    feedback_file_screens,
+    submission_screens,
+    withdraw_screen,
+)
 from tests.views import sample_conversations
 from tests.views.barrier import wait_for_layout, wait_for_render, wait_until_shown
 from tests.views.camera import Camera
@@ -133,6 +138,7 @@ async def capture_student(camera: Camera, school: DemoSchool) -> None:
     await wait_for_render(window)
     await wait_until_shown(lambda: is_durable(current_page(window).submit_panel.receipt.card))
     camera.capture("submitted", window)
+    await catching_up_screen(camera, window)
     await withdraw_screen(camera, window)
     await feedback_file_screens(camera, window)
     await file_screens(camera, window)

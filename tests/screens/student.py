@@ -69,6 +69,15 @@ def _project(folder: Path) -> None:
     (game / "report.pdf").write_bytes(b"%PDF-1.7 cut off")
 
 
+async def catching_up_screen(camera: Camera, window: AppWindow) -> None:
+    """Capture the banner of a computer that has fallen behind."""
+    status = await window.session.status()
+    window.catch_up.show_status(structs.replace(status, catch_up_percent=40))
+    await wait_for_render(window)
+    camera.capture("catching-up", window)
+    window.catch_up.show_status(status)
+
+
 async def withdraw_screen(camera: Camera, window: AppWindow) -> None:
     """Capture the unsubmit confirmation for the open assignment."""
     page: Any = current_page(window)

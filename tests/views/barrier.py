@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import Any
 
 from PySide6.QtCore import QObject
-from PySide6.QtWidgets import QAbstractButton, QFileDialog
+from PySide6.QtWidgets import QAbstractButton, QFileDialog, QWidget
 
 from lms_desktop.client.errors import NodeUnreachableError
 from lms_desktop.protocol.local import GetStatus, ItemState, ListOutbox
@@ -82,6 +82,8 @@ def _pending_in_window(window: AppWindow) -> str:
     shell = window.shell
     if shell is None or shell.page is None or not shell.page.is_loaded:
         return "a page to load"
+    if any(cover.isVisible() for cover in shell.findChildren(QWidget, "catch_up.cover")):
+        return "the node to catch up"
     for owner in (window, shell, shell.page):
         if owner.tasks.running:
             return f"a task of {type(owner).__name__}"

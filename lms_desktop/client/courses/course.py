@@ -1,7 +1,7 @@
 """Create, query and edit courses, their enrolments, materials and assignments."""
 
 import dataclasses
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -27,6 +27,7 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import Progress, StoredFiles
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.i18n import _
+from lms_desktop.protocol.local import ActivateCourses
 from lms_desktop.school import assignments as school_assignments
 from lms_desktop.school import courses as school_courses
 from lms_desktop.school import deadlines
@@ -106,6 +107,12 @@ class CourseDetails:
     def can_edit(self) -> bool:
         """Whether the user may change the course's content."""
         return self.row.is_staff and not self.row.archived
+
+
+async def activate_courses(session: Session, courses: Iterable[CourseRow]) -> None:
+    """Have this computer prefetch and index the user's current courses. Repeat within 15 minutes."""
+    own = tuple(row.course for row in courses if (row.teaches or row.is_student) and not row.archived)
+    await session.link.call(ActivateCourses(own))
 
 
 async def list_courses(session: Session, *, archived: bool = False) -> list[CourseRow]:

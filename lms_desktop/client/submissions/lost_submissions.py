@@ -32,6 +32,8 @@ from lms_desktop.trust.receipts import FileReceipt, Receipt
 from lms_desktop.trust.wire import Record
 
 MAX_SAVED_RECEIPTS = 1_000
+PREFETCHED_RECEIPTS = 20
+"""A recovery loses the newest submissions. Older receipts are fetched when the student opens them."""
 _RECEIPT_KEY_PREFIX = "receipt/"
 _PERMANENT_ERROR_CODES = ("erased", "rejected", "no_submission")
 """Errors after which no voter will ever sign the receipt."""
@@ -161,14 +163,14 @@ class LostSubmissionMonitor:
     async def _save_new_receipts(
         self, saved_receipts: dict[tuple[int, int], SavedReceipt], epoch_starts: Sequence[int]
     ) -> None:
-        """Save the available receipts for submissions in the ledger, newest first."""
+        """Save the available receipts for the newest submissions in the ledger."""
         saved_indexes = {
             saved.receipt.index
             for saved in saved_receipts.values()
             if _is_still_in_log(saved.receipt, epoch_starts)
         }
         rows = await self._session.query(list_student_submissions, self._session.person.number, ())
-        for row in rows[:MAX_SAVED_RECEIPTS]:
+        for row in rows[:PREFETCHED_RECEIPTS]:
             if (
                 row.position in saved_indexes
                 or row.submission in self._unavailable

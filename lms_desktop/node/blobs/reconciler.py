@@ -22,7 +22,7 @@ class RequiredBlobs:
     """The blobs that this machine must store.
 
     Attributes:
-        materials: The manifest hashes of course files, which every machine stores.
+        materials: The manifest hashes of the course files to prefetch. Others are fetched when opened.
         submissions: On storage nodes, (manifest hash, log index) of the submissions after the requested
             index, in log order.
     """

@@ -31,7 +31,7 @@ from lms_desktop.protocol import local
 from lms_desktop.protocol.consensus import Entry
 from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.changes import ChangeScope, ChangeSet
-from lms_desktop.school.materials import material_manifests
+from lms_desktop.school.materials import current_manifests, material_manifests
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions import encrypted_blob_manifests
 from lms_desktop.trust.envelope import Envelope
@@ -133,6 +133,7 @@ class OutboxService:
     def _register_handlers(self, server: LocalServer) -> None:
         server.register(local.RunQuery, self._queries.run)
         server.register(local.FetchRows, self._queries.fetch)
+        server.register(local.ActivateCourses, self._activate_courses)
         server.register(local.GetEntry, self._entry)
         server.register(local.GetCommandResult, self._command_result)
         server.register(local.Submit, self._submit)
@@ -158,6 +159,10 @@ class OutboxService:
             return None
         voters = tuple(map(tuple, self._ledger.voters_since(request.index)))
         return local.CommittedEntry(*position, *outcome, voters)
+
+    def _activate_courses(self, request: local.ActivateCourses) -> None:
+        self._tutoring.activate(request.courses)
+        self.reconciler.wake()
 
     def _command_result(self, request: local.GetCommandResult) -> local.CommandResult | None:
         outcome = self._ledger.outcome(*request.key)
@@ -237,10 +242,13 @@ class OutboxService:
             self.reconciler.wake()
 
     def _required_blobs(self, after: int) -> RequiredBlobs:
-        materials = material_manifests(self._db)
-        if not self._ledger.is_storage_node(self._host.machine):
-            return RequiredBlobs(materials, ())
-        return RequiredBlobs(materials, encrypted_blob_manifests(self._db, after))
+        if self._ledger.is_storage_node(self._host.machine):
+            return RequiredBlobs(material_manifests(self._db), encrypted_blob_manifests(self._db, after))
+        record = self._ledger.machine(self._host.machine)
+        if record is None:  # still replaying the time before it joined
+            return RequiredBlobs((), ())
+        courses = None if record.guest_token is None else self._tutoring.served_courses()
+        return RequiredBlobs(current_manifests(self._db, courses, self._ledger.timestamp), ())
 
     def _referenced(self) -> set[bytes] | None:
         if self._ledger.applied < self._host.raft.commit_index or not self._orphans.loaded:

@@ -3,7 +3,7 @@
 import asyncio
 import logging
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from msgspec.structs import replace
 
@@ -20,9 +20,18 @@ _log = logging.getLogger(__name__)
 
 
 class IndexSync:
-    """Sends changed courses to the worker and tracks its indexing progress."""
+    """Sends changed courses to the worker and tracks its indexing progress.
 
-    def __init__(self, library: CourseLibrary, send: Callable[[WorkerCommand], bool]) -> None:
+    `served` returns the courses to index, or None for all.
+    """
+
+    def __init__(
+        self,
+        library: CourseLibrary,
+        send: Callable[[WorkerCommand], bool],
+        served: Callable[[], Collection[int] | None] = lambda: None,
+    ) -> None:
+        self._served = served
         self._library = library
         self._send = send
         self._stale: dict[int, float] = {}  # course -> when to send it (monotonic seconds)
@@ -84,14 +93,20 @@ class IndexSync:
         if self._has_worker:
             return self.is_indexing
         if self._behind is None and time.monotonic() > self._check_after:
-            self._behind = any(not self._library.is_indexed(course) for course in self._library.courses())
+            self._behind = any(not self._library.is_indexed(course) for course in self._courses())
         return bool(self._behind)
 
     def on_documents_changed(self) -> None:
         """Schedule every course to be sent again after a short debounce."""
         now = time.monotonic()
         self._behind, self._check_after = None, now + WORKER_START_DELAY_S
-        self._stale.update(dict.fromkeys(self._library.courses(), now + DEBOUNCE_S))
+        self._stale.update(dict.fromkeys(self._courses(), now + DEBOUNCE_S))
+
+    def on_courses_added(self, courses: Collection[int]) -> None:
+        """Send newly served courses without delay."""
+        self._behind = None
+        self._stale.update({course: 0.0 for course in self._courses() if course in courses})
+        self.tick()
 
     async def reset(self) -> None:
         """Mark everything for reindexing after the worker's index was deleted."""
@@ -102,7 +117,7 @@ class IndexSync:
         """Send every course to a new worker."""
         if not self._has_worker:
             self._has_worker = True
-            self._stale = dict.fromkeys(self._library.courses(), 0.0)
+            self._stale = dict.fromkeys(self._courses(), 0.0)
             self.tick()
 
     def on_worker_exit(self) -> None:
@@ -133,6 +148,15 @@ class IndexSync:
         """Cancel any sync in progress."""
         await cancel_and_wait(self._task)
 
+    def _courses(self) -> list[int]:
+        """Return the served courses, and those that the worker already has, which must not go stale."""
+        served = self._served()
+        return [
+            course
+            for course in self._library.courses()
+            if served is None or course in served or course in self._sent
+        ]
+
     def _due(self) -> list[int]:
         now = time.monotonic()
         return [course for course, due in self._stale.items() if due <= now]
@@ -155,7 +179,8 @@ class IndexSync:
     async def _send_course(self, course: int) -> None:
         del self._stale[course]
         snapshot = await self._library.snapshot(course)
-        if snapshot.has_missing_files:
+        served = self._served()
+        if snapshot.has_missing_files and (served is None or course in served):
             self._stale.setdefault(course, time.monotonic() + MISSING_FILE_RETRY_S)
         if self._sent.get(course) == snapshot:
             return

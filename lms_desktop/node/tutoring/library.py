@@ -55,8 +55,15 @@ class CourseLibrary:
         self._indexed = _load_statuses(folder / FILE)
 
     def courses(self) -> list[int]:
-        """Return the courses that are not archived, in creation order."""
-        rows = self._db.execute("SELECT course FROM school_courses WHERE NOT archived ORDER BY position")
+        """Return the courses that are not archived, starting with the one that published last."""
+        rows = self._db.execute(
+            """
+            SELECT course FROM school_courses c WHERE NOT archived ORDER BY max(
+                position,
+                (SELECT coalesce(max(position), 0) FROM school_materials WHERE course = c.course),
+                (SELECT coalesce(max(position), 0) FROM school_assignments WHERE course = c.course)) DESC
+            """
+        )
         return [course for (course,) in rows]
 
     def fingerprints(self, course: int) -> dict[str, int]:
@@ -73,10 +80,10 @@ class CourseLibrary:
         return course in self._indexed and self._indexed[course].keys() == self.fingerprints(course).keys()
 
     async def snapshot(self, course: int) -> CourseSnapshot:
-        """Return the course's current documents, assembling their files on disk."""
+        """Return the course's current documents, newest first, assembling their files on disk."""
         fingerprints = self.fingerprints(course)
         rows = list_course_documents(self._db, course)
-        documents = await asyncio.to_thread(self._build_documents, rows)
+        documents = await asyncio.to_thread(self._build_documents, rows[::-1])
         has_missing_files = any(not file.path for document in documents for file in document.files)
         return CourseSnapshot(_split_into_messages(course, documents), fingerprints, has_missing_files)
 

@@ -22,6 +22,7 @@ from lms_desktop.node.machine.runtime import cancel_and_wait, seconds_to_next_ti
 from lms_desktop.node.transport.cluster_file import LocalMachine
 from lms_desktop.node.transport.local_server import LocalServer
 from lms_desktop.node.transport.peer_transport import PeerTransport, Sender
+from lms_desktop.node.tutoring.active_courses import ActiveCourses
 from lms_desktop.node.tutoring.authorisation import QuestionAuthoriser
 from lms_desktop.node.tutoring.dispatcher import MAX_OPEN_QUESTIONS, QuestionDispatcher
 from lms_desktop.node.tutoring.index_sync import IndexSync
@@ -92,7 +93,10 @@ class TutorService:
             on_exit=self._on_worker_exit,
             timeouts=transport.timeouts,
         )
-        self._index_sync = IndexSync(CourseLibrary(db, store, folder), self._supervisor.send)
+        self._active_courses = ActiveCourses()
+        self._index_sync = IndexSync(
+            CourseLibrary(db, store, folder), self._supervisor.send, self.served_courses
+        )
         cluster_id, key = me.cluster.cluster_id, me.identity.signing
         authoriser = QuestionAuthoriser(db, cluster_id, now_ms)
         self.dispatcher = QuestionDispatcher(
@@ -158,6 +162,15 @@ class TutorService:
         if changes & _DOCUMENT_CHANGES:
             self._index_sync.on_documents_changed()
 
+    def served_courses(self) -> set[int] | None:
+        """Return the courses in use on this computer, or None on a GPU host, which serves all."""
+        return None if self.is_host else self._active_courses.current()
+
+    def activate(self, courses: Sequence[int]) -> None:
+        """Record that a user of this computer needs these courses."""
+        if (added := self._active_courses.renew(courses)) and not self.is_host:
+            self._index_sync.on_courses_added(added)
+
     async def clear_index(self) -> None:
         """Delete the whole index after a purge, and reindex the remaining documents."""
         await self._supervisor.clear_index()
@@ -214,6 +227,7 @@ class TutorService:
     # --- Requests from apps ---
 
     async def _get_tutor_state(self, request: local.GetTutorState) -> TutorState:
+        self.activate([request.course])
         for number in self.candidates(0)[:1]:
             return await self._state_of(number, request.course)
         return TutorState("none", message=translatable("The tutor cannot be reached right now."))
@@ -280,13 +294,15 @@ class TutorService:
     def _accept_question(self, sender: Sender, request: RelayQuestion) -> int:
         """Accept a question or redirect it, and return the machine that should answer."""
         self._admit(sender)
-        is_new = TutorQuestion.parse(request.question).question_id not in self.dispatcher.streams
+        question = TutorQuestion.parse(request.question)
+        is_new = question.question_id not in self.dispatcher.streams
         if request.allow_redirect and is_new and (other := self._less_busy()):
             self._loads[other] += 1
             return other
         if self._supervisor.is_down:
             raise PeerError("no_tutor", DOWN_MESSAGE)
         self.dispatcher.submit(request.question, sender.machine)
+        self.activate([question.course])
         return self.machine
 
     async def _poll_updates(

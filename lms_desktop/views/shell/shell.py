@@ -11,6 +11,7 @@ from PySide6.QtGui import QAction, QResizeEvent
 from PySide6.QtWidgets import QFrame, QMenu, QStackedWidget, QTabWidget, QWidget
 
 from lms_desktop.client.checkpoint import LedgerState
+from lms_desktop.client.courses.course import activate_courses
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home import inbox as inbox_api
 from lms_desktop.client.home.change_filter import ChangeFilter
@@ -27,6 +28,7 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.views.screen.autosave import flush_drafts
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Page, PageContext, Presence, Route
+from lms_desktop.views.shell.catch_up import CatchUpCover
 from lms_desktop.views.shell.inbox import DesktopNotifier, InboxDialog, route_for_item
 from lms_desktop.views.shell.pending_saves import PendingSaves
 from lms_desktop.views.shell.search_palette import PaletteDialog, PaletteItem
@@ -133,7 +135,11 @@ class Shell(QWidget):
         review = button(_("Review"), "header.lost_changes", on_click=self.show_lost_changes)
         self.lost_changes = Banner("", "warning", review)
         body.addLayout(vbox(self.status_banner, self.lost_changes, margins=(16, 8, 16, 0)))
-        body.addWidget(FillScrollArea(self._pages), 1)
+        page_area = FillScrollArea(self._pages)
+        self._cover = CatchUpCover(page_area)
+        self._cover.lifted.connect(self._on_cover_lifted)
+        body.addWidget(page_area, 1)
+        body.addWidget(self._cover, 1)
         self.setLayout(hbox(self.sidebar, body, gap=0, stretch=1))
         self._bridge = EventBridge(self)
         self._bridge.received.connect(self._on_event)
@@ -335,6 +341,11 @@ class Shell(QWidget):
         """Reload the sidebar's courses, the badges and the sync status."""
         self.tasks.start(self._load_navigation(), key="navigation")
 
+    def _on_cover_lifted(self) -> None:
+        if self.page is not None:
+            self._show_page(self._route)  # a reload would show the outdated content meanwhile
+            self.refresh_navigation()
+
     def _refresh_if_unlocked(self) -> None:
         if not self.session.locked:
             self.refresh_navigation()
@@ -378,9 +389,16 @@ class Shell(QWidget):
             )
 
     async def _load_navigation(self) -> None:
-        self.sidebar.set_courses(await self._change_filter.load_courses())
+        if self._node_status is None:
+            self._cover.show_status(await self.session.status())
+        courses = await self._change_filter.load_courses()
+        self.sidebar.set_courses(courses)
         self._update_title()
         await self.session.wait_for_keys()  # do not notify, sign or store anything before authentication
+        if not self._cover.isHidden():
+            await self._load_status()
+            return  # the inbox and badges would be outdated
+        await activate_courses(self.session, courses)
         await self._load_inbox()
         if self.session.person.role == Role.STUDENT:
             grades = sum(item.kind == inbox_api.InboxKind.FEEDBACK for item in self.inbox)
@@ -449,7 +467,7 @@ class Shell(QWidget):
         if self.page is None:
             return  # locked: nothing can be decrypted, and unlocking reloads everything
         match event:
-            case Changed():
+            case Changed() if self._cover.isHidden() or event.flags & Changes.SCHOOL:
                 self._on_changes(self._change_filter.select(event, self.page.course_id))
             case ItemChanged():
                 self.refresh_status()
@@ -491,6 +509,7 @@ class Shell(QWidget):
     def show_node_status(self, status: NodeStatus) -> None:
         """Apply the node's status: update the clock offset and the warning banner."""
         self._node_status = status
+        self._cover.show_status(status)
         set_cluster_clock_offset(status.ahead_ms)
         self._has_quorum, self._is_removed = status.quorum, status.is_removed
         self._has_lost_entries = status.majority_rollback is not None
@@ -512,6 +531,8 @@ class Shell(QWidget):
             text, tone = _("Computer removed"), "warning"
         elif not self._has_quorum:
             text, tone = _("Waiting for network"), "warning"
+        elif self._node_status is not None and self._node_status.catch_up_percent:
+            text, tone = _("Syncing ..."), "warning"
         elif self._has_lost_entries or self.lost_changes.text():
             text, tone = _("Some work is missing"), "warning"
         elif rejected:

@@ -21,6 +21,7 @@ from PySide6.QtWidgets import QStackedWidget, QWidget
 from lms_desktop.client.errors import ClientError, FileWriteError, NodeUnreachableError
 from lms_desktop.i18n import _
 from lms_desktop.views.screen.intervals import Intervals
+from lms_desktop.views.shell.catch_up import CatchUpBanner
 from lms_desktop.views.shell.idle_timer import Countdown, IdleTimer, system_clocks
 from lms_desktop.views.shell.working_copy_watcher import WorkingCopyWatcher
 from lms_desktop.views.signin.signin import LockView, PassphraseView, SignInView
@@ -96,9 +97,11 @@ class AppWindow(QWidget):
         self._stack = QStackedWidget()
         self._stack.currentChanged.connect(self._update_title)
         self.shutdown_guard = UnsyncedWorkBanner()
+        self.catch_up = CatchUpBanner()
+        self.shutdown_guard.status_changed.connect(self.catch_up.show_status)
         self.messages = Notifier(self)
         self.toasts = ToastArea(self, self.messages)
-        self.setLayout(vbox(self.shutdown_guard, self._stack, self.toasts, gap=0, stretch=1))
+        self.setLayout(vbox(self.shutdown_guard, self.catch_up, self._stack, self.toasts, gap=0, stretch=2))
         self.tasks = TaskScope(self.messages)
         self.sign_in_view = SignInView()
         self.sign_in_view.sign_in_requested.connect(self._sign_in)

@@ -10,10 +10,12 @@ import pytest
 from lms_desktop.errors import translatable
 from lms_desktop.node.blobs.store import BlobStore
 from lms_desktop.node.tutoring import library as library_module
+from lms_desktop.node.tutoring.active_courses import LEASE_S, ActiveCourses
 from lms_desktop.node.tutoring.index_sync import IndexSync
 from lms_desktop.node.tutoring.library import CourseLibrary
 from lms_desktop.protocol.tutor import DocumentStatus, IndexCourse, IndexProgress, IndexState, WorkerCommand
 from lms_desktop.school.materials import FileSet, Material, MaterialEdit, MaterialPublish
+from lms_desktop.school.people import Role
 from lms_desktop.trust.manifest import manifest_hash
 from lms_desktop.trust.receipts import FileEntry
 from tests.node.blobs.files import manifest_of, store_blob
@@ -21,6 +23,7 @@ from tests.node.endpoints import until
 from tests.node.in_process import SeededSchool
 from tests.node.log_builder import LedgerReplica
 from tests.node.tutoring.cluster import HEAPS, run
+from tests.school.world import World
 from tests.tutor.pdfs import with_text
 
 
@@ -57,6 +60,38 @@ def test_report_for_stale_course_version_is_ignored(tmp_path: Path) -> None:
             await indexer.close()
 
     run(scenario())
+
+
+def test_only_active_courses_are_indexed_newest_first(tmp_path: Path) -> None:
+    async def scenario() -> None:
+        world, active, requests = World(), ActiveCourses(), list[IndexCourse]()
+        instructor = world.add_person("ida", Role.INSTRUCTOR)
+        quiet, busy, other = (world.add_course(instructor, title=title) for title in "ABC")
+        old, new = (world.add_material(instructor, busy, title) for title in ("Old", "New"))
+        library = CourseLibrary(world.db, BlobStore(tmp_path / "blobs", reserve_bytes=0), tmp_path)
+        indexer = IndexSync(library, lambda request: _record(request, requests), active.current)
+        assert not indexer.is_behind(), "nobody has signed in"
+        indexer.on_courses_added(active.renew([quiet, busy]))
+        assert indexer.is_behind()
+        indexer.on_worker_ready()
+        await until(lambda: indexer._task is None)
+        assert [request.course for request in requests] == [busy, quiet]
+        assert [document.document for document in requests[0].documents] == [new, old]
+        indexer.on_courses_added(active.renew([busy, other]))
+        await until(lambda: indexer._task is None)
+        assert [request.course for request in requests[2:]] == [other]
+
+    run(scenario())
+
+
+def test_active_courses_expire_unless_renewed() -> None:
+    now = 0
+    active = ActiveCourses(lambda: now)
+    assert active.renew([1, 2]) == {1, 2}
+    now = LEASE_S - 1
+    assert active.renew([2]) == set()
+    now = LEASE_S
+    assert active.current() == {2}
 
 
 def test_files_are_assembled_only_with_enough_disk_space(
@@ -111,7 +146,7 @@ def test_status_outlives_the_worker_until_the_material_changes(tmp_path: Path) -
         indexer = start()
         indexer.on_worker_ready()
         await until(lambda: bool(requests) and indexer._task is None)
-        material, note = requests[0].documents[-1].document, translatable("The file has no pages.")
+        material, note = requests[0].documents[0].document, translatable("The file has no pages.")
         indexer.on_progress(
             IndexProgress(school.course, requests[0].revision, "ready", 2, 2, ((material, note),))
         )
