@@ -388,6 +388,13 @@ class Decryptor:
         """Decrypt a row with the signed-in student's key and decode it as `kind`."""
         return self._decrypt_content(self.item_key_as_student(row, kind.TYPE), row, kind)
 
+    def decrypt_public(self, row: EncryptedRow, kind: type[C]) -> C:
+        """Decode an item whose key was disclosed to everyone."""
+        key = row.student_wrapped_key
+        if key is None or key == ERASED_CIPHERTEXT:
+            raise ContentErasedError
+        return self._decrypt_content(key, row, kind)
+
     def decrypt_all_as_student(
         self, rows: Sequence[EncryptedRow], kind: type[C]
     ) -> list[C | CannotDecryptError]:

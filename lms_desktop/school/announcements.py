@@ -22,7 +22,7 @@ from lms_desktop.school.rules import (
     require_row,
     rule,
 )
-from lms_desktop.school.schema import Command, Database, Erasable, Number, Title, multiline
+from lms_desktop.school.schema import Command, Database, Erasable, Number, Title, Trait, multiline
 from lms_desktop.trust.wire import Record
 
 
@@ -36,6 +36,8 @@ class Announcement(Record):
 class AnnouncementPublish(Command):
     """Post an unencrypted announcement to a course (staff) or to the whole school (administrators)."""
 
+    TRAITS = Trait.RESTORABLE
+
     course: Number | None
     content: Announcement
     draft: DraftReference | None = None
@@ -43,6 +45,8 @@ class AnnouncementPublish(Command):
 
 class AnnouncementEdit(Command):
     """Edit an announcement. ``replaces`` is the revision that the edit is based on."""
+
+    TRAITS = Trait.RESTORABLE
 
     announcement: Number
     replaces: Number
@@ -52,12 +56,16 @@ class AnnouncementEdit(Command):
 class AnnouncementWithdraw(Command):
     """Withdraw an announcement, or reinstate a withdrawn one."""
 
+    TRAITS = Trait.RESTORABLE
+
     announcement: Number
     withdrawn: bool
 
 
 class AnnouncementSeen(Command):
     """Mark an announcement as read by the command's author."""
+
+    TRAITS = Trait.BOOKKEEPING | Trait.RESENT
 
     announcement: Number
 

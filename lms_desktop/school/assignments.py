@@ -28,6 +28,7 @@ from lms_desktop.school.rules import (
     rule,
 )
 from lms_desktop.school.schema import (
+    AttachedBlob,
     Command,
     Database,
     Erasable,
@@ -36,6 +37,7 @@ from lms_desktop.school.schema import (
     Text,
     Timestamp,
     Title,
+    Trait,
     Zone,
     length_range,
     single_line,
@@ -86,21 +88,35 @@ class Assignment(Record):
 class AssignmentPublish(Command):
     """Publish an assignment (course staff)."""
 
+    TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID | Trait.COURSE_FILES
+
     course: Number
     content: Assignment
     draft: DraftReference | None = None
+
+    def attached_blob(self) -> AttachedBlob | None:
+        files = self.content.files
+        return None if files is None else AttachedBlob(files.manifest, files.size)
 
 
 class AssignmentEdit(Command):
     """Edit an assignment (course staff). ``replaces`` is the revision that the edit is based on."""
 
+    TRAITS = Trait.RESTORABLE | Trait.COURSE_FILES
+
     assignment: Number
     replaces: Number
     content: Assignment
 
+    def attached_blob(self) -> AttachedBlob | None:
+        files = self.content.files
+        return None if files is None else AttachedBlob(files.manifest, files.size)
+
 
 class AssignmentArchive(Command):
     """Archive or restore an assignment (course staff). Archived assignments accept no submissions."""
+
+    TRAITS = Trait.RESTORABLE
 
     assignment: Number
     archived: bool
@@ -111,6 +127,8 @@ class AssignmentClose(Command):
 
     A closed assignment accepts submissions only from students with an unexpired extension.
     """
+
+    TRAITS = Trait.RESTORABLE
 
     assignment: Number
     closed: bool

@@ -14,6 +14,7 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people import PersonAdd, PersonRename, Role, role_of
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.receipts import Epoch
+from lms_desktop.school.records import RECORD_KINDS, record_label
 from lms_desktop.school.rules import (
     COMMAND_SPECS,
     CommandContext,
@@ -25,7 +26,16 @@ from lms_desktop.school.rules import (
     require,
     rule,
 )
-from lms_desktop.school.schema import ERASED_TEXT, Command, Database, Hash, Number, length_range, single_line
+from lms_desktop.school.schema import (
+    ERASED_TEXT,
+    Command,
+    Database,
+    Hash,
+    Number,
+    Trait,
+    length_range,
+    single_line,
+)
 from lms_desktop.trust.wire import Record
 
 
@@ -50,6 +60,8 @@ class Purge(Command):
 
 class Checkpoint(Command):
     """A staff member's statement that the log they verified has this head at this index and epoch."""
+
+    TRAITS = Trait.BOOKKEEPING
 
     epoch: Epoch
     index: Number
@@ -218,15 +230,12 @@ def find_fork_evidence(db: Database, since: int) -> int | None:
 _NAME_KINDS = f"{PersonAdd.KIND}, {PersonRename.KIND}"
 _CONTENT = """
 SELECT position, max(kind) AS kind, max(size) AS size, max(own) AS own FROM (
-    SELECT position, 100 AS kind, size, 1 AS own FROM school_submissions WHERE student = :person
-    UNION ALL SELECT position, 120 + 2 * correction, 0, 1 FROM school_grades WHERE student = :person
+    SELECT position, command AS kind, coalesce(size, 0) AS size, 1 AS own FROM school_items
+        WHERE student = :person
+    UNION ALL SELECT position, command, 0, 0 FROM school_items WHERE author = :person
     UNION ALL SELECT position, 125, size, 1 FROM school_grade_files WHERE student = :person
     UNION ALL SELECT position, 166, 0, 1 FROM school_claims WHERE student = :person
-    UNION ALL SELECT position, 181, 0, 1 FROM school_exchanges WHERE author = :person
-    UNION ALL SELECT position, 200, 0, 1 FROM school_threads WHERE author = :person
-    UNION ALL SELECT o.position, 201, 0, 1 FROM school_posts o JOIN school_threads q
-        ON q.question = o.question WHERE q.author = :person OR o.author = :person
-    UNION ALL SELECT position, kind, 0, kind IN (100, 166, 181, 200, 201) FROM school_audit
+    UNION ALL SELECT position, kind, 0, kind IN (100, 166, 181, 200, 201, 301) FROM school_audit
         WHERE author = :person AND kind IN ({kinds}) AND kind NOT IN ({naming})
     UNION ALL SELECT position, kind, 0, 0 FROM school_audit -- scheduled items, published by a machine
         WHERE person = :person AND kind IN (60, 80, 220))
@@ -334,7 +343,7 @@ def format_audit_message(
         who=who,
         course=course,
         person=person,
-        subject=subject,
+        subject=record_label(subject) if kind in RECORD_KINDS else subject,
         number=count,
         audience=_("the course “{course}”").format(course=course) if course else _("the whole school"),
         people=ngettext("{n} person", "{n} people", count).format(n=count),

@@ -35,6 +35,7 @@ from lms_desktop.school.schema import (
     PublicKey,
     Text,
     Title,
+    Trait,
     length_range,
     single_line,
 )
@@ -80,12 +81,16 @@ class Course(Record):
 class CourseCreate(Command):
     """Create a course (instructors, administrators). The holders of ``generation`` become its staff."""
 
+    TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
+
     content: Course
     generation: KeyGeneration
 
 
 class CourseEdit(Command):
     """Edit a course's details (course staff). ``replaces`` is the revision that the edit is based on."""
+
+    TRAITS = Trait.RESTORABLE
 
     course: Number
     replaces: Number
@@ -94,6 +99,8 @@ class CourseEdit(Command):
 
 class CourseArchive(Command):
     """Archive or restore a course (course staff, administrators)."""
+
+    TRAITS = Trait.RESTORABLE
 
     course: Number
     archived: bool

@@ -24,11 +24,13 @@ from lms_desktop.school.courses import (
     teaches_student_sql,
 )
 from lms_desktop.school.encrypted_items import (
-    ENCRYPTED_COLUMNS,
-    ERASED_ITEM_VALUES,
+    ITEM_COLUMNS,
     EncryptedItem,
     EncryptedRow,
-    encrypted_column_values,
+    erase_items,
+    join_item,
+    require_new_item,
+    store_item,
     validate_encrypted_item,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
@@ -37,7 +39,6 @@ from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
     CommandContext,
     RuleResult,
-    column_eraser,
     execute_for_entries,
     insert,
     register_tables,
@@ -54,6 +55,7 @@ from lms_desktop.school.schema import (
     Erasable,
     Number,
     Title,
+    Trait,
     encode_compact,
     length_range,
     multiline,
@@ -81,6 +83,8 @@ class ThreadCreate(Command):
         content: The text and citations, encrypted for the student and the staff.
     """
 
+    TRAITS = Trait.RESTORABLE | Trait.STUDENT_RESTORABLE | Trait.RESENT
+
     course: Number
     assignment: Number | None
     conversation: ConversationId | None
@@ -90,12 +94,16 @@ class ThreadCreate(Command):
 class ThreadPost(Command):
     """Add an encrypted post to a thread (its student, their teaching assistants, course staff)."""
 
+    TRAITS = Trait.RESTORABLE | Trait.STUDENT_RESTORABLE | Trait.RESENT
+
     question: Number
     content: EncryptedItem
 
 
 class ThreadResolve(Command):
     """Mark a thread as needing no reply, or reopen it (course staff)."""
+
+    TRAITS = Trait.RESTORABLE
 
     question: Number
     resolved: bool
@@ -106,6 +114,8 @@ class ClassAnswer(Command):
 
     ``title`` is the question as the class sees it, and ``question`` is the thread being answered, if any.
     """
+
+    TRAITS = Trait.RESTORABLE
 
     course: Number
     assignment: Number | None
@@ -118,11 +128,15 @@ class ClassAnswer(Command):
 class ClassAnswerWithdraw(Command):
     """Withdraw a class answer (course staff)."""
 
+    TRAITS = Trait.RESTORABLE
+
     answer: Number
 
 
 class ReplySeen(Command):
     """Mark a class answer, or a reply and all earlier replies in its thread, as read."""
+
+    TRAITS = Trait.BOOKKEEPING | Trait.RESENT
 
     item: Number
 
@@ -133,7 +147,6 @@ CREATE TABLE IF NOT EXISTS school_threads (
     course INTEGER NOT NULL,
     assignment INTEGER NOT NULL,
     conversation BLOB,
-    {ENCRYPTED_COLUMNS},
     {ORIGIN_COLUMNS},
     waiting INTEGER,
     resolved INTEGER NOT NULL
@@ -141,17 +154,16 @@ CREATE TABLE IF NOT EXISTS school_threads (
 CREATE INDEX IF NOT EXISTS school_threads_course ON school_threads (
     course, waiting, resolved, position, author);
 CREATE INDEX IF NOT EXISTS school_threads_author ON school_threads (
-    author, course, position, staff_group);
+    author, course, position);
 CREATE INDEX IF NOT EXISTS school_threads_conversation ON school_threads (conversation);
 CREATE TABLE IF NOT EXISTS school_posts (
     post INTEGER PRIMARY KEY,
     question INTEGER NOT NULL,
     staff INTEGER NOT NULL,
-    {ENCRYPTED_COLUMNS},
     {ORIGIN_COLUMNS},
     seen INTEGER
 );
-CREATE INDEX IF NOT EXISTS school_posts_question ON school_posts (question, position, staff_group);
+CREATE INDEX IF NOT EXISTS school_posts_question ON school_posts (question, position);
 CREATE TABLE IF NOT EXISTS school_class_answers (
     answer INTEGER PRIMARY KEY,
     course INTEGER NOT NULL,
@@ -182,6 +194,7 @@ class _ThreadInfo:
     number: int
     course: int
     asker: int
+    assignment: int
 
 
 def _require_thread(db: Database, number: int) -> _ThreadInfo:
@@ -189,7 +202,7 @@ def _require_thread(db: Database, number: int) -> _ThreadInfo:
     row = require_row(
         db,
         Outcome.UNKNOWN_THREAD,
-        "SELECT course, author FROM school_threads WHERE question = ?",
+        "SELECT course, author, assignment FROM school_threads WHERE question = ?",
         (number,),
     )
     require_active_course(db, row[0])
@@ -207,7 +220,7 @@ def _validate_recipients(db: Database, course: int, asker: int, content: Encrypt
     200,
     N_("{who} tried to start a discussion."),
     N_("{who} started a discussion in “{course}”."),
-    erase=column_eraser("school_threads", **ERASED_ITEM_VALUES),
+    erase=erase_items,
 )
 def _apply_thread_create(db: Database, command: ThreadCreate, ctx: CommandContext) -> RuleResult:
     require_course_assignment(db, command.course, command.assignment)
@@ -224,7 +237,17 @@ def _apply_thread_create(db: Database, command: ThreadCreate, ctx: CommandContex
         < limits.MAX_THREADS,
         Outcome.TOO_MANY_THREADS,
     )
-    question = require_unused_id(db, "school_threads", "question", ctx)
+    question = require_new_item(db, ctx)
+    store_item(
+        db,
+        command,
+        ctx,
+        "question",
+        command.content,
+        course=command.course,
+        assignment=command.assignment or 0,
+        student=ctx.author,
+    )
     insert(
         db,
         "school_threads",
@@ -232,7 +255,6 @@ def _apply_thread_create(db: Database, command: ThreadCreate, ctx: CommandContex
         course=command.course,
         assignment=command.assignment or 0,
         conversation=command.conversation,
-        **encrypted_column_values(command.content),
         **ctx.origin,
         waiting=ctx.timestamp,
         resolved=0,
@@ -246,7 +268,7 @@ def _apply_thread_create(db: Database, command: ThreadCreate, ctx: CommandContex
     N_("{who} tried to post in a discussion."),
     N_("{who} posted a follow-up in a discussion in “{course}”."),
     N_("{who} replied to a discussion in “{course}”."),
-    erase=column_eraser("school_posts", **ERASED_ITEM_VALUES),
+    erase=erase_items,
 )
 def _apply_thread_post(db: Database, command: ThreadPost, ctx: CommandContext) -> RuleResult:
     """Add a post. A staff reply answers the thread. A student's post reopens it, keeping any wait time."""
@@ -264,14 +286,23 @@ def _apply_thread_post(db: Database, command: ThreadPost, ctx: CommandContext) -
             Outcome.TOO_MANY_POSTS,
         )
     _validate_recipients(db, question.course, question.asker, command.content)
-    post = require_unused_id(db, "school_posts", "post", ctx)
+    post = require_new_item(db, ctx)
+    store_item(
+        db,
+        command,
+        ctx,
+        "post",
+        command.content,
+        course=question.course,
+        assignment=question.assignment,
+        student=question.asker,
+    )
     insert(
         db,
         "school_posts",
         post=post,
         question=question.number,
         staff=staff,
-        **encrypted_column_values(command.content),
         **ctx.origin,
     )
     if staff:
@@ -544,8 +575,8 @@ class ReplyRow(Row):
     timestamp: int
 
 
-_THREADS = """
-SELECT q.*, c.title AS course_title, coalesce(r.title, '') AS assignment_title, p.name,
+_THREADS = f"""
+SELECT q.*, {ITEM_COLUMNS}, c.title AS course_title, coalesce(r.title, '') AS assignment_title, p.name,
     CASE WHEN q.resolved THEN 2 ELSE q.waiting IS NULL END AS state,
     CASE WHEN NOT q.resolved THEN q.waiting END AS waiting,
     (SELECT count(*) FROM school_posts o WHERE o.question = q.question) AS posts,
@@ -555,7 +586,7 @@ SELECT q.*, c.title AS course_title, coalesce(r.title, '') AS assignment_title, 
         + (SELECT count(*) FROM school_class_answers w WHERE w.question = q.question AND NOT EXISTS (
             SELECT 1 FROM school_class_answers_seen d
             WHERE d.answer = w.answer AND d.student = q.author)) AS unread
-FROM school_threads q
+FROM school_threads q {join_item("q.question")}
 JOIN school_people p ON p.person = q.author
 JOIN school_courses k ON k.course = q.course
 JOIN school_revisions c ON c.revision = k.revision
@@ -610,8 +641,8 @@ def list_posts(db: Database, question: int) -> list[PostRow]:
     return fetch_rows(
         PostRow,
         db.execute(
-            "SELECT o.*, q.course, q.assignment, p.name FROM school_posts o "
-            "JOIN school_threads q ON q.question = o.question "
+            f"SELECT o.*, {ITEM_COLUMNS}, ei.course, ei.assignment, p.name "
+            f"FROM school_posts o {join_item('o.post')} "
             "JOIN school_people p ON p.person = o.author WHERE o.question = ? ORDER BY o.position",
             (question,),
         ),

@@ -15,13 +15,16 @@ from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses import require_active_course, require_instructor
 from lms_desktop.school.encrypted_items import (
-    ENCRYPTED_COLUMNS,
-    ERASED_ITEM_VALUES,
+    ITEM_COLUMNS,
     EncryptedItem,
     EncryptedRow,
     ItemPlaintext,
     WrappedKey,
-    encrypted_column_values,
+    discard_item,
+    item_eraser,
+    join_item,
+    require_new_item,
+    store_item,
     validate_encrypted_item,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
@@ -33,28 +36,26 @@ from lms_desktop.school.rules import (
     PrincipalKind,
     RuleResult,
     RuleViolationError,
-    column_eraser,
     get_principal,
     insert,
     register_tables,
     require,
     require_no_row,
     require_row,
-    require_unused_id,
     rule,
     select_int,
 )
 from lms_desktop.school.schema import (
     ERASED_CIPHERTEXT,
-    ERASED_HASH,
+    AttachedBlob,
     Command,
     ContentHash,
     Database,
     Erasable,
-    FileSize,
     Hash,
     Number,
     Timestamp,
+    Trait,
     encode_compact,
     length_range,
 )
@@ -110,13 +111,6 @@ class PublishSchedule(Record):
     wrapped_keys: StorageNodeKeys
 
 
-class EncryptedBlob(Record):
-    """The encrypted attachments of a draft. ``size`` is in bytes before encryption."""
-
-    manifest: ContentHash
-    size: FileSize
-
-
 class DraftSave(Command):
     """Save a draft (course staff).
 
@@ -128,16 +122,23 @@ class DraftSave(Command):
     of anything added in between.
     """
 
+    TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
+
     course: Number
     replaces: Number | None
     content: EncryptedItem
     schedule: PublishSchedule | None = None
-    files: EncryptedBlob | None = None
+    files: AttachedBlob | None = None
     reserves_sort_order: bool = False
+
+    def attached_blob(self) -> AttachedBlob | None:
+        return self.files
 
 
 class DraftDelete(Command):
     """Delete a draft (course staff)."""
+
+    TRAITS = Trait.RESTORABLE
 
     draft: Number
 
@@ -157,11 +158,8 @@ CREATE TABLE IF NOT EXISTS school_drafts (
     scheduled_at INTEGER,
     schedule_commitment BLOB,
     wrapped_keys BLOB,
-    manifest BLOB,
-    size INTEGER,
     stable_id INTEGER NOT NULL,
     sort_order INTEGER,
-    {ENCRYPTED_COLUMNS},
     {ORIGIN_COLUMNS}
 );
 CREATE INDEX IF NOT EXISTS school_drafts_course ON school_drafts (course, position);
@@ -175,6 +173,7 @@ _ACTIVITY_QUERIES = {
         SELECT 1 FROM school_submissions WHERE assignment = :id
         UNION ALL SELECT 1 FROM school_grades WHERE assignment = :id
         UNION ALL SELECT 1 FROM school_overrides WHERE assignment = :id
+        UNION ALL SELECT 1 FROM school_records WHERE course = :course AND assignment = :id AND student
         UNION ALL SELECT 1 FROM school_claims WHERE assignment = :id
         UNION ALL SELECT 1 FROM school_exchanges WHERE course = :course AND assignment = :id
         UNION ALL SELECT 1 FROM school_threads WHERE course = :course AND assignment = :id""",
@@ -191,25 +190,27 @@ _ACTIVITY_QUERIES = {
     N_("{who} saved a draft in “{course}”."),
     N_("{who} scheduled an item in “{course}”."),
     N_("{who} unpublished “{subject}” in “{course}”."),
-    erase=column_eraser("school_drafts", **ERASED_ITEM_VALUES, manifest=ERASED_HASH, wrapped_keys=encode(())),
+    erase=item_eraser("school_drafts", wrapped_keys=encode(())),
 )
 def _apply_draft_save(db: Database, command: DraftSave, ctx: CommandContext) -> RuleResult:
     require_instructor(db, command.course, ctx)
     require(command.content.student is None, Outcome.FOR_STAFF_ONLY)
     validate_encrypted_item(db, command.course, ctx.author, command.content)
     params = (command.replaces, command.course)
-    replaced = db.execute("SELECT 1 FROM school_drafts WHERE draft = ? AND course = ?", params).fetchone()
+    replaced = db.execute("SELECT draft FROM school_drafts WHERE draft = ? AND course = ?", params).fetchone()
     item_type, title, subject_index = _find_unpublishable(db, *params)
     if replaced is None:
         draft_count = select_int(db, "SELECT count(*) FROM school_drafts WHERE course = ?", (command.course,))
         require(draft_count < limits.MAX_DRAFTS, Outcome.TOO_MANY_DRAFTS)
-    draft = require_unused_id(db, "school_drafts", "draft", ctx)
+    draft = require_new_item(db, ctx)
     stable_id, sort_order = _carry_over(db, command.course, command.replaces, draft)
     if item_type:
         _unpublish(db, item_type, command.replaces)
-    db.execute("DELETE FROM school_drafts WHERE draft = ? AND course = ?", params)
+    if replaced is not None:
+        _delete_draft(db, replaced[0])
     conflicting = command.replaces is not None and replaced is None and not item_type
-    schedule, files = None if conflicting else command.schedule, command.files
+    schedule = None if conflicting else command.schedule
+    store_item(db, command, ctx, DraftContent.TYPE, command.content, course=command.course)
     insert(
         db,
         "school_drafts",
@@ -221,9 +222,6 @@ def _apply_draft_save(db: Database, command: DraftSave, ctx: CommandContext) -> 
         scheduled_at=None if schedule is None else schedule.at,
         schedule_commitment=None if schedule is None else schedule.commitment,
         wrapped_keys=encode(() if schedule is None else schedule.wrapped_keys),
-        manifest=None if files is None else files.manifest,
-        size=None if files is None else files.size,
-        **encrypted_column_values(command.content),
         **ctx.origin,
     )
     return RuleResult(
@@ -272,6 +270,11 @@ def _carry_over(db: Database, course: int, old: int | None, new: int) -> tuple[i
     return stable_id, sort_order
 
 
+def _delete_draft(db: Database, draft: int) -> None:
+    db.execute("DELETE FROM school_drafts WHERE draft = ?", (draft,))
+    discard_item(db, draft)
+
+
 def _unpublish(db: Database, item_type: str, item: int | None) -> None:
     """Delete a published item with its revisions and read marks."""
     db.execute(f"DELETE FROM school_{item_type}s WHERE {item_type} = ?", (item,))
@@ -289,7 +292,7 @@ def _apply_draft_delete(db: Database, command: DraftDelete, ctx: CommandContext)
     sql = "SELECT course FROM school_drafts WHERE draft = ?"
     (course,) = require_row(db, Outcome.UNKNOWN_DRAFT, sql, (command.draft,))
     require_instructor(db, course, ctx)
-    db.execute("DELETE FROM school_drafts WHERE draft = ?", (command.draft,))
+    _delete_draft(db, command.draft)
     db.execute(
         "DELETE FROM school_current_tutor_settings WHERE course = ? AND assignment = ?",
         (course, command.draft),
@@ -344,7 +347,7 @@ def publish_to_course(db: Database, command: PublishCommand, course: int, ctx: C
     if draft is None:
         return Publication(item, scheduled_by, item, ctx.index)
     stable_id, sort_order = _carry_over(db, course, draft.draft, item)
-    db.execute("DELETE FROM school_drafts WHERE draft = ?", (draft.draft,))
+    _delete_draft(db, draft.draft)
     return Publication(item, scheduled_by, stable_id, sort_order or ctx.index)
 
 
@@ -392,9 +395,9 @@ class DraftRow(EncryptedRow):
     sort_order: int | None
 
 
-_DRAFTS = """
-SELECT d.*, 0 AS assignment, p.name AS author_name
-FROM school_drafts d JOIN school_people p ON p.person = d.author
+_DRAFTS = f"""
+SELECT d.*, {ITEM_COLUMNS}, ei.manifest, ei.size, 0 AS assignment, p.name AS author_name
+FROM school_drafts d JOIN school_people p ON p.person = d.author {join_item("d.draft")}
 """
 
 
@@ -408,6 +411,6 @@ def list_due_drafts(db: Database, now: int) -> list[DraftRow]:
     """Return the drafts of active courses that are scheduled at or before `now` (Unix ms), earliest first."""
     where = """
         JOIN school_courses c ON c.course = d.course AND NOT c.archived
-        WHERE d.scheduled_at <= ? AND d.ciphertext <> ? ORDER BY d.scheduled_at, d.position
+        WHERE d.scheduled_at <= ? AND ei.ciphertext <> ? ORDER BY d.scheduled_at, d.position
         """
     return fetch_rows(DraftRow, db.execute(_DRAFTS + where, (now, ERASED_CIPHERTEXT)))

@@ -1,5 +1,11 @@
-"""The records, columns and validation shared by all encrypted items."""
+"""The table of encrypted items and their recipients.
 
+Every ciphertext in the ledger is a row of ``school_items``, so erasure, rewrapping and blob replication need
+to know no other table. The course staff can read every item. ``school_item_recipients`` lists who else can:
+people, groups (their teaching assistants) or `EVERYONE`. An item's ``student`` is whom it is about, or 0.
+"""
+
+from collections.abc import Sequence
 from typing import Annotated, ClassVar
 
 from msgspec.structs import astuple
@@ -7,10 +13,21 @@ from msgspec.structs import astuple
 from lms_desktop.school import limits
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.queries import Row
-from lms_desktop.school.rules import require
+from lms_desktop.school.rules import (
+    ORIGIN_COLUMNS,
+    CommandContext,
+    EraseFunction,
+    column_eraser,
+    execute_for_entries,
+    insert,
+    register_tables,
+    require,
+    require_unused_id,
+)
 from lms_desktop.school.schema import (
     ERASED_CIPHERTEXT,
     ERASED_HASH,
+    Command,
     ContentHash,
     Database,
     Erasable,
@@ -55,7 +72,7 @@ def _without_ciphertext(wrapped_key: WrappedKey) -> WrappedKey:
     return WrappedKey(wrapped_key.key, ERASED_CIPHERTEXT)
 
 
-_ErasableWrappedKey = Annotated[WrappedKey, Erasable(_without_ciphertext)]
+ErasableWrappedKey = Annotated[WrappedKey, Erasable(_without_ciphertext)]
 """A wrapped item key. A purge keeps only its key generation."""
 
 
@@ -70,23 +87,56 @@ class EncryptedItem(Record):
 
     ciphertext: Annotated[bytes, length_range(1, limits.MAX_CIPHERTEXT_BYTES), Erasable(ERASED_CIPHERTEXT)]
     commitment: ContentHash
-    staff: _ErasableWrappedKey
-    student: _ErasableWrappedKey | None
+    staff: ErasableWrappedKey
+    student: ErasableWrappedKey | None
     group: Number | None = None
 
 
-ENCRYPTED_COLUMNS = (
-    "ciphertext BLOB NOT NULL, commitment BLOB NOT NULL, staff_key INTEGER NOT NULL, "
-    "staff_wrapped_key BLOB NOT NULL, student_key INTEGER, student_wrapped_key BLOB, staff_group INTEGER"
+EVERYONE = 0
+"""The recipient of a public item. Its item key is stored unwrapped."""
+
+register_tables(f"""
+CREATE TABLE IF NOT EXISTS school_items (
+    item INTEGER PRIMARY KEY,
+    type TEXT NOT NULL,
+    command INTEGER NOT NULL,
+    course INTEGER NOT NULL,
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    {ORIGIN_COLUMNS},
+    manifest BLOB,
+    size INTEGER,
+    staff_group INTEGER,
+    staff_key INTEGER NOT NULL,
+    staff_wrapped_key BLOB NOT NULL,
+    commitment BLOB NOT NULL,
+    ciphertext BLOB NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_items_student ON school_items (student, course, staff_group);
+CREATE INDEX IF NOT EXISTS school_items_position ON school_items (position, manifest);
+CREATE TABLE IF NOT EXISTS school_item_recipients (
+    item INTEGER NOT NULL,
+    recipient INTEGER NOT NULL,
+    key INTEGER NOT NULL,
+    wrapped_key BLOB NOT NULL,
+    PRIMARY KEY (item, recipient)
+) WITHOUT ROWID;
+CREATE INDEX IF NOT EXISTS school_item_recipients_key ON school_item_recipients (recipient, key);
+""")
+
+ITEM_COLUMNS = (
+    "ei.ciphertext, ei.commitment, ei.staff_key, ei.staff_wrapped_key, ei.staff_group, "
+    "er.key AS student_key, er.wrapped_key AS student_wrapped_key"
 )
-"""Definitions of the columns that `encrypted_column_values` fills."""
-ERASED_ITEM_VALUES = {
-    "ciphertext": ERASED_CIPHERTEXT,
-    "commitment": ERASED_HASH,
-    "staff_wrapped_key": ERASED_CIPHERTEXT,
-    "student_wrapped_key": ERASED_CIPHERTEXT,
-}
-"""The values of those columns after a purge."""
+"""Selects the encrypted fields of an `EncryptedRow` from the tables of `join_item`."""
+
+
+def join_item(item: str, recipient: str = "ei.student") -> str:
+    """Return SQL that joins an item as ``ei`` and one recipient's key as ``er``. The arguments are SQL."""
+    return (
+        f"JOIN school_items ei ON ei.item = {item} "
+        f"LEFT JOIN school_item_recipients er ON er.item = ei.item AND er.recipient = {recipient}"
+    )
 
 
 def validate_student_wrapped_key(db: Database, student: int, wrapped_key: WrappedKey) -> None:
@@ -111,18 +161,93 @@ def validate_encrypted_item(db: Database, course: int, student: int, item: Encry
         validate_student_wrapped_key(db, student, item.student)
 
 
-def encrypted_column_values(item: EncryptedItem) -> dict[str, bytes | int | None]:
-    """Return an encrypted item as keyword arguments for `insert`."""
-    student = item.student
-    return {
-        "ciphertext": item.ciphertext,
-        "commitment": item.commitment,
-        "staff_key": item.staff.key,
-        "staff_wrapped_key": item.staff.ciphertext,
-        "student_key": None if student is None else student.key,
-        "student_wrapped_key": None if student is None else student.ciphertext,
-        "staff_group": item.group,
-    }
+def require_new_item(db: Database, ctx: CommandContext) -> int:
+    """Return the ID of the item that the command creates. Reject the command if it was ever used."""
+    return require_unused_id(db, "school_items", "item", ctx)
+
+
+def store_item(  # noqa: PLR0913
+    db: Database,
+    command: Command,
+    ctx: CommandContext,
+    item_type: str,
+    content: EncryptedItem,
+    *,
+    course: int,
+    assignment: int = 0,
+    student: int = 0,
+) -> None:
+    """Store a command's item and blob reference, after `validate_encrypted_item` and `require_new_item`.
+
+    `item_type`, `course` and `assignment` must be those of the item's encryption context.
+    """
+    item, blob = ctx.record_id, command.attached_blob()
+    insert(
+        db,
+        "school_items",
+        item=item,
+        type=item_type,
+        command=command.KIND,
+        course=course,
+        assignment=assignment,
+        student=student,
+        **ctx.origin,
+        manifest=None if blob is None else blob.manifest,
+        size=None if blob is None else blob.size,
+        staff_group=content.group,
+        staff_key=content.staff.key,
+        staff_wrapped_key=content.staff.ciphertext,
+        commitment=content.commitment,
+        ciphertext=content.ciphertext,
+    )
+    if content.student is not None:
+        set_recipient(db, item, student, content.student)
+
+
+def set_recipient(db: Database, item: int, recipient: int, wrapped_key: WrappedKey) -> None:
+    """Add or replace a recipient's key. An erased item gets a placeholder, as if it were erased later."""
+    db.execute(
+        "INSERT OR REPLACE INTO school_item_recipients "
+        "SELECT item, ?, ?, iif(staff_wrapped_key = x'00', x'00', ?) FROM school_items WHERE item = ?",
+        (recipient, wrapped_key.key, wrapped_key.ciphertext, item),
+    )
+
+
+def discard_item(db: Database, item: int) -> None:
+    """Free the content and blob of an obsolete item. The row stays, so that erasure finds its log entry."""
+    db.execute(
+        "UPDATE school_items SET ciphertext = x'00', staff_wrapped_key = x'00', manifest = NULL, size = NULL "
+        "WHERE item = ?",
+        (item,),
+    )
+    db.execute("DELETE FROM school_item_recipients WHERE item = ?", (item,))
+
+
+_erase_content = column_eraser(
+    "school_items",
+    ciphertext=ERASED_CIPHERTEXT,
+    commitment=ERASED_HASH,
+    staff_wrapped_key=ERASED_CIPHERTEXT,
+    manifest=ERASED_HASH,
+)
+
+
+def erase_items(db: Database, positions: Sequence[int]) -> None:
+    """The `EraseFunction` of a command whose only content is an item."""
+    _erase_content(db, positions)
+    items = execute_for_entries(db, "SELECT item FROM school_items WHERE position", positions)
+    db.executemany("UPDATE school_item_recipients SET wrapped_key = x'00' WHERE item = ?", items)
+
+
+def item_eraser(table: str, **columns: str | bytes) -> EraseFunction:
+    """Return an `EraseFunction` for a command that has an item, and further content in `table`."""
+    erase_columns = column_eraser(table, **columns)
+
+    def erase(db: Database, positions: Sequence[int]) -> None:
+        erase_items(db, positions)
+        erase_columns(db, positions)
+
+    return erase
 
 
 class EncryptedRow(Row):

@@ -9,12 +9,16 @@ from lms_desktop.school import limits
 from lms_desktop.school.assignments import AssignmentInfo, require_active_assignment, require_assignment_staff
 from lms_desktop.school.courses import require_instructor, require_staff_for_student
 from lms_desktop.school.encrypted_items import (
-    ENCRYPTED_COLUMNS,
-    ERASED_ITEM_VALUES,
+    ITEM_COLUMNS,
     EncryptedItem,
     EncryptedRow,
     WrappedKey,
-    encrypted_column_values,
+    discard_item,
+    erase_items,
+    join_item,
+    require_new_item,
+    set_recipient,
+    store_item,
     validate_encrypted_item,
     validate_student_wrapped_key,
 )
@@ -36,11 +40,13 @@ from lms_desktop.school.rules import (
 )
 from lms_desktop.school.schema import (
     ERASED_HASH,
+    AttachedBlob,
     Command,
     ContentHash,
     Database,
     FileSize,
     Number,
+    Trait,
     length_range,
 )
 from lms_desktop.school.submission_status import get_current_records, set_current_record
@@ -54,6 +60,8 @@ class GradeDraft(Command):
         replaces: The draft or released grade that this one is based on.
         submission: The version being graded, or None if the student submitted nothing.
     """
+
+    TRAITS = Trait.RESTORABLE
 
     assignment: Number
     student: Number
@@ -72,12 +80,16 @@ class GradeWrappedKey(Record):
 class GradeRelease(Command):
     """Atomically release grades for one assignment by giving students the keys (course staff)."""
 
+    TRAITS = Trait.RESTORABLE
+
     assignment: Number
     grades: Annotated[tuple[GradeWrappedKey, ...], length_range(1, limits.MAX_GRADES_PER_COMMAND)]
 
 
 class GradeCorrect(Command):
     """Replace a released grade and release the new one at once (course staff). Both stay in the history."""
+
+    TRAITS = Trait.RESTORABLE
 
     assignment: Number
     student: Number
@@ -92,14 +104,21 @@ class GradeFile(Command):
     ``size`` is in bytes before encryption. The file's key is stored inside the grade.
     """
 
+    TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
+
     assignment: Number
     student: Number
     manifest: ContentHash
     size: FileSize
 
+    def attached_blob(self) -> AttachedBlob | None:
+        return AttachedBlob(self.manifest, self.size)
+
 
 class GradeSeen(Command):
     """Mark a released grade as seen by its student."""
+
+    TRAITS = Trait.RESENT
 
     grade: Number
 
@@ -110,6 +129,8 @@ class CommentSave(Command):
     The comment ``replaces`` is deleted if it still exists.
     """
 
+    TRAITS = Trait.RESTORABLE
+
     course: Number
     replaces: Number | None
     content: EncryptedItem
@@ -117,6 +138,8 @@ class CommentSave(Command):
 
 class CommentDelete(Command):
     """Delete a comment from the comment bank (course staff)."""
+
+    TRAITS = Trait.RESTORABLE
 
     comment: Number
 
@@ -129,13 +152,12 @@ CREATE TABLE IF NOT EXISTS school_grades (
     replaces INTEGER,
     submission INTEGER,
     correction INTEGER NOT NULL,
-    {ENCRYPTED_COLUMNS},
     {ORIGIN_COLUMNS},
     released INTEGER,
     seen INTEGER,
     conflicting INTEGER NOT NULL
 );
-CREATE INDEX IF NOT EXISTS school_grades_student ON school_grades (assignment, student, staff_group);
+CREATE INDEX IF NOT EXISTS school_grades_student ON school_grades (assignment, student);
 CREATE TABLE IF NOT EXISTS school_grade_files (
     file INTEGER PRIMARY KEY,
     assignment INTEGER NOT NULL,
@@ -149,7 +171,6 @@ CREATE INDEX IF NOT EXISTS school_grade_files_position ON school_grade_files (po
 CREATE TABLE IF NOT EXISTS school_comments (
     comment INTEGER PRIMARY KEY,
     course INTEGER NOT NULL,
-    {ENCRYPTED_COLUMNS},
     {ORIGIN_COLUMNS}
 );
 CREATE INDEX IF NOT EXISTS school_comments_course ON school_comments (course, position);
@@ -176,9 +197,21 @@ def _insert_grade(
     command: GradeDraft | GradeCorrect,
     ctx: CommandContext,
     *,
+    course: int,
     released: bool,
     conflicting: bool,
 ) -> None:
+    content = command.content if released else replace(command.content, student=None)
+    store_item(
+        db,
+        command,
+        ctx,
+        "grade",
+        content,
+        course=course,
+        assignment=command.assignment,
+        student=command.student,
+    )
     insert(
         db,
         "school_grades",
@@ -188,7 +221,6 @@ def _insert_grade(
         replaces=command.replaces,
         submission=command.submission,
         correction=isinstance(command, GradeCorrect),
-        **encrypted_column_values(command.content if released else replace(command.content, student=None)),
         **ctx.origin,
         released=ctx.timestamp if released else None,
         conflicting=conflicting,
@@ -200,7 +232,7 @@ def _insert_grade(
     120,
     N_("{who} tried to save a draft grade."),
     N_("{who} saved a draft grade for {person} on “{subject}” in “{course}”."),
-    erase=column_eraser("school_grades", **ERASED_ITEM_VALUES),
+    erase=erase_items,
 )
 def _apply_grade_draft(db: Database, command: GradeDraft, ctx: CommandContext) -> RuleResult:
     assignment = _validate_grade(db, command, ctx)
@@ -213,8 +245,8 @@ def _apply_grade_draft(db: Database, command: GradeDraft, ctx: CommandContext) -
         {"grade": command.replaces, "assignment": assignment.number, "student": command.student},
         Outcome.UNKNOWN_GRADE,
     )
-    grade = require_unused_id(db, "school_grades", "grade", ctx)
-    _insert_grade(db, grade, command, ctx, released=False, conflicting=conflicting)
+    grade = require_new_item(db, ctx)
+    _insert_grade(db, grade, command, ctx, course=assignment.course, released=False, conflicting=conflicting)
     if not conflicting:
         set_current_record(db, assignment.number, command.student, "grade", grade)
     return assignment.rule_result(
@@ -247,10 +279,8 @@ def _apply_grade_release(db: Database, command: GradeRelease, ctx: CommandContex
         validate_student_wrapped_key(db, student, item.wrapped_key)
         students.append(student)
     for item, student in zip(command.grades, students, strict=True):
-        db.execute(
-            "UPDATE school_grades SET student_key = ?, student_wrapped_key = ?, released = ? WHERE grade = ?",
-            (item.wrapped_key.key, item.wrapped_key.ciphertext, ctx.timestamp, item.grade),
-        )
+        set_recipient(db, item.grade, student, item.wrapped_key)
+        db.execute("UPDATE school_grades SET released = ? WHERE grade = ?", (ctx.timestamp, item.grade))
         set_current_record(db, assignment.number, student, "released", item.grade)
     return assignment.rule_result(
         (assignment.number, grades), Changes.GRADES | Changes.PROGRESS, count=len(grades)
@@ -262,7 +292,7 @@ def _apply_grade_release(db: Database, command: GradeRelease, ctx: CommandContex
     122,
     N_("{who} tried to update a grade."),
     N_("{who} updated the grade for {person} on “{subject}” in “{course}”."),
-    erase=column_eraser("school_grades", **ERASED_ITEM_VALUES),
+    erase=erase_items,
 )
 def _apply_grade_correct(db: Database, command: GradeCorrect, ctx: CommandContext) -> RuleResult:
     assignment = _validate_grade(db, command, ctx)
@@ -275,8 +305,10 @@ def _apply_grade_correct(db: Database, command: GradeCorrect, ctx: CommandContex
     )
     require(replaced[0] is not None, Outcome.NOT_RELEASED)
     conflicting = command.replaces != get_current_records(db, assignment.number, command.student).grade
-    grade = require_unused_id(db, "school_grades", "grade", ctx)
-    _insert_grade(db, grade, command, ctx, released=not conflicting, conflicting=conflicting)
+    grade = require_new_item(db, ctx)
+    _insert_grade(
+        db, grade, command, ctx, course=assignment.course, released=not conflicting, conflicting=conflicting
+    )
     if not conflicting:
         set_current_record(db, assignment.number, command.student, "grade", grade)
         set_current_record(db, assignment.number, command.student, "released", grade)
@@ -353,7 +385,7 @@ def _apply_grade_file(db: Database, command: GradeFile, ctx: CommandContext) -> 
     123,
     N_("{who} tried to save a comment to a comment bank."),
     N_("{who} saved a comment to the comment bank in “{course}”."),
-    erase=column_eraser("school_comments", **ERASED_ITEM_VALUES),
+    erase=erase_items,
 )
 def _apply_comment_save(db: Database, command: CommentSave, ctx: CommandContext) -> RuleResult:
     require_instructor(db, command.course, ctx)
@@ -370,15 +402,16 @@ def _apply_comment_save(db: Database, command: CommentSave, ctx: CommandContext)
         < limits.MAX_COMMENTS,
         Outcome.TOO_MANY_COMMENTS,
     )
-    comment = require_unused_id(db, "school_comments", "comment", ctx)
+    comment = require_new_item(db, ctx)
     if replaced is not None:
         db.execute("DELETE FROM school_comments WHERE comment = ?", replaced)
+        discard_item(db, replaced[0])
+    store_item(db, command, ctx, "comment", command.content, course=command.course)
     insert(
         db,
         "school_comments",
         comment=comment,
         course=command.course,
-        **encrypted_column_values(command.content),
         **ctx.origin,
     )
     effects = (comment, command.course, None if replaced is None else int(replaced[0]))
@@ -400,6 +433,7 @@ def _apply_comment_delete(db: Database, command: CommentDelete, ctx: CommandCont
     )
     require_instructor(db, row[0], ctx)
     db.execute("DELETE FROM school_comments WHERE comment = ?", (command.comment,))
+    discard_item(db, command.comment)
     return RuleResult((command.comment,), Changes.GRADES, course=row[0])
 
 
@@ -437,11 +471,12 @@ class CommentRow(EncryptedRow):
     author_name: str
 
 
-_GRADES = """
-SELECT g.*, a.course, p.name AS author_name
+_GRADES = f"""
+SELECT g.*, {ITEM_COLUMNS}, a.course, p.name AS author_name
 FROM school_grades g
 JOIN school_assignments a ON a.assignment = g.assignment
 JOIN school_people p ON p.person = g.author
+{join_item("g.grade")}
 """
 
 
@@ -505,7 +540,8 @@ def list_comment_bank(db: Database, course: int) -> list[CommentRow]:
     return fetch_rows(
         CommentRow,
         db.execute(
-            "SELECT b.*, 0 AS assignment, p.name AS author_name FROM school_comments b "
+            f"SELECT b.*, {ITEM_COLUMNS}, 0 AS assignment, p.name AS author_name "
+            f"FROM school_comments b {join_item('b.comment')} "
             "JOIN school_people p ON p.person = b.author WHERE b.course = ? ORDER BY b.position",
             (course,),
         ),

@@ -44,6 +44,7 @@ from lms_desktop.school.schema import (
     Name,
     Number,
     Signature,
+    Trait,
     Zone,
     length_range,
     multiline,
@@ -59,12 +60,16 @@ from lms_desktop.trust.wire import WireError, decode
 class Void(Command):
     """A no-op that consumes the sequence number of a command that its author discarded."""
 
+    TRAITS = Trait.BOOKKEEPING | Trait.RESENT
+
 
 class RulesUpgrade(Command):
     """Advance the rules version by one. Nodes that lack the new version stop and ask to be updated.
 
     A machine may sign this once all machines support the version. An administrator may do so at any time.
     """
+
+    TRAITS = Trait.BOOKKEEPING
 
     version: RulesVersion
 
@@ -77,6 +82,8 @@ class SchoolRecovery(Command):
         proof: That machine's signature of `recovery_message`.
         retained_machines: Other machines that remain members. All the rest are retired.
     """
+
+    TRAITS = Trait.BOOKKEEPING
 
     epoch: Annotated[int, Meta(ge=2, le=1_000_000)]
     machine: Number
@@ -94,6 +101,8 @@ class SchoolEdit(Command):
         safety_message: Shown to a student who tells the tutor about harm or danger. If empty,
             `DEFAULT_SAFETY_MESSAGE` is used.
     """
+
+    TRAITS = Trait.RESTORABLE
 
     name: Name
     zone: Zone

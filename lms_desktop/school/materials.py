@@ -21,7 +21,17 @@ from lms_desktop.school.rules import (
     require_row,
     rule,
 )
-from lms_desktop.school.schema import FORBIDDEN_CHARACTERS, Command, Database, Erasable, Number, Text, Title
+from lms_desktop.school.schema import (
+    FORBIDDEN_CHARACTERS,
+    AttachedBlob,
+    Command,
+    Database,
+    Erasable,
+    Number,
+    Text,
+    Title,
+    Trait,
+)
 from lms_desktop.trust.receipts import MAX_FILES, FileEntries, FileEntry
 from lms_desktop.trust.wire import Count, Hash, Record
 
@@ -105,21 +115,35 @@ class Material(Record):
 class MaterialPublish(Command):
     """Publish a material (course staff)."""
 
+    TRAITS = Trait.RESTORABLE | Trait.COURSE_FILES
+
     course: Number
     content: Material
     draft: DraftReference | None = None
+
+    def attached_blob(self) -> AttachedBlob | None:
+        files = self.content.files
+        return None if files is None else AttachedBlob(files.manifest, files.size)
 
 
 class MaterialEdit(Command):
     """Edit a material (course staff). ``replaces`` is the revision that the edit is based on."""
 
+    TRAITS = Trait.RESTORABLE | Trait.COURSE_FILES
+
     material: Number
     replaces: Number
     content: Material
 
+    def attached_blob(self) -> AttachedBlob | None:
+        files = self.content.files
+        return None if files is None else AttachedBlob(files.manifest, files.size)
+
 
 class MaterialArchive(Command):
     """Archive or restore a material (course staff)."""
+
+    TRAITS = Trait.RESTORABLE
 
     material: Number
     archived: bool
@@ -127,6 +151,8 @@ class MaterialArchive(Command):
 
 class MaterialRead(Command):
     """Record that a student has read a revision of a material."""
+
+    TRAITS = Trait.BOOKKEEPING | Trait.RESENT
 
     material: Number
     revision: Number

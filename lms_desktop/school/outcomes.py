@@ -126,6 +126,9 @@ class Outcome(IntEnum):
     # Announcements.
     UNKNOWN_ANNOUNCEMENT = 160
 
+    # Records.
+    TOO_MANY_RECORDS = 300
+
     @property
     def message(self) -> str:
         """A localised explanation of what went wrong and what to do."""
@@ -293,6 +296,7 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.EPOCH_OUT_OF_ORDER: N_(
         "This recovery does not match the school's records. Restore the backup again."
     ),
+    Outcome.TOO_MANY_RECORDS: N_("The limit for items of this kind has been reached. Delete some first."),
     Outcome.UNKNOWN_ANNOUNCEMENT: N_("Announcement not found."),
     Outcome.UNKNOWN_ENTRY: N_("This entry has not synced yet. Try again in a moment."),
     Outcome.NOT_ERASABLE: N_(

@@ -14,12 +14,14 @@ from lms_desktop.school import limits
 from lms_desktop.school.assignments import require_assignment
 from lms_desktop.school.courses import require_staff
 from lms_desktop.school.encrypted_items import (
-    ENCRYPTED_COLUMNS,
-    ERASED_ITEM_VALUES,
+    ITEM_COLUMNS,
     EncryptedItem,
     EncryptedRow,
     WrappedKeyBytes,
-    encrypted_column_values,
+    item_eraser,
+    join_item,
+    require_new_item,
+    store_item,
     validate_encrypted_item,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
@@ -28,12 +30,10 @@ from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
     CommandContext,
     RuleResult,
-    column_eraser,
     insert,
     register_tables,
     require,
     require_row,
-    require_unused_id,
     rule,
     select_int,
 )
@@ -46,6 +46,7 @@ from lms_desktop.school.schema import (
     Number,
     Numbers,
     Timestamp,
+    Trait,
     length_range,
 )
 from lms_desktop.trust.item_encryption import permit_commitment
@@ -61,6 +62,8 @@ class Override(Command):
         assistants: The item key, wrapped in the same way for the student's group.
         permit: The commitment that an `ExtensionPermit` opens.
     """
+
+    TRAITS = Trait.RESTORABLE | Trait.KEEPS_ID
 
     assignment: Number
     content: EncryptedItem
@@ -82,8 +85,8 @@ CREATE TABLE IF NOT EXISTS school_overrides (
     override INTEGER PRIMARY KEY,
     assignment INTEGER NOT NULL,
     permit BLOB NOT NULL,
+    student_wrapped_key BLOB NOT NULL,
     assistants BLOB NOT NULL,
-    {ENCRYPTED_COLUMNS},
     {ORIGIN_COLUMNS}
 );
 CREATE INDEX IF NOT EXISTS school_overrides_assignment ON school_overrides (assignment);
@@ -95,7 +98,9 @@ CREATE INDEX IF NOT EXISTS school_overrides_assignment ON school_overrides (assi
     83,
     N_("{who} tried to change a student's extension or exemption."),
     N_("{who} changed a student's extension or exemption for “{subject}” in “{course}”."),
-    erase=column_eraser("school_overrides", assistants=ERASED_CIPHERTEXT, **ERASED_ITEM_VALUES),
+    erase=item_eraser(
+        "school_overrides", assistants=ERASED_CIPHERTEXT, student_wrapped_key=ERASED_CIPHERTEXT
+    ),
 )
 def _apply_override(db: Database, command: Override, ctx: CommandContext) -> RuleResult:
     """Store an override, even in an archived course, so that it can be reissued for a student's new keys."""
@@ -109,15 +114,16 @@ def _apply_override(db: Database, command: Override, ctx: CommandContext) -> Rul
         db, "SELECT count(*) FROM school_overrides WHERE assignment = ?", (assignment.number,)
     )
     require(override_count < limits.MAX_OVERRIDES, Outcome.TOO_MANY_OVERRIDES)
-    override = require_unused_id(db, "school_overrides", "override", ctx)
+    override = require_new_item(db, ctx)
+    store_item(db, command, ctx, "override", content, course=assignment.course, assignment=assignment.number)
     insert(
         db,
         "school_overrides",
         override=override,
         assignment=assignment.number,
         permit=command.permit,
+        student_wrapped_key=command.student,
         assistants=command.assistants,
-        **(encrypted_column_values(content) | {"student_wrapped_key": command.student}),
         **ctx.origin,
     )
     return assignment.rule_result((override,), Changes.ASSIGNMENTS | Changes.GRADES | Changes.PROGRESS)
@@ -172,7 +178,8 @@ def list_override_ids(db: Database, person: int) -> list[OverrideIdRow]:
         ) f
         CROSS JOIN school_assignments a ON a.course = f.course
         CROSS JOIN school_overrides o ON o.assignment = a.assignment
-        WHERE o.ciphertext <> x'00' ORDER BY o.position DESC LIMIT :limit
+        CROSS JOIN school_items i ON i.item = o.override
+        WHERE i.ciphertext <> x'00' ORDER BY o.position DESC LIMIT :limit
         """,
         {"person": person, "limit": MAX_ARRAY_ITEMS},
     )
@@ -182,9 +189,9 @@ def list_override_ids(db: Database, person: int) -> list[OverrideIdRow]:
 @query
 def list_overrides(db: Database, numbers: Numbers) -> list[OverrideRow]:
     """Return the overrides with the given IDs, in log order."""
-    sql = """
-        SELECT o.*, a.course FROM json_each(?) f
-        CROSS JOIN school_overrides o ON o.override = f.value
+    sql = f"""
+        SELECT {ITEM_COLUMNS}, o.*, a.course FROM json_each(?) f
+        CROSS JOIN school_overrides o ON o.override = f.value {join_item("o.override")}
         JOIN school_assignments a ON a.assignment = o.assignment ORDER BY o.position
         """
     return fetch_rows(OverrideRow, db.execute(sql, (msgspec.json.encode(numbers).decode(),)))

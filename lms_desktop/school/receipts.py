@@ -40,6 +40,7 @@ from lms_desktop.school.schema import (
     Hash,
     Number,
     Timestamp,
+    Trait,
     length_range,
 )
 from lms_desktop.school.submissions import Submission
@@ -62,6 +63,8 @@ class ReceiptClaim(Command):
     Signed by the student, staff, or a machine that stored the receipt. ``receipt`` is a raw signed `Receipt`,
     and the other fields must match it (see `claim_from_receipt`). ``envelope`` is H(envelope).
     """
+
+    TRAITS = Trait.BOOKKEEPING
 
     receipt: Annotated[bytes, length_range(1, limits.MAX_RECEIPT_BYTES), Erasable(ERASED_CIPHERTEXT)]
     epoch: Epoch

@@ -15,6 +15,7 @@ from lms_desktop.school import (  # noqa: F401
     overrides,
     people,
     receipts,
+    records,
     revisions,
     rewrap,
     sections,

@@ -1,16 +1,17 @@
 """Rewrapping item keys after a student gets new keys or moves to another group."""
 
-from typing import Annotated, NamedTuple
+from typing import Annotated
 
 import msgspec
 
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses import require_staff
-from lms_desktop.school.encrypted_items import EncryptedRow, WrappedKey
+from lms_desktop.school.encrypted_items import EncryptedRow, WrappedKey, set_recipient
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people import InvitationState, Role
 from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.records import RECORD_TYPES, Readers
 from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
@@ -19,7 +20,7 @@ from lms_desktop.school.rules import (
     require_row,
     rule,
 )
-from lms_desktop.school.schema import Command, Database, Number, Numbers, length_range
+from lms_desktop.school.schema import Command, Database, Number, Numbers, Trait, length_range
 from lms_desktop.trust.wire import Record
 
 
@@ -36,6 +37,8 @@ class StudentRewrap(Command):
     Items that are already wrapped for that key are unchanged.
     """
 
+    TRAITS = Trait.BOOKKEEPING
+
     course: Number
     student: Number
     wrapped_keys: Annotated[tuple[ItemWrappedKey, ...], length_range(1, limits.MAX_REWRAPS_PER_COMMAND)]
@@ -44,46 +47,33 @@ class StudentRewrap(Command):
 class GroupRewrap(Command):
     """Atomically rewrap a student's item keys for their group's teaching assistants (course staff)."""
 
+    TRAITS = Trait.BOOKKEEPING
+
     course: Number
     student: Number
     group: Number
     wrapped_keys: Annotated[tuple[ItemWrappedKey, ...], length_range(1, limits.MAX_REWRAPS_PER_COMMAND)]
 
 
-class _ItemTable(NamedTuple):
-    """A table of per-student encrypted items. ``owner_sql`` selects (student, course, key generation)."""
-
-    table: str
-    id_column: str
-    owner_sql: str
-    changes: Changes
-
-
-_OWNER_VIA_ASSIGNMENT = (
-    "SELECT i.student, a.course, i.student_key FROM {table} i "
-    "JOIN school_assignments a ON a.assignment = i.assignment WHERE i.{key} = ?"
-)
-_OWNER_IS_AUTHOR = "SELECT i.author, i.course, i.student_key FROM {table} i WHERE i.{key} = ?"
-_OWNER_VIA_THREAD = (
-    "SELECT q.author, q.course, i.student_key FROM {table} i "
-    "JOIN school_threads q ON q.question = i.question WHERE i.{key} = ?"
-)
-_ITEM_TABLES = (
-    _ItemTable("school_submissions", "submission", _OWNER_VIA_ASSIGNMENT, Changes.SUBMISSIONS),
-    _ItemTable("school_grades", "grade", _OWNER_VIA_ASSIGNMENT, Changes.GRADES),
-    _ItemTable("school_exchanges", "exchange", _OWNER_IS_AUTHOR, Changes.TUTOR),
-    _ItemTable("school_threads", "question", _OWNER_IS_AUTHOR, Changes.DISCUSSIONS),
-    _ItemTable("school_posts", "post", _OWNER_VIA_THREAD, Changes.DISCUSSIONS),
-)
+_ITEM_CHANGES = {
+    "grade": Changes.GRADES,
+    "exchange": Changes.TUTOR,
+    "question": Changes.DISCUSSIONS,
+    "post": Changes.DISCUSSIONS,
+}
 
 
-def _require_item(db: Database, item: int, person: int, course: int) -> tuple[_ItemTable, int | None]:
-    """Return an item's table and student key generation. Reject another person's or course's item."""
-    for kind in _ITEM_TABLES:
-        row = db.execute(kind.owner_sql.format(table=kind.table, key=kind.id_column), (item,)).fetchone()
-        if row is not None and row[:2] == (person, course):
-            return kind, row[2]
-    raise RuleViolationError(Outcome.UNKNOWN_ITEM)
+def _require_item(db: Database, item: int, person: int, course: int) -> tuple[Changes, int, int | None]:
+    """Return (area, student, the person's key generation) of an item that is about or shared with them."""
+    sql = """
+        SELECT i.type, i.student, r.key FROM school_items i
+        LEFT JOIN school_item_recipients r ON r.item = i.item AND r.recipient = :person
+        WHERE i.item = :item AND i.course = :course AND (i.student = :person OR r.key)"""
+    params = {"item": item, "person": person, "course": course}
+    item_type, student, key = require_row(db, Outcome.UNKNOWN_ITEM, sql, params)
+    if item_type in RECORD_TYPES:
+        return RECORD_TYPES[item_type].POLICY.changes, student, key
+    return _ITEM_CHANGES.get(item_type, Changes.SUBMISSIONS), student, key
 
 
 @rule(
@@ -103,18 +93,15 @@ def _apply_student_rewrap(db: Database, command: StudentRewrap, ctx: CommandCont
     rewrapped = []
     for entry in command.wrapped_keys:
         require(entry.wrapped_key.key == row[0], Outcome.WRONG_KEY)
-        kind, key = _require_item(db, entry.item, command.student, command.course)
+        area, _student, key = _require_item(db, entry.item, command.student, command.course)
         if key is None:
             raise RuleViolationError(Outcome.NOT_RELEASED)
         if key < entry.wrapped_key.key:
-            rewrapped.append((kind, entry))
+            rewrapped.append((area, entry))
     changes = Changes.NOTHING
-    for kind, entry in rewrapped:
-        db.execute(
-            f"UPDATE {kind.table} SET student_key = ?, student_wrapped_key = ? WHERE {kind.id_column} = ?",
-            (entry.wrapped_key.key, entry.wrapped_key.ciphertext, entry.item),
-        )
-        changes |= kind.changes
+    for area, entry in rewrapped:
+        set_recipient(db, entry.item, command.student, entry.wrapped_key)
+        changes |= area
     return RuleResult(
         (command.course, command.student, tuple(entry.item for _, entry in rewrapped)),
         changes,
@@ -137,23 +124,23 @@ def _apply_group_rewrap(db: Database, command: GroupRewrap, ctx: CommandContext)
     require(
         all(entry.wrapped_key.key <= generation for entry in command.wrapped_keys), Outcome.WRONG_GENERATION
     )
-    kinds = [
-        _require_item(db, entry.item, command.student, command.course)[0] for entry in command.wrapped_keys
-    ]
     changes = Changes.NOTHING
-    for kind, entry in zip(kinds, command.wrapped_keys, strict=True):
+    for entry in command.wrapped_keys:
+        area, student, _key = _require_item(db, entry.item, command.student, command.course)
+        require(student == command.student, Outcome.UNKNOWN_ITEM)
+        changes |= area
+    for entry in command.wrapped_keys:
         db.execute(
-            f"UPDATE {kind.table} SET staff_group = ?, staff_key = ?, staff_wrapped_key = ? "
-            f"WHERE {kind.id_column} = ?",
+            "UPDATE school_items SET staff_group = ?, staff_key = ?, "
+            "staff_wrapped_key = iif(staff_wrapped_key = x'00', x'00', ?) WHERE item = ?",
             (command.group, entry.wrapped_key.key, entry.wrapped_key.ciphertext, entry.item),
         )
-        changes |= kind.changes
     return RuleResult(
         (command.course, command.student, command.group, tuple(entry.item for entry in command.wrapped_keys)),
         changes,
         course=command.course,
         person=command.student,
-        count=len(kinds),
+        count=len(command.wrapped_keys),
     )
 
 
@@ -208,54 +195,22 @@ class PendingRewrapRow(Row):
     staff: Annotated[tuple[str, ...], length_range(0, limits.MAX_STAFF)]
 
 
-_FROM_ASSIGNMENTS = (
-    "school_assignments o CROSS JOIN {table} i ON i.assignment = o.assignment AND i.student = {student} "
-    "WHERE o.course = {course}"
-)
-_FROM_AUTHOR = "{table} i WHERE i.author = {student} AND i.course = {course}"
-_FROM_THREADS = (
-    "school_threads o CROSS JOIN school_posts i ON i.question = o.question "
-    "WHERE o.author = {student} AND o.course = {course}"
-)
-_ITEM_SOURCES = (
-    ("submission", "school_submissions", "i.assignment", _FROM_ASSIGNMENTS),
-    ("grade", "school_grades", "i.assignment", _FROM_ASSIGNMENTS),
-    ("exchange", "school_exchanges", "i.assignment", _FROM_AUTHOR),
-    ("question", "school_threads", "i.assignment", _FROM_AUTHOR),
-    ("post", "school_posts", "o.assignment", _FROM_THREADS),
-)
-"""For each item type: its context type, table, context assignment column, and FROM clause."""
+def _stale_sql(course: str, student: str, key: str) -> str:
+    """Return a FROM clause: the unerased items ``i`` that are wrapped for a key generation before `key`."""
+    return f"""FROM school_item_recipients r CROSS JOIN school_items i ON i.item = r.item
+        WHERE r.recipient = {student} AND r.key < {key} AND r.wrapped_key <> x'00' AND i.course = {course}"""
 
 
-def _select_per_table(columns: str, course: str, student: str, condition: str) -> list[str]:
-    """Return one SELECT per item table for the items that match `condition`. Arguments are SQL."""
-    selects = []
-    for kind, table, assignment, source in _ITEM_SOURCES:
-        from_clause = source.format(table=table, course=course, student=student)
-        names = columns.format(kind=kind, assignment=assignment)
-        selects.append(f"SELECT {names} FROM {from_clause} AND {condition}")
-    return selects
-
-
-def _is_stale_sql(key: str) -> str:
-    """Return an SQL condition: the item is unerased and wrapped for a key generation before `key`."""
-    return f"i.student_key < {key} AND i.student_wrapped_key <> x'00'"
-
-
-def _is_outside_group_sql(group: str) -> str:
-    """Return an SQL condition: the item is unerased and not wrapped for `group`."""
-    return f"i.staff_group IS NOT {group} AND i.staff_wrapped_key <> x'00'"
-
-
-def _count_sql(course: str, student: str, condition: str) -> str:
-    """Return an SQL expression that counts the items matching `condition`."""
-    return " + ".join(f"({select})" for select in _select_per_table("count(*)", course, student, condition))
+def _outside_group_sql(student: str, group: str) -> str:
+    """Return a FROM clause: a student's unerased items ``i`` in ``:course`` that `group` cannot read."""
+    return f"""FROM school_items i WHERE i.student = {student} AND i.course = :course
+        AND i.staff_group IS NOT {group} AND i.staff_wrapped_key <> x'00'"""
 
 
 _COLUMNS = (
-    ":course AS course, {assignment} AS assignment, i.author, i.client_session, i.seq, i.timestamp, "
-    "x'' AS ciphertext, i.commitment, i.staff_key, i.staff_wrapped_key, i.student_key, "
-    "i.student_wrapped_key, i.staff_group, i.{kind} AS item, '{kind}' AS kind, i.position"
+    "i.item, i.type AS kind, i.course, i.assignment, i.author, i.client_session, i.seq, i.timestamp, "
+    "x'' AS ciphertext, i.commitment, i.staff_key, i.staff_wrapped_key, i.staff_group, "
+    "NULL AS student_key, NULL AS student_wrapped_key"
 )
 
 
@@ -263,24 +218,36 @@ _COLUMNS = (
 def list_stale_items(db: Database, course: int, student: int) -> list[StaleItemRow]:
     """Return a student's items in a course that are wrapped for one of their old keys, newest first."""
     key = "(SELECT p.key FROM school_people p WHERE p.person = :student)"
-    sql = " UNION ALL ".join(_select_per_table(_COLUMNS, ":course", ":student", _is_stale_sql(key)))
-    cursor = db.execute(f"{sql} ORDER BY 16 DESC", {"course": course, "student": student})
+    sql = f"SELECT {_COLUMNS}, r.key AS student_key {_stale_sql(':course', ':student', key)}"
+    cursor = db.execute(f"{sql} ORDER BY i.position DESC", {"course": course, "student": student})
     return fetch_rows(StaleItemRow, cursor)
 
 
 @query
 def list_items_outside_group(db: Database, course: int, student: int, group: int) -> list[StaleItemRow]:
     """Return a student's items in a course that are not wrapped for `group`, newest first."""
-    sql = " UNION ALL ".join(
-        _select_per_table(_COLUMNS, ":course", ":student", _is_outside_group_sql(":group"))
+    sql = f"SELECT {_COLUMNS} {_outside_group_sql(':student', ':group')}"
+    cursor = db.execute(
+        f"{sql} ORDER BY i.position DESC", {"course": course, "student": student, "group": group}
     )
-    cursor = db.execute(f"{sql} ORDER BY 16 DESC", {"course": course, "student": student, "group": group})
     return fetch_rows(StaleItemRow, cursor)
+
+
+@query
+def list_records_missing_group(db: Database, course: int, group: int) -> list[StaleItemRow]:
+    """Return the course's records that all teaching assistants may read, but those of `group` cannot yet."""
+    types = [name for name, kind in RECORD_TYPES.items() if kind.POLICY.readers is Readers.ASSISTANTS]
+    sql = f"""
+        SELECT {_COLUMNS} FROM school_records d CROSS JOIN school_items i ON i.item = d.item
+        WHERE d.course = ? AND d.type IN (SELECT value FROM json_each(?)) AND i.staff_wrapped_key <> x'00'
+            AND NOT EXISTS (SELECT 1 FROM school_item_recipients r WHERE r.item = i.item AND r.recipient = ?)
+        ORDER BY i.position DESC"""
+    return fetch_rows(StaleItemRow, db.execute(sql, (course, msgspec.json.encode(types).decode(), group)))
 
 
 _GROUPED = f"""
 SELECT p.person AS student, p.name, g."group", g.generation, k.public,
-    {_count_sql(":course", "e.student", _is_outside_group_sql('g."group"'))} AS items
+    (SELECT count(*) {_outside_group_sql("e.student", 'g."group"')}) AS items
 FROM school_enrolments e
 CROSS JOIN school_groups g ON g."group" = e."group"
 JOIN school_key_generations k ON k.owner = g."group" AND k.generation = g.generation
@@ -296,7 +263,7 @@ def list_grouped_students(db: Database, course: int) -> list[GroupedStudentRow]:
 
 
 _KEY_HOLDERS = f"""
-SELECT p.person AS student, p.name, {_count_sql(":course", "p.person", _is_stale_sql("p.key"))} AS items,
+SELECT p.person AS student, p.name, (SELECT count(*) {_stale_sql(":course", "p.person", "p.key")}) AS items,
     p.key, v.author AS inviter, a.name AS inviter_name, v.timestamp AS invited,
     a.role = {Role.ADMINISTRATOR:d} OR EXISTS (SELECT 1 FROM school_staff s
         WHERE s.course = :course AND s.person = v.author AND s."group" = 0) AS is_inviter_trusted
@@ -324,7 +291,7 @@ def list_stale_students(db: Database, course: int, others: Numbers = ()) -> list
 
 
 _PENDING_REWRAPS = f"""
-SELECT e.course, c.title, {_count_sql("e.course", "p.person", _is_stale_sql("p.key"))}
+SELECT e.course, c.title, (SELECT count(*) {_stale_sql("e.course", "p.person", "p.key")})
 FROM school_people p
 JOIN school_enrolments e ON e.student = p.person
 JOIN school_courses k ON k.course = e.course

@@ -28,6 +28,7 @@ from lms_desktop.school.schema import (
     ERASED_TEXT,
     Command,
     Database,
+    Trait,
     Value,
     derive_record_id,
     has_newer_fields,
@@ -188,7 +189,7 @@ COMMAND_SPECS: dict[int, CommandSpec] = {}
 """All command kinds, keyed by their permanent wire number.
 
 Each area has a range: 1 people, 20 machines, 40 courses, 60 materials, 80 assignments, 100 submissions, 120
-grades, 140 progress, 160 school, 180 tutor, 200 discussions, 220 announcements, 240 drafts.
+grades, 140 progress, 160 school, 180 tutor, 200 discussions, 220 announcements, 240 drafts, 300 records.
 """
 
 _TABLES: list[str] = []
@@ -234,6 +235,11 @@ def supported_rules_version() -> int:
 def is_erasable(kind: int) -> bool:
     """Return whether commands of this kind have content that can be purged."""
     return kind in COMMAND_SPECS and COMMAND_SPECS[kind].erase is not None
+
+
+def has_trait(kind: int, trait: Trait) -> bool:
+    """Return whether commands of this kind declare `trait`. Unknown kinds have none."""
+    return kind in COMMAND_SPECS and trait in COMMAND_SPECS[kind].command.TRAITS
 
 
 def register_tables(statements: str) -> None:

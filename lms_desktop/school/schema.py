@@ -9,7 +9,8 @@ validate identically.
 
 import sqlite3
 import typing
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from enum import Flag, auto
 from functools import cache
 from typing import Annotated, Any, ClassVar, Final, NamedTuple, TypeVar
 
@@ -112,10 +113,46 @@ Host = Annotated[
 ]
 
 
+class Trait(Flag):
+    """How nodes and apps treat a kind of command.
+
+    A command with none of the recovery traits is only shown to its author after a disaster recovery. That is
+    right for erasures and for changes of keys, roles or membership.
+    """
+
+    NONE = 0
+    RECEIPT = auto()
+    """Commits with its storage attestations and gets a receipt."""
+    COURSE_FILES = auto()
+    """Its blob is not encrypted, and it commits without waiting for the blob to be replicated."""
+    RESTORABLE = auto()
+    """Its author may sign it again if a disaster recovery loses it."""
+    KEEPS_ID = auto()
+    """Restored under its original ID if that is free, because keys, files or submissions are bound to it."""
+    STUDENT_RESTORABLE = auto()
+    """Also offered for restoring if its author is a student."""
+    RESENT = auto()
+    """The outbox resends it after a recovery. It must name no other person, and no token or log index."""
+    BOOKKEEPING = auto()
+    """Its loss is not reported to its author."""
+
+
+class AttachedBlob(Record):
+    """The blob that a command carries. ``size`` is in bytes before encryption."""
+
+    manifest: ContentHash
+    size: FileSize
+
+
 class Command(Record):
     """Base class of commands. ``KIND`` is the permanent wire number, assigned by the `rule` decorator."""
 
     KIND: ClassVar[int]
+    TRAITS: ClassVar[Trait] = Trait.NONE
+
+    def attached_blob(self) -> AttachedBlob | None:
+        """Return the blob that is replicated, backed up and erased with this command, if any."""
+        return None
 
     def body(self) -> bytes:
         """Validate the command and return the bytes to sign.
@@ -356,3 +393,12 @@ def derive_record_id(author: int, client_session: bytes, seq: int) -> int:
     """
     digest = tagged_hash(_RECORD_ID_TAG, author.to_bytes(8, "big"), client_session, seq.to_bytes(8, "big"))
     return (int.from_bytes(digest[:8], "big") >> 1) or 1
+
+
+def remap_ids(value: Any, new_ids: Mapping[int, int]) -> Any:
+    """Rewrite the record IDs in a value. They are 63-bit hashes, so no other integer looks like one."""
+    if isinstance(value, Record):
+        return type(value)(*remap_ids(msgspec.structs.astuple(value), new_ids))
+    if isinstance(value, tuple):
+        return tuple(remap_ids(part, new_ids) for part in value)
+    return new_ids.get(value, value) if type(value) is int else value

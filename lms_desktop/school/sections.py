@@ -15,7 +15,7 @@ from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.queries import Row, fetch_rows, query
 from lms_desktop.school.revisions import add_first_revision, add_revision, revision_eraser
 from lms_desktop.school.rules import CommandContext, RuleResult, insert, register_tables, require_row, rule
-from lms_desktop.school.schema import Command, Database, Number, Title
+from lms_desktop.school.schema import Command, Database, Number, Title, Trait
 from lms_desktop.trust.wire import Record
 
 
@@ -28,12 +28,16 @@ class Section(Record):
 class SectionPublish(Command):
     """Add a section at the end of a course's materials (course staff)."""
 
+    TRAITS = Trait.RESTORABLE
+
     course: Number
     content: Section
 
 
 class SectionEdit(Command):
     """Rename a section (course staff). ``replaces`` is the revision that the edit is based on."""
+
+    TRAITS = Trait.RESTORABLE
 
     section: Number
     replaces: Number
@@ -43,11 +47,15 @@ class SectionEdit(Command):
 class SectionRemove(Command):
     """Remove a section heading (course staff). Its materials join the preceding section."""
 
+    TRAITS = Trait.RESTORABLE
+
     section: Number
 
 
 class MaterialMove(Command):
     """Move a material or a whole section ``before`` another item, or to the end if None (course staff)."""
+
+    TRAITS = Trait.RESTORABLE
 
     item: Number
     before: Number | None

@@ -7,11 +7,13 @@ from lms_desktop.school import deadlines, limits
 from lms_desktop.school.assignments import AssignmentInfo, require_active_assignment
 from lms_desktop.school.courses import is_enrolled
 from lms_desktop.school.encrypted_items import (
-    ENCRYPTED_COLUMNS,
-    ERASED_ITEM_VALUES,
+    ITEM_COLUMNS,
     EncryptedItem,
     EncryptedRow,
-    encrypted_column_values,
+    item_eraser,
+    join_item,
+    require_new_item,
+    store_item,
     validate_encrypted_item,
 )
 from lms_desktop.school.machines import require_known_machine
@@ -29,17 +31,25 @@ from lms_desktop.school.rules import (
     CommandContext,
     RuleResult,
     RuleViolationError,
-    column_eraser,
     insert,
     register_tables,
     require,
     require_no_row,
     require_row,
-    require_unused_id,
     rule,
     select_int,
 )
-from lms_desktop.school.schema import ERASED_HASH, Command, ContentHash, Database, FileSize, Number, Timestamp
+from lms_desktop.school.schema import (
+    ERASED_HASH,
+    AttachedBlob,
+    Command,
+    ContentHash,
+    Database,
+    FileSize,
+    Number,
+    Timestamp,
+    Trait,
+)
 from lms_desktop.school.submission_status import FIRST_ACCEPTED_SQL, get_current_records, set_current_record
 from lms_desktop.trust.receipts import required_attestations
 
@@ -56,6 +66,8 @@ class Submission(Command):
         permit: Required if the assignment is closed.
     """
 
+    TRAITS = Trait.RESENT | Trait.RECEIPT
+
     assignment: Number
     replaces: Number | None
     machine: Number
@@ -66,12 +78,17 @@ class Submission(Command):
     details: EncryptedItem
     permit: ExtensionPermit | None = None
 
+    def attached_blob(self) -> AttachedBlob | None:
+        return AttachedBlob(self.manifest, self.size)
+
 
 class SubmissionWithdraw(Command):
     """Unsubmit the current submission before the due date (students). It stays in the history.
 
     ``permit`` is required after the assignment's regular due date.
     """
+
+    TRAITS = Trait.RESENT
 
     submission: Number
     permit: ExtensionPermit | None = None
@@ -86,17 +103,15 @@ CREATE TABLE IF NOT EXISTS school_submissions (
     replaces INTEGER,
     machine INTEGER NOT NULL,
     queued_at INTEGER NOT NULL,
-    manifest BLOB NOT NULL,
     size INTEGER NOT NULL,
     file_commitment BLOB NOT NULL,
-    {ENCRYPTED_COLUMNS},
     {ORIGIN_COLUMNS},
     earliest_attestation INTEGER,
     conflicting INTEGER NOT NULL,
     withdrawn INTEGER
 );
 CREATE INDEX IF NOT EXISTS school_submissions_assignment ON school_submissions (
-    assignment, student, staff_group);
+    assignment, student);
 CREATE INDEX IF NOT EXISTS school_submissions_student ON school_submissions (student, size);
 CREATE INDEX IF NOT EXISTS school_submissions_position ON school_submissions (position);
 CREATE TABLE IF NOT EXISTS school_submission_storage_nodes (
@@ -105,7 +120,6 @@ CREATE TABLE IF NOT EXISTS school_submission_storage_nodes (
     PRIMARY KEY (submission, storage_node)
 ) WITHOUT ROWID;
 """)
-_ERASED_VALUES = {"manifest": ERASED_HASH, "file_commitment": ERASED_HASH, **ERASED_ITEM_VALUES}
 
 
 def _require_open_assignment(
@@ -190,19 +204,29 @@ def _require_attestations(db: Database, command: Submission, ctx: CommandContext
     100,
     N_("{who} tried to submit an assignment."),
     N_("{who} submitted version {number} of “{subject}” in “{course}”."),
-    erase=column_eraser("school_submissions", **_ERASED_VALUES),
+    erase=item_eraser("school_submissions", file_commitment=ERASED_HASH),
 )
 def _apply_submission(db: Database, command: Submission, ctx: CommandContext) -> RuleResult:
     student = ctx.author
     assignment = _check_submission(db, command, ctx)
     current = get_current_records(db, assignment.number, student).submission
     conflicting = _is_conflicting(db, command, student, current)
-    submission = require_unused_id(db, "school_submissions", "submission", ctx)
+    submission = require_new_item(db, ctx)
     holders = _require_attestations(db, command, ctx)
     (versions,) = db.execute(
         "SELECT count(*) FROM school_submissions WHERE assignment = ? AND student = ?",
         (assignment.number, student),
     ).fetchone()
+    store_item(
+        db,
+        command,
+        ctx,
+        "submission",
+        command.details,
+        course=assignment.course,
+        assignment=assignment.number,
+        student=student,
+    )
     insert(
         db,
         "school_submissions",
@@ -213,10 +237,8 @@ def _apply_submission(db: Database, command: Submission, ctx: CommandContext) ->
         replaces=command.replaces,
         machine=command.machine,
         queued_at=command.queued_at,
-        manifest=command.manifest,
         size=command.size,
         file_commitment=command.file_commitment,
-        **encrypted_column_values(command.details),
         **ctx.origin,
         earliest_attestation=min(holders.values(), default=None),
         conflicting=conflicting,
@@ -317,11 +339,12 @@ class SubmissionRow(EncryptedRow):
 
 
 _SUBMISSIONS = f"""{ACCOMMODATIONS_CTE}
-SELECT s.*, {FIRST_ACCEPTED_SQL} AS timestamp, a.course, c.title AS course_title, r.title, r.due,
+SELECT s.*, {ITEM_COLUMNS}, ei.manifest,
+    {FIRST_ACCEPTED_SQL} AS timestamp, a.course, c.title AS course_title, r.title, r.due,
     u.until AS extended, t.submission IS s.submission AS is_current,
     (SELECT max(g.released) FROM school_grades g WHERE g.assignment = s.assignment
         AND g.student = s.student AND g.submission = s.submission) AS released_at
-FROM school_submissions s
+FROM school_submissions s {join_item("s.submission")}
 JOIN school_assignments a ON a.assignment = s.assignment
 JOIN school_revisions r ON r.revision = a.revision
 JOIN school_courses k ON k.course = a.course
@@ -378,14 +401,12 @@ def list_student_submissions(
 def encrypted_blob_manifests(db: Database, after: int = 0) -> list[tuple[bytes, int]]:
     """Return (manifest hash, log index) of the encrypted blobs added after index `after`, in log order.
 
-    These are the submissions, feedback files and draft attachments that every storage node must store.
+    These are the blobs of encrypted items and the feedback files, which every storage node must store.
     """
     return db.execute(
-        "SELECT manifest, position FROM school_submissions "
+        "SELECT manifest, position FROM school_items "
         "WHERE position > :after AND manifest <> zeroblob(32) UNION ALL "
         "SELECT manifest, position FROM school_grade_files "
-        "WHERE position > :after AND manifest <> zeroblob(32) UNION ALL "
-        "SELECT manifest, position FROM school_drafts "
         "WHERE position > :after AND manifest <> zeroblob(32) ORDER BY position",
         {"after": after},
     ).fetchall()

@@ -10,11 +10,13 @@ from lms_desktop.school import deadlines, limits
 from lms_desktop.school.assignments import Assignment, require_course_assignment
 from lms_desktop.school.courses import can_view_student_sql, is_enrolled, is_staff, require_staff
 from lms_desktop.school.encrypted_items import (
-    ENCRYPTED_COLUMNS,
-    ERASED_ITEM_VALUES,
+    ITEM_COLUMNS,
     EncryptedItem,
     EncryptedRow,
-    encrypted_column_values,
+    erase_items,
+    join_item,
+    require_new_item,
+    store_item,
     validate_encrypted_item,
 )
 from lms_desktop.school.machines import require_known_machine
@@ -41,6 +43,7 @@ from lms_desktop.school.schema import (
     Number,
     Reason,
     Timestamp,
+    Trait,
     Value,
     length_range,
 )
@@ -77,6 +80,8 @@ class TutorConfigure(Command):
         reason: An explanation shown to students.
     """
 
+    TRAITS = Trait.RESTORABLE
+
     course: Number
     assignment: Number | None
     replaces: Number | None
@@ -97,6 +102,8 @@ class TutorExchange(Command):
         content: The signed question, the signed answer and the result, encrypted for the author and the
             staff.
     """
+
+    TRAITS = Trait.BOOKKEEPING
 
     course: Number
     assignment: Number | None
@@ -139,15 +146,14 @@ CREATE TABLE IF NOT EXISTS school_exchanges (
     asked_at INTEGER NOT NULL,
     machine INTEGER NOT NULL,
     status INTEGER NOT NULL,
-    {ENCRYPTED_COLUMNS},
     {ORIGIN_COLUMNS}
 );
 CREATE INDEX IF NOT EXISTS school_exchanges_course ON school_exchanges (course, position);
 CREATE INDEX IF NOT EXISTS school_exchanges_author ON school_exchanges (
-    author, course, position, staff_group);
+    author, course, position);
 CREATE INDEX IF NOT EXISTS school_exchanges_conversation ON school_exchanges (conversation, position);
 """)
-ON_DEMAND_COLUMNS = {("school_exchanges", "ciphertext"): "length(ciphertext) > 1"}
+ON_DEMAND_COLUMNS = {("school_items", "ciphertext"): "type = 'exchange' AND length(ciphertext) > 1"}
 """Maps (table, column) to the SQL condition under which a snapshot leaves the value empty.
 
 A guest downloads these ciphertexts from the log when someone reads them. No rule may depend on them.
@@ -234,7 +240,7 @@ def _apply_tutor_configure(db: Database, command: TutorConfigure, ctx: CommandCo
     181,
     N_("{who} tried to save a tutor answer."),
     N_("{who} asked the tutor a question in “{course}”."),
-    erase=column_eraser("school_exchanges", **ERASED_ITEM_VALUES),
+    erase=erase_items,
 )
 def _apply_tutor_exchange(db: Database, command: TutorExchange, ctx: CommandContext) -> RuleResult:
     """Store an exchange. For privacy, it is left out of the audit log."""
@@ -254,7 +260,17 @@ def _apply_tutor_exchange(db: Database, command: TutorExchange, ctx: CommandCont
         < limits.MAX_EXCHANGES,
         Outcome.TOO_MANY_EXCHANGES,
     )
-    exchange = require_unused_id(db, "school_exchanges", "exchange", ctx)
+    exchange = require_new_item(db, ctx)
+    store_item(
+        db,
+        command,
+        ctx,
+        "exchange",
+        command.content,
+        course=command.course,
+        assignment=command.assignment or 0,
+        student=ctx.author,
+    )
     insert(
         db,
         "school_exchanges",
@@ -265,7 +281,6 @@ def _apply_tutor_exchange(db: Database, command: TutorExchange, ctx: CommandCont
         asked_at=command.asked_at,
         machine=command.machine,
         status=command.status,
-        **encrypted_column_values(command.content),
         **ctx.origin,
     )
     return RuleResult(
@@ -429,9 +444,9 @@ def embargoed_solutions(db: Database, course: int) -> frozenset[int]:
     return frozenset(material for (material,) in cursor)
 
 
-_EXCHANGES = """
-SELECT e.*, p.name
-FROM school_exchanges e JOIN school_people p ON p.person = e.author
+_EXCHANGES = f"""
+SELECT e.*, {ITEM_COLUMNS}, p.name
+FROM school_exchanges e JOIN school_people p ON p.person = e.author {join_item("e.exchange")}
 """
 
 

@@ -29,8 +29,8 @@ from lms_desktop.school.drafts import DraftSave
 from lms_desktop.school.grades import GradeDraft, list_comment_bank
 from lms_desktop.school.limits import MAX_NUMBER
 from lms_desktop.school.materials import list_materials
-from lms_desktop.school.orphans import IGNORED, RESTORABLE
 from lms_desktop.school.rules import COMMAND_SPECS
+from lms_desktop.school.schema import Trait
 from tests.e2e.lab import WAIT_S, eventually, has_blob, read_single_file, temporary_classroom
 from tests.support.orphans import (
     ESSAY,
@@ -197,7 +197,7 @@ def test_every_kind_of_command_has_a_deliberate_recovery_policy() -> None:
     never_restored = {
         kind.command.__name__
         for kind in COMMAND_SPECS.values()
-        if kind.command not in (*RESTORABLE, *IGNORED)
+        if not kind.command.TRAITS & (Trait.RESTORABLE | Trait.BOOKKEEPING)
     }
     assert never_restored == {
         *("WrappedKeysSet", "PersonAdd", "PersonInvite", "InvitationAccept", "PersonSetActive"),

@@ -7,13 +7,14 @@ from lms_desktop.school.announcements import (
     AnnouncementSeen,
 )
 from lms_desktop.school.assignments import AssignmentClose
-from lms_desktop.school.drafts import DraftSave, EncryptedBlob
+from lms_desktop.school.drafts import DraftSave
 from lms_desktop.school.encrypted_items import WrappedKey
 from lms_desktop.school.grades import CommentSave, GradeFile
 from lms_desktop.school.lifecycle import SchoolEdit
 from lms_desktop.school.machines import GuestTokenAdd
 from lms_desktop.school.people import PersonInvite, PersonRename, PersonSetRole, Role
 from lms_desktop.school.rewrap import ItemWrappedKey, StudentRewrap
+from lms_desktop.school.schema import AttachedBlob
 from lms_desktop.school.submissions import SubmissionWithdraw
 from tests.school.test_queries import PopulatedSchool
 from tests.school.world import (
@@ -65,7 +66,7 @@ class FirstWeek(PopulatedSchool):
         world.accept(self.ann, SubmissionWithdraw(self.withdrawn_submission))
         self.comment = world.accept(instructor, CommentSave(self.course, None, fake_encrypted_item()))
         self.file = world.accept(instructor, GradeFile(self.assignment, self.ann, seed("returned"), 1_000))
-        blob = EncryptedBlob(seed("a draft's files"), 2_000)
+        blob = AttachedBlob(seed("a draft's files"), 2_000)
         self.draft = world.accept(instructor, DraftSave(self.course, None, fake_encrypted_item(), None, blob))
         self.announcement = world.accept(
             instructor, AnnouncementPublish(self.course, Announcement("No class", "On Friday."))

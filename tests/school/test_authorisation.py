@@ -80,6 +80,7 @@ from lms_desktop.school.people import (
     WrappedKeysSet,
 )
 from lms_desktop.school.receipts import ReceiptClaim
+from lms_desktop.school.records import OwnRecordSave, RecordDelete, RecordSave, RecordShare, SharedKey
 from lms_desktop.school.rewrap import GroupRewrap, ItemWrappedKey, StudentRewrap
 from lms_desktop.school.schema import Command
 from lms_desktop.school.sections import (
@@ -91,6 +92,7 @@ from lms_desktop.school.sections import (
 )
 from lms_desktop.school.submissions import Submission, SubmissionWithdraw
 from lms_desktop.school.tutor import TutorConfigure, TutorExchange, TutorMode
+from tests.school.sample_records import Diary, Mark
 from tests.school.world import (
     ADMIN,
     COMMANDS,
@@ -168,6 +170,10 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     DraftDelete: STAFF,
     ClassAnswerWithdraw: STAFF,
     SubmissionWithdraw: STUDENT,
+    RecordSave: STAFF_OF_THE_STUDENT,
+    OwnRecordSave: STUDENT,
+    RecordShare: STAFF_OF_THE_STUDENT,
+    RecordDelete: STAFF_OF_THE_STUDENT,
     CommentSave: STAFF,
     CommentDelete: STAFF,
     GradeFile: STAFF_OF_THE_STUDENT,
@@ -231,6 +237,8 @@ def _build_scenario() -> Scenario:
     reply = world.accept(instructor, ThreadPost(question, fake_encrypted_item(student=1)))
     submission = world.accept(classroom.ann, world.make_submission(assignment))
     comment = world.accept(instructor, CommentSave(course, None, fake_encrypted_item()))
+    save_mark = RecordSave(Mark.TYPE, course, assignment, classroom.ann, 0, None, fake_encrypted_item())
+    mark = world.accept(instructor, save_mark)
     untouched = world.accept(
         instructor, AssignmentPublish(course, Assignment("Essay", "", None, START + DAY, ZONE, 1_000))
     )
@@ -304,6 +312,10 @@ def _build_scenario() -> Scenario:
         SubmissionWithdraw(submission),
         CommentSave(course, comment, fake_encrypted_item()),
         CommentDelete(comment),
+        save_mark,
+        OwnRecordSave(Diary.TYPE, course, None, classroom.ann, 0, None, fake_encrypted_item(student=1)),
+        RecordShare(course, (SharedKey(mark, classroom.ann, WrappedKey(1, b"student")),)),
+        RecordDelete(course, (mark,)),
         GradeFile(assignment, classroom.ann, seed("returned"), 54_321),
         world.make_recovery(epoch=3),
         SchoolEdit("Hill School", "Europe/Paris"),

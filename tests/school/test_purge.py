@@ -47,6 +47,8 @@ STRUCTURAL_FIELDS = {
     ("ReceiptClaim", "envelope"),
     ("PersonAdd", "invitation"),
     ("Override", "permit"),
+    ("RecordSave", "type"),
+    ("OwnRecordSave", "type"),
     ("Submission", "permit"),
     ("CourseCreate", "generation"),
     ("DraftSave", "schedule.commitment"),
@@ -126,7 +128,8 @@ def test_purge_is_audited_and_keeps_row_metadata(classroom: Classroom) -> None:
     (row,) = world.audit(1)
     assert row.message == "Ada Admin permanently erased the content of 1 item. Reason: Ann asked for it"
     stored = world.db.execute(
-        "SELECT student, number, size, ciphertext, manifest FROM school_submissions WHERE submission = ?",
+        "SELECT s.student, number, s.size, ciphertext, manifest FROM school_submissions s "
+        "JOIN school_items ON item = submission WHERE submission = ?",
         (submission,),
     ).fetchone()
     assert stored == (classroom.ann, 1, 54_321, b"\0", bytes(32))

@@ -16,6 +16,7 @@ from lms_desktop.school import (
     materials,
     overrides,
     receipts,
+    records,
     revisions,
     rewrap,
     rules,
@@ -59,6 +60,8 @@ QUERIES: tuple[tuple[Query, tuple[object, ...]], ...] = (
     (rewrap.list_stale_items, (1, 1)),
     (rewrap.list_items_outside_group, (1, 1, 1)),
     (rewrap.list_grouped_students, (1,)),
+    (rewrap.list_records_missing_group, (1, 1)),
+    (records.list_records, ("note", 1, 1, 1)),
     (rewrap.list_stale_students, (1,)),
     (rewrap.list_pending_rewraps, (1,)),
     (announcements.list_announcements, (1, 1)),
@@ -129,6 +132,6 @@ def test_thread_selection_uses_covering_index(
 def test_rewrap_counts_use_indexes_with_staff_group(db: sqlite3.Connection) -> None:
     steps = query_plan(db, rewrap.list_grouped_students, (1,))
     indexes = [step.split()[4] for step in steps if step.startswith("SEARCH i USING INDEX")]
-    assert len(indexes) == 5
+    assert len(indexes) == 1
     for index in indexes:
         assert "staff_group" in {name for _, _, name in db.execute(f"PRAGMA index_info({index})")}

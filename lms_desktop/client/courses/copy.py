@@ -28,6 +28,7 @@ from lms_desktop.client.errors import (
     InvalidInputError,
     NodeRequestError,
 )
+from lms_desktop.client.records import LoadedRecord, load_copyable_records, save_record
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.school import deadlines, limits
@@ -36,7 +37,8 @@ from lms_desktop.school.courses import Course, CourseCreate
 from lms_desktop.school.grades import CommentSave, list_comment_bank
 from lms_desktop.school.lifecycle import get_school
 from lms_desktop.school.materials import Material, MaterialPublish, MaterialRow, Solutions, list_materials
-from lms_desktop.school.schema import Command
+from lms_desktop.school.records import RecordContent
+from lms_desktop.school.schema import Command, remap_ids
 from lms_desktop.school.sections import Section, SectionPublish, list_sections
 from lms_desktop.school.tutor import TutorConfigure, TutorSettingRow, list_stored_tutor_settings
 
@@ -84,6 +86,7 @@ class CopyPreview:
     Attributes:
         tutor: Tutor settings by original assignment id. Key 0 holds the course default.
         unreadable_comments: Number of comment bank entries skipped because they cannot be decrypted.
+        records: Rubrics and other records whose policy says that they are copied.
     """
 
     content: Course
@@ -92,6 +95,7 @@ class CopyPreview:
     tutor: dict[int, TutorSettingRow]
     comments: tuple[BankComment, ...]
     unreadable_comments: int
+    records: tuple[LoadedRecord[RecordContent], ...] = ()
 
     @property
     def materials(self) -> tuple[Material, ...]:
@@ -180,7 +184,13 @@ async def preview_copy(
     }
     contents = tuple(item[1:] for item in sorted(positioned, key=lambda item: item[0]))
     return CopyPreview(
-        original.content, contents, tuple(copied), tutor, comments, len(decrypted) - len(comments)
+        original.content,
+        contents,
+        tuple(copied),
+        tutor,
+        comments,
+        len(decrypted) - len(comments),
+        tuple(await load_copyable_records(session, course=course)),
     )
 
 
@@ -208,7 +218,7 @@ async def copy_course(
             ),
             hint=_("Copy it without the publication schedule, or archive some items first."),
         )
-    if plan.draft_count and not (await session.status()).quorum:
+    if (plan.draft_count or plan.records) and not (await session.status()).quorum:
         raise InvalidInputError(
             _("Drafts cannot be copied while the school network is unavailable."),
             hint=_("Wait a moment and try again."),
@@ -220,7 +230,7 @@ async def copy_course(
     for done, assignment in enumerate(plan.assignments):
         on_progress(done, total)
         if number := await copier.add(assignment.content, assignment.visibility):
-            stable_ids[assignment.stable_id] = number
+            stable_ids[assignment.stable_id] = stable_ids[assignment.number] = number
             await copier.copy_tutor_setting(
                 assignment.number, number, is_draft=assignment.visibility.is_draft
             )
@@ -232,6 +242,7 @@ async def copy_course(
         await copier.add(item, visibility)
     for comment in plan.comments[: limits.MAX_COMMENTS] if comments else ():
         await copier.send(partial(_build_comment_command, copier.course, comment, staff), _("a comment"))
+    await copier.copy_records(stable_ids)
     return copier.course, await copier.finish()
 
 
@@ -317,6 +328,27 @@ class _Copier:
         command_id = CommandRef(draft.author, draft.client_session, draft.seq + 1)
         item = await session.enqueue(session.sign(session.keys, command_id, command), None, self._label)
         self._sent.append((_("Tutor"), WriteResult(item, command_id.reference)))
+
+    async def copy_records(self, new_ids: dict[int, int]) -> None:
+        """Copy the records of the course and of the assignments in `new_ids`, once those have committed."""
+        if self._plan.records:
+            await wait_for_all(self._session, self._sent)
+        for record in self._plan.records:
+            row, name = record.row, _(record.content.POLICY.label)
+            if row.assignment and row.assignment not in new_ids:
+                continue
+            try:
+                sent = await save_record(
+                    self._session,
+                    remap_ids(record.content, new_ids),
+                    course=self.course,
+                    assignment=new_ids.get(row.assignment, 0),
+                    slot=new_ids.get(row.slot, row.slot),
+                    wait_s=0,
+                )
+                self._sent.append((name, sent))
+            except (CannotDecryptError, NodeRequestError, CommandRejectedError) as error:
+                self._failed.append((name, str(error)))
 
     async def finish(self) -> BatchResult:
         batch = await wait_for_all(self._session, self._sent)

@@ -37,14 +37,13 @@ from lms_desktop.school.drafts import (
     DraftReference,
     DraftRow,
     DraftSave,
-    EncryptedBlob,
     PublishSchedule,
     schedule_commitment,
 )
 from lms_desktop.school.encrypted_items import EncryptedItem, WrappedKey
 from lms_desktop.school.machines import list_machines
 from lms_desktop.school.materials import FileSet, Material, MaterialPublish, Preview
-from lms_desktop.school.schema import encode_compact
+from lms_desktop.school.schema import AttachedBlob, encode_compact
 from lms_desktop.trust.item_encryption import ENCRYPTED_CHUNK_BYTES, generate_item_key, wrap_item_key
 from lms_desktop.trust.manifest import PLAIN_CHUNK_BYTES
 from lms_desktop.trust.primitives import random_bytes
@@ -77,10 +76,10 @@ class Draft(Generic[C]):
         return self.row.draft
 
     @property
-    def files(self) -> EncryptedBlob | None:
+    def files(self) -> AttachedBlob | None:
         """The blob that holds the encrypted attachments, if there are any."""
         row = self.row
-        return None if row.manifest is None or row.size is None else EncryptedBlob(row.manifest, row.size)
+        return None if row.manifest is None or row.size is None else AttachedBlob(row.manifest, row.size)
 
 
 def get_solved_assignment(content: Content) -> int | None:
@@ -203,7 +202,7 @@ async def save_draft(
         )
         plaintext_manifest = await asyncio.to_thread(plaintext_manifest_hash, files, trailer)
         content = _with_files(content, _build_file_set(plaintext_manifest, files, previews))
-        blob = EncryptedBlob(manifest, _total_size(files) + len(trailer))
+        blob = AttachedBlob(manifest, _total_size(files) + len(trailer))
     return await _send_draft(
         session, course, content, (payload, blob), publish_at, None if draft is None else draft.number
     )
@@ -263,7 +262,7 @@ async def copy_as_draft(
 
 async def _reencrypt_files(
     session: Session, course: int, content: Content, source: Draft[Content] | None = None
-) -> tuple[DraftContent, EncryptedBlob | None]:
+) -> tuple[DraftContent, AttachedBlob | None]:
     """Generate keys for a new draft and encrypt the content's stored files under them."""
     payload = DraftContent(
         _PUBLISH_COMMANDS[type(content)].KIND, b"", random_bytes(_KEY_BYTES), random_bytes(_KEY_BYTES)
@@ -278,7 +277,7 @@ async def _reencrypt_files(
 
     stored = content.files if source is None or source.files is None else source.files
     manifest = await copy_blob(session.link, stored.manifest, encrypt, ENCRYPTED_CHUNK_BYTES)
-    return payload, EncryptedBlob(manifest, stored.size)
+    return payload, AttachedBlob(manifest, stored.size)
 
 
 async def delete_draft(session: Session, *, draft: Draft[Content]) -> WriteResult:
@@ -315,7 +314,7 @@ async def _send_draft(
     session: Session,
     course: int,
     content: Content,
-    encrypted: tuple[DraftContent, EncryptedBlob | None],
+    encrypted: tuple[DraftContent, AttachedBlob | None],
     publish_at: int | None,
     replaces: int | None,
     *,

@@ -162,6 +162,19 @@ async def copy_blob(
     return manifest_hash(manifest)
 
 
+async def fetch_blob(link: NodeClient, digest: bytes) -> None:
+    """Make sure that the local node has a whole blob, as it must before a command can carry it.
+
+    Raises:
+        NodeRequestError: The blob is unavailable or cannot be stored.
+    """
+    manifest = (await get_manifest(link, digest)).encode()
+    if missing := await link.call(PutManifest(manifest), timeout_s=_PUT_TIMEOUT_S):
+        for chunk in missing:
+            await link.call(PutChunk(chunk, await _get_chunk(link, chunk)), timeout_s=_PUT_TIMEOUT_S)
+        await link.call(PutManifest(manifest), timeout_s=_PUT_TIMEOUT_S)
+
+
 async def _put_chunks(
     link: NodeClient, source: UploadSource, on_progress: Progress | None, wanted: set[bytes] | None
 ) -> tuple[list[bytes], int]:

@@ -27,6 +27,7 @@ from lms_desktop.client.courses.extensions import reissue_override
 from lms_desktop.client.courses.overrides import DecryptedOverride, Overrides, load_overrides
 from lms_desktop.client.encryption import Recipient
 from lms_desktop.client.errors import CannotDecryptError, ClientError, CommandRejectedError, SignedOutError
+from lms_desktop.client.records import group_recipients
 from lms_desktop.client.session import Session
 from lms_desktop.i18n import _
 from lms_desktop.school import limits
@@ -34,6 +35,7 @@ from lms_desktop.school import rewrap as school_rewrap
 from lms_desktop.school.audit import Purge, list_erasures
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.courses import CourseRow, get_staff_key
+from lms_desktop.school.records import RecordShare, SharedKey
 from lms_desktop.school.rewrap import (
     GroupRewrap,
     ItemWrappedKey,
@@ -43,6 +45,7 @@ from lms_desktop.school.rewrap import (
     StudentRewrap,
     list_grouped_students,
     list_items_outside_group,
+    list_records_missing_group,
     list_stale_items,
     list_stale_students,
 )
@@ -122,6 +125,7 @@ class Rewrapper:
                         await self._session.decryptor.course_key(course.course, course.generation)
                         await self._rewrap_for_students(course.course, override_set)
                         await self._rewrap_for_assistants(course.course, override_set)
+                        await self._share_with_new_groups(course)
                         if not course.archived:  # Each rejection would trigger another attempt.
                             await publish_overdue(self._session, course=course.course)
         except SignedOutError:
@@ -211,6 +215,12 @@ class Rewrapper:
                 command = partial(GroupRewrap, course, row.student, row.group)
                 await self._rewrap_items(items, recipient, command, row.name)
 
+    async def _share_with_new_groups(self, course: CourseRow) -> None:
+        for group, recipient in (await group_recipients(self._session, course.course)).items():
+            items = await self._session.query(list_records_missing_group, course.course, group)
+            command = partial(_build_share, course.course, group)
+            await self._rewrap_items(items, recipient, command, course.content.title)
+
     async def _rewrite_override(
         self, override: DecryptedOverride, recipient: Recipient | None = None, *, with_reasons: bool = True
     ) -> bool:
@@ -242,6 +252,10 @@ class Rewrapper:
                     label = _("Restore access to previous work ({name})").format(name=name)
                     await self._session.send(command(wrapped_keys), label=label)
             self._rewrapped |= {(item.item, recipient) for item in batch}
+
+
+def _build_share(course: int, group: int, keys: tuple[ItemWrappedKey, ...]) -> Command:
+    return RecordShare(course, tuple(SharedKey(key.item, group, key.wrapped_key) for key in keys))
 
 
 def _overrides_by_student(course: int, override_set: Overrides) -> dict[int, list[DecryptedOverride]]:

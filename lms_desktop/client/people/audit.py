@@ -37,6 +37,7 @@ CATEGORIES = {
     N_("Tutor"): (180, 199),
     N_("Discussions"): (200, 219),
     N_("Announcements"): (220, 239),
+    N_("Other course records"): (300, 319),
 }
 """The inclusive range of command kinds for each filter category."""
 

@@ -50,6 +50,7 @@ class PersonalContent:
             sum(self.kinds[kind] for kind in group)
             for group in (SUBMISSION_KINDS, FEEDBACK_KINDS, DISCUSSION_KINDS, TUTOR_KINDS)
         )
+        other = self.kinds.total() - submissions - feedback - posts - tutor
         counts = (
             (
                 submissions,
@@ -58,6 +59,7 @@ class PersonalContent:
             (feedback, ngettext("{n} grade or feedback file", "{n} grades and feedback files", feedback)),
             (posts, ngettext("{n} discussion post", "{n} discussion posts", posts)),
             (tutor, ngettext("{n} tutor question", "{n} tutor questions", tutor)),
+            (other, ngettext("{n} other course record", "{n} other course records", other)),
         )
         return tuple(text.format(n=count) for count, text in counts if count)
 

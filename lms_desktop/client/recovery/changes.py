@@ -28,11 +28,11 @@ from lms_desktop.school.discussions import ThreadCreate, ThreadPost
 from lms_desktop.school.drafts import DraftContent, DraftSave
 from lms_desktop.school.encrypted_items import EncryptedItem, ItemPlaintext
 from lms_desktop.school.grades import CommentSave, GradeCorrect, GradeDraft
-from lms_desktop.school.orphans import RESTORABLE
 from lms_desktop.school.overrides import Override
 from lms_desktop.school.people import get_person_keys
+from lms_desktop.school.records import RECORD_TYPES, RecordSave, record_label
 from lms_desktop.school.rules import COMMAND_SPECS
-from lms_desktop.school.schema import ERASED_TEXT, Command, derive_record_id
+from lms_desktop.school.schema import ERASED_TEXT, Command, Trait, derive_record_id
 from lms_desktop.school.sections import MaterialMove
 from lms_desktop.school.tutor import TutorConfigure
 from lms_desktop.trust.envelope import Envelope
@@ -80,6 +80,8 @@ class LostChange:
             return decode(AuditRow, self.details.audit).message
         if self.details.label:
             return self.details.label
+        if isinstance(self.command, RecordSave):
+            return record_label(self.command.type)
         if isinstance(self.command, MaterialMove):
             return _("Course materials were reordered.")
         if isinstance(self.command, TutorConfigure):
@@ -188,22 +190,28 @@ def _check_command(session: Session, change: LostChange, envelope: Envelope) -> 
     appoints_staff = isinstance(command, CourseCreate) and [
         wrapped_key.person for wrapped_key in command.generation.staff
     ] != [envelope.author]
-    if appoints_staff or not isinstance(command, RESTORABLE):
+    if appoints_staff or Trait.RESTORABLE not in command.TRAITS:
         return _(
             "Erasures and changes to accounts, keys, roles or membership cannot be restored. Redo this "
             "change if it is still needed."
         )
     if not envelope.verify(session.cluster_id, session.keys.signing.public):
         return _("This was not signed with your current keys. Redo it if it is still needed.")
-    if type(command) in PLAINTEXT_TYPES and change.plaintext is None:
+    if _plaintext_type(command) and change.plaintext is None:
         return _("Your keys cannot decrypt this change. Redo it if it is still needed.")
     return ""
+
+
+def _plaintext_type(command: Command) -> type[ItemPlaintext] | None:
+    if isinstance(command, RecordSave):
+        return RECORD_TYPES.get(command.type)
+    return PLAINTEXT_TYPES.get(type(command))
 
 
 async def _decrypt(
     session: Session, change: LostChange, orphaned_keys: list[EncryptionKey]
 ) -> ItemPlaintext | None:
-    kind, encrypted = PLAINTEXT_TYPES.get(type(change.command)), getattr(change.command, "content", None)
+    kind, encrypted = _plaintext_type(change.command), getattr(change.command, "content", None)
     if kind is None or not isinstance(encrypted, EncryptedItem):
         return None
     context = change.command_id.context(kind.TYPE, change.course, change.details.assignment)
@@ -213,6 +221,9 @@ async def _decrypt(
     candidates = [(encrypted.staff, key) for key in staff_keys]
     if encrypted.student is not None:
         candidates.append((encrypted.student, session.keys.encryption))
+    for shared in change.command.groups if isinstance(change.command, RecordSave) else ():
+        group_keys = await _current_key(session, change.course, shared.wrapped_key.key, shared.group)
+        candidates += [(shared.wrapped_key, key) for key in group_keys]
     for wrapped_key, key in candidates:
         with contextlib.suppress(TrustError):
             item_key = unwrap_item_key(wrapped_key.ciphertext, key, encrypted.commitment, context)

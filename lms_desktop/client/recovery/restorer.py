@@ -9,7 +9,7 @@ import contextlib
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
-from msgspec.structs import astuple, replace
+from msgspec.structs import replace
 
 from lms_desktop.client.courses import drafts
 from lms_desktop.client.courses.course import get_assignment
@@ -22,7 +22,8 @@ from lms_desktop.client.errors import (
     InvalidInputError,
     NodeRequestError,
 )
-from lms_desktop.client.files.blobs import copy_blob, get_manifest
+from lms_desktop.client.files.blobs import fetch_blob
+from lms_desktop.client.records import prepare_save, wrap_for_students
 from lms_desktop.client.recovery.changes import LostChange, LostChanges, load_lost_changes, walk_values
 from lms_desktop.client.session import CommandRef, Session
 from lms_desktop.i18n import _
@@ -35,7 +36,6 @@ from lms_desktop.school.drafts import (
     DraftDelete,
     DraftReference,
     DraftSave,
-    EncryptedBlob,
     list_drafts,
 )
 from lms_desktop.school.encrypted_items import WrappedKey
@@ -49,14 +49,13 @@ from lms_desktop.school.grades import (
     list_assignment_grades,
 )
 from lms_desktop.school.lifecycle import Void
-from lms_desktop.school.materials import FileSet
-from lms_desktop.school.orphans import KEEPS_ID, RESTORABLE, replacement_client_session
+from lms_desktop.school.orphans import replacement_client_session
 from lms_desktop.school.outcomes import Outcome, outcome_message
 from lms_desktop.school.overrides import Override
-from lms_desktop.school.schema import Command
+from lms_desktop.school.records import RecordContent, RecordSave, RecordShare, get_records, list_records
+from lms_desktop.school.schema import Command, Trait, remap_ids
 from lms_desktop.school.submissions import list_assignment_submissions
 from lms_desktop.trust.item_encryption import wrap_item_key
-from lms_desktop.trust.wire import Record
 
 RESUBMISSION_TIMEOUT_S: Final = 20.0
 COMMIT_TIMEOUT_S: Final = 60.0
@@ -138,7 +137,7 @@ class _Restorer:
         session, original = self._session, change.command_id
         await self._check_dependencies(change)
         command_id, gap = await _replacement_id(session, change), range(0)
-        if isinstance(change.command, KEEPS_ID):
+        if Trait.KEEPS_ID in change.command.TRAITS:
             next_seq = await session.link.call(
                 ReopenClientSession(original.author, original.client_session, original.seq)
             )
@@ -174,17 +173,19 @@ class _Restorer:
     async def _check_dependencies(self, change: LostChange) -> None:
         command = change.command
         references = {value for value in walk_values((command, change.content)) if isinstance(value, int)}
-        if isinstance(command, KEEPS_ID):  # skipping sequence numbers would use up these commands' IDs
+        if Trait.KEEPS_ID in command.TRAITS:  # skipping sequence numbers would use up these commands' IDs
             references.update(
                 earlier.command_id.reference
                 for earlier in self._lost.own
                 if earlier.command_id.client_session == change.command_id.client_session
                 and earlier.command_id.seq < change.command_id.seq
-                and isinstance(earlier.command, KEEPS_ID)
+                and Trait.KEEPS_ID in earlier.command.TRAITS
                 and not earlier.manual_reason
             )
         needed = [self._lost.pending[ref] for ref in references if ref in self._lost.pending]
-        if not isinstance(command, GradeRelease) and any(isinstance(other, RESTORABLE) for other in needed):
+        if not isinstance(command, GradeRelease) and any(
+            Trait.RESTORABLE in other.TRAITS for other in needed
+        ):
             raise NotRestorableError(_("It depends on another change that has not been restored yet."))
         if isinstance(command, GradeDraft | GradeCorrect):
             await self._await_submissions(change)
@@ -216,12 +217,7 @@ class _Restorer:
         return True
 
     def _remap(self, value: Any) -> Any:
-        """Rewrite references. They are 63-bit hashes, so no other integer is mistaken for one."""
-        if isinstance(value, Record):
-            return type(value)(*map(self._remap, astuple(value)))
-        if isinstance(value, tuple):
-            return tuple(map(self._remap, value))
-        return self._lost.replaced.get(value, value) if type(value) is int else value
+        return remap_ids(value, self._lost.replaced)
 
     async def _rebuild(self, change: LostChange, command_id: CommandRef) -> Command:
         command: Command = self._remap(change.command)
@@ -233,6 +229,10 @@ class _Restorer:
                 )
             case GradeRelease():
                 return await self._rebuild_release(command)
+            case RecordSave():
+                return await self._rebuild_record(change, command, plaintext, command_id)
+            case RecordShare():
+                return await self._rebuild_share(change, command)
             case Override():
                 return await self._rebuild_override(command, plaintext, command_id)
             case DraftSave():
@@ -258,6 +258,29 @@ class _Restorer:
             student=None if command.content.student is None else await opener.student_recipient(student),
         )
         return replace(command, content=content)
+
+    async def _rebuild_record(
+        self, change: LostChange, command: RecordSave, content: RecordContent, command_id: CommandRef
+    ) -> Command:
+        address = command.address
+        for row in await self._session.query(list_records, command.type, 0, *address):
+            if row.timestamp > change.details.timestamp and row.item not in self._lost.replaced.values():
+                raise NotRestorableError(_("A newer version has been saved since. It was kept."))
+        release = command.content.student is not None
+        build = await prepare_save(self._session, content, address, command.replaces, release=release)
+        return build(command_id)
+
+    async def _rebuild_share(self, change: LostChange, command: RecordShare) -> Command:
+        """Share again with the people who still exist. The rewrapper looks after groups."""
+        items = tuple({key.item for key in command.keys})
+        rows = {row.item: row for row in await self._session.query(get_records, items)}
+        shares = [
+            (rows[key.item], key.recipient)
+            for key in command.keys
+            if key.item in rows and key.recipient < change.details.first_new_person
+        ]
+        keys = await wrap_for_students(self._session, shares)
+        return replace(command, keys=keys) if keys else Void()
 
     async def _rebuild_release(self, command: GradeRelease) -> Command:
         session = self._session
@@ -312,12 +335,11 @@ class _Restorer:
 
     async def _fetch_files(self, command: Command) -> bytes | None:
         """Download the command's blob, if it has one, and return its manifest hash."""
-        link = self._session.link
-        for value in walk_values(command):
-            if isinstance(value, FileSet | EncryptedBlob | GradeFile):
-                manifest = await get_manifest(link, value.manifest)
-                return await copy_blob(link, value.manifest, _unchanged, manifest.chunk_size)
-        return None
+        blob = command.attached_blob()
+        if blob is None:
+            return None
+        await fetch_blob(self._session.link, blob.manifest)
+        return blob.manifest
 
 
 def _ended_draft(command: Command) -> int | None:
@@ -329,10 +351,6 @@ def _ended_draft(command: Command) -> int | None:
             return command.draft
     source: DraftReference | None = getattr(command, "draft", None)
     return None if source is None else source.draft
-
-
-def _unchanged(_number: int, chunk: bytes, /, *, last: bool) -> bytes:
-    return chunk
 
 
 async def _replacement_id(session: Session, change: LostChange) -> CommandRef:

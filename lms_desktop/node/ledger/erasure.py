@@ -21,14 +21,9 @@ from typing import Final, Protocol
 from lms_desktop.node.ledger.client_sessions import ClientSessions, CommandKey, recorded_position
 from lms_desktop.node.ledger.signatures import attested_times
 from lms_desktop.protocol.consensus import Entry, EntryType
-from lms_desktop.school.assignments import AssignmentEdit, AssignmentPublish
 from lms_desktop.school.audit import Purge
-from lms_desktop.school.drafts import DraftSave, EncryptedBlob
-from lms_desktop.school.grades import GradeFile
-from lms_desktop.school.materials import MaterialEdit, MaterialPublish
 from lms_desktop.school.rules import COMMAND_SPECS, is_erasable
-from lms_desktop.school.schema import without_content
-from lms_desktop.school.submissions import Submission
+from lms_desktop.school.schema import Trait, without_content
 from lms_desktop.trust.envelope import (
     Envelope,
     ErasedPayload,
@@ -208,15 +203,10 @@ def attached_blob(envelope: Envelope) -> tuple[bytes, int] | None:
         command = decode(COMMAND_SPECS[envelope.kind].command, envelope.body)
     except (KeyError, TrustError):
         return None
-    match command:
-        case Submission() | GradeFile():
-            return command.manifest, encrypted_size(command.size)
-        case DraftSave(files=EncryptedBlob(manifest, size)):
-            return manifest, encrypted_size(size)
-        case MaterialPublish() | MaterialEdit() | AssignmentPublish() | AssignmentEdit():
-            files = command.content.files
-            return None if files is None else (files.manifest, files.size)
-    return None
+    blob = command.attached_blob()
+    if blob is None:
+        return None
+    return blob.manifest, blob.size if Trait.COURSE_FILES in command.TRAITS else encrypted_size(blob.size)
 
 
 class PurgeLookahead:

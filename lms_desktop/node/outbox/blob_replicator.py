@@ -33,11 +33,10 @@ from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.local import ItemState, StorageSpace, UploadProgress
 from lms_desktop.protocol.peers import FetchProgress, GetFreeSpace, StoreBlob
 from lms_desktop.school import rules
-from lms_desktop.school.assignments import AssignmentEdit, AssignmentPublish
-from lms_desktop.school.materials import MaterialEdit, MaterialPublish
 from lms_desktop.school.outcomes import Outcome, outcome_text
 from lms_desktop.school.receipts import parse_submission
-from lms_desktop.school.submissions import Submission
+from lms_desktop.school.rules import has_trait
+from lms_desktop.school.schema import Trait
 from lms_desktop.trust.envelope import MAX_ATTESTATIONS, Envelope, envelope_hash
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.manifest import Manifest, manifest_hash
@@ -57,10 +56,6 @@ MAX_CONCURRENT_UPLOADS = 32
 MAX_CONCURRENT_BACKFILLS = 4
 """Concurrent requests to one storage node for items that are already accepted."""
 WATCH_INTERVAL_S = 1.0
-COURSE_FILE_KINDS = frozenset(
-    command.KIND for command in (MaterialPublish, MaterialEdit, AssignmentPublish, AssignmentEdit)
-)
-"""Committed without waiting for their files. They stay in the outbox only until those are replicated."""
 _log = logging.getLogger(__name__)
 
 
@@ -139,7 +134,7 @@ class BlobReplicator:
         job = self._jobs.get(item)
         if job is None or not job.ready:
             return None
-        if item.envelope.kind != Submission.KIND:
+        if not has_trait(item.envelope.kind, Trait.RECEIPT):
             return ()
         return [attestation for _, attestation in sorted(item.attestations.items())][:MAX_ATTESTATIONS]
 
@@ -449,7 +444,7 @@ class _ReplicationJob:
         replicator, item = self._replicator, self._item
         durable = replicator._looks_durable(item)
         attestations = dict(item.attestations)
-        if item.envelope.kind == Submission.KIND and (
+        if has_trait(item.envelope.kind, Trait.RECEIPT) and (
             durable or set(attestations) != self._receipt_attestations
         ):
             durable = await replicator._receipts.refresh(item.key, list(attestations.values()))
@@ -460,7 +455,7 @@ class _ReplicationJob:
             item, replicator.other_storage_nodes()
         ):
             return False
-        if item.envelope.kind in COURSE_FILE_KINDS:
+        if has_trait(item.envelope.kind, Trait.COURSE_FILES):
             replicator._outbox.remove(item)
         else:
             replicator._outbox.finish(item)

@@ -17,7 +17,7 @@ from lms_desktop.node.consensus.host import RaftHost
 from lms_desktop.node.consensus.proposals import ProposalRouter
 from lms_desktop.node.ledger.client_sessions import CommandKey
 from lms_desktop.node.ledger.ledger import EntryOutcome
-from lms_desktop.node.outbox.blob_replicator import COURSE_FILE_KINDS, BlobReplicator
+from lms_desktop.node.outbox.blob_replicator import BlobReplicator
 from lms_desktop.node.outbox.outbox import Outbox, OutboxError
 from lms_desktop.node.outbox.outbox_db import Item
 from lms_desktop.protocol.consensus import Entry
@@ -26,7 +26,8 @@ from lms_desktop.school import rules
 from lms_desktop.school.lifecycle import Void
 from lms_desktop.school.materials import manifest_published_at
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.rules import COMMAND_SPECS
+from lms_desktop.school.rules import COMMAND_SPECS, has_trait
+from lms_desktop.school.schema import Trait
 from lms_desktop.trust.envelope import Envelope, encode_payload, envelope_hash
 from lms_desktop.trust.wire import decode
 
@@ -365,7 +366,7 @@ class OutboxDispatcher:
         if not queue.items:
             del self._queues[item.key[:2]]
         self._unreported.pop(item.key, None)
-        if not item.code and item.manifest is None and item.envelope.kind in COURSE_FILE_KINDS:
+        if not item.code and item.manifest is None and has_trait(item.envelope.kind, Trait.COURSE_FILES):
             item.manifest = manifest_published_at(self._ledger.db, index)
         if item.code:
             item.state = ItemState.REJECTED

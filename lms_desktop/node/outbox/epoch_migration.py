@@ -11,40 +11,16 @@ import sqlite3
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Final
 
 from lms_desktop.node.ledger.client_sessions import CommandKey
 from lms_desktop.node.outbox import outbox_db
 from lms_desktop.node.outbox.outbox_db import SELECT_ITEMS, Item
 from lms_desktop.node.storage.database import is_corruption
 from lms_desktop.protocol.local import ItemState
-from lms_desktop.school.announcements import AnnouncementSeen
-from lms_desktop.school.discussions import ReplySeen, ThreadCreate, ThreadPost
-from lms_desktop.school.grades import GradeSeen
-from lms_desktop.school.lifecycle import Void
-from lms_desktop.school.materials import MaterialRead
+from lms_desktop.school import registry  # noqa: F401  # registers every kind of command
 from lms_desktop.school.outcomes import Outcome
-from lms_desktop.school.submissions import Submission, SubmissionWithdraw
-
-EPOCH_INDEPENDENT_KINDS: Final = frozenset(
-    command.KIND
-    for command in (
-        Submission,  # its machine number only excludes that machine from the replica count
-        SubmissionWithdraw,
-        MaterialRead,
-        GradeSeen,
-        ThreadCreate,
-        ThreadPost,
-        ReplySeen,
-        AnnouncementSeen,
-        Void,
-    )
-)
-"""Commands that refer to records only by hash: students' own work and read markers.
-
-This excludes commands that mention a person, machine, token or entry (a grade names its student), and staff
-actions, which may have been superseded.
-"""
+from lms_desktop.school.rules import has_trait
+from lms_desktop.school.schema import Trait
 
 
 def migrate_outbox(folder: Path, archive: Path, has_outcome: Callable[[CommandKey], bool]) -> None:
@@ -112,7 +88,7 @@ def find_stale_items(items: Iterable[Item], has_outcome: Callable[[CommandKey], 
         author, client_session, seq = item.key
         previous = (author, client_session, seq - 1)
         follows = seq == 0 or previous in carried_over or has_outcome(previous)
-        if item.envelope.kind in EPOCH_INDEPENDENT_KINDS and follows:
+        if has_trait(item.envelope.kind, Trait.RESENT) and follows:
             carried_over.add(item.key)
         else:
             stale.add(item.key)

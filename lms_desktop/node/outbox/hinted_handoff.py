@@ -30,7 +30,8 @@ from lms_desktop.node.transport.peer_transport import Sender
 from lms_desktop.protocol.peers import StoreHandoff
 from lms_desktop.school.lifecycle import Void
 from lms_desktop.school.people import active_signing_key
-from lms_desktop.school.submissions import Submission
+from lms_desktop.school.rules import has_trait
+from lms_desktop.school.schema import Trait
 from lms_desktop.trust.envelope import MAX_ATTESTATIONS, Envelope
 
 HANDOFF_COPIES: Final = 2
@@ -180,7 +181,7 @@ class HintedHandoff:
         ):
             raise PeerError("bad_signature", "The command is not signed by an active person")
         attached = (attached_blob(envelope) or (None,))[0]
-        if attached != manifest and (manifest is not None or envelope.kind == Submission.KIND):
+        if attached != manifest and (manifest is not None or has_trait(envelope.kind, Trait.RECEIPT)):
             raise PeerError("wrong_file", "The blob does not belong to the command")
 
     async def _try_fetch(self, manifest: bytes, source: int) -> bool:

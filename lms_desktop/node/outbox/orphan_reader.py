@@ -19,24 +19,27 @@ from lms_desktop.node.storage.segments import SegmentStore, TieredLogReader
 from lms_desktop.node.transport import cluster_file
 from lms_desktop.node.transport.cluster_file import ClusterInfo
 from lms_desktop.protocol.peers import Orphan, OrphanDetails
-from lms_desktop.school import limits
+from lms_desktop.school import (
+    limits,
+    registry,  # noqa: F401  # registers every kind of command
+)
 from lms_desktop.school.audit import AuditFilter, list_audit_entries
 from lms_desktop.school.discussions import ThreadPost, get_thread
-from lms_desktop.school.orphans import STUDENT_RESTORABLE
 from lms_desktop.school.people import PersonAdd, Role
-from lms_desktop.school.rules import COMMAND_SPECS, select_int
-from lms_desktop.school.schema import derive_record_id
+from lms_desktop.school.rules import COMMAND_SPECS, has_trait, select_int
+from lms_desktop.school.schema import Trait, derive_record_id
 from lms_desktop.trust.envelope import Envelope, decode_payload
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.wire import decode, encode
 
 MAX_ORPHANS: Final = 20_000
 """The limit per archive folder or peer."""
+_STUDENT_KINDS: Final = tuple(kind for kind in COMMAND_SPECS if has_trait(kind, Trait.STUDENT_RESTORABLE))
 _SELECT_ORPHANS: Final = f"""
 SELECT v.idx FROM ledger_outcomes v JOIN ledger_client_sessions l ON l.number = v.client_session
 JOIN school_people p ON p.person = l.author LEFT JOIN school_audit a ON a.position = v.idx
 WHERE v.idx > :fork AND v.code = 0 AND p.person < :first_new_person
-    AND (p.role <> :student OR a.kind IN {tuple(command.KIND for command in STUDENT_RESTORABLE)})
+    AND (p.role <> :student OR a.kind IN {_STUDENT_KINDS})
     AND v.idx NOT IN (SELECT position FROM school_erased)
 ORDER BY v.idx LIMIT :limit
 """

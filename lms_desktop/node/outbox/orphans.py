@@ -33,10 +33,10 @@ from lms_desktop.school.assignments import AssignmentArchive, AssignmentClose, A
 from lms_desktop.school.audit import AuditRow, Purge
 from lms_desktop.school.courses import CourseEnrol
 from lms_desktop.school.lifecycle import Void
-from lms_desktop.school.orphans import IGNORED, KEEPS_ID, STUDENT_RESTORABLE, replacement_client_session
+from lms_desktop.school.orphans import replacement_client_session
 from lms_desktop.school.outcomes import Changes, Outcome
 from lms_desktop.school.people import Role, get_person, list_signing_keys
-from lms_desktop.school.schema import Command, derive_record_id
+from lms_desktop.school.schema import Command, Trait, derive_record_id
 from lms_desktop.school.submissions import Submission
 from lms_desktop.trust.envelope import Envelope, envelope_hash
 from lms_desktop.trust.errors import TrustError
@@ -169,9 +169,9 @@ class OrphanTracker:
         if details is not None:
             envelope = Envelope.parse(details.envelope)
             kind = rules.COMMAND_SPECS.get(envelope.kind)
-            if kind is None or kind.command in IGNORED:
+            if kind is None or Trait.BOOKKEEPING in kind.command.TRAITS:
                 return
-            if authors[0].role is Role.STUDENT and kind.command not in STUDENT_RESTORABLE:
+            if authors[0].role is Role.STUDENT and Trait.STUDENT_RESTORABLE not in kind.command.TRAITS:
                 return
             command = decode(kind.command, envelope.body)
             subject = (
@@ -226,7 +226,7 @@ class OrphanTracker:
         if outcome is None or outcome.code:
             return False
         return outcome.envelope_hash == envelope_hash(envelope.raw) or (
-            isinstance(orphan.command, KEEPS_ID) and self._has_kind(outcome.index, envelope.kind)
+            Trait.KEEPS_ID in orphan.command.TRAITS and self._has_kind(outcome.index, envelope.kind)
         )
 
     def _replacement(self, author: int, ref: int) -> int | None:

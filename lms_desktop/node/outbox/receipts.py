@@ -26,8 +26,9 @@ from lms_desktop.school.receipts import (
     parse_submission,
     verify_receipt,
 )
-from lms_desktop.school.schema import derive_record_id
-from lms_desktop.school.submissions import Submission, submission_storage_nodes
+from lms_desktop.school.rules import has_trait
+from lms_desktop.school.schema import Trait, derive_record_id
+from lms_desktop.school.submissions import submission_storage_nodes
 from lms_desktop.trust.envelope import (
     MAX_ATTESTATIONS,
     Envelope,
@@ -144,7 +145,7 @@ class ReceiptService:
         if ErasedPayload.parse(entry.payload) is not None:
             raise PeerError("erased", translatable("An administrator erased the submission and its receipt"))
         raw, proposed = decode_payload(entry.payload)
-        if Envelope.parse(raw).kind != Submission.KIND:
+        if not has_trait(Envelope.parse(raw).kind, Trait.RECEIPT):
             raise PeerError("no_submission", "Only submissions have receipts")
         cluster_id = self._ledger.cluster_id
         assert cluster_id is not None

@@ -13,7 +13,7 @@ from lms_desktop.node.errors import RequestRejectedError
 from lms_desktop.node.latest_values.service import LatestValueService
 from lms_desktop.node.ledger.erasure import attached_blob
 from lms_desktop.node.ledger.ledger import EntryOutcome
-from lms_desktop.node.outbox.blob_replicator import COURSE_FILE_KINDS, BlobReplicator
+from lms_desktop.node.outbox.blob_replicator import BlobReplicator
 from lms_desktop.node.outbox.dispatcher import OutboxDispatcher
 from lms_desktop.node.outbox.hinted_handoff import HintedHandoff
 from lms_desktop.node.outbox.orphans import OrphanTracker
@@ -33,6 +33,8 @@ from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.materials import current_manifests, material_manifests
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.rules import has_trait
+from lms_desktop.school.schema import Trait
 from lms_desktop.school.submissions import encrypted_blob_manifests
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.manifest import Manifest
@@ -267,7 +269,7 @@ class OutboxService:
                 referenced.add(item.manifest)
             elif (
                 item.is_pending
-                and item.envelope.kind in COURSE_FILE_KINDS
+                and has_trait(item.envelope.kind, Trait.COURSE_FILES)
                 and (file := attached_blob(item.envelope))
             ):
                 referenced.add(file[0])

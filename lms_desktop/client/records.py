@@ -1,0 +1,310 @@
+"""Saves, loads, releases and deletes the declared records of `school.records`."""
+
+import asyncio
+from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Generic, TypeVar
+
+from lms_desktop.client.encryption import Decryptor, Recipient, encrypt_item, encryption_context
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.files.blobs import Progress, StoredFiles, fetch_blob, upload_files
+from lms_desktop.client.files.preflight import CheckedFile
+from lms_desktop.client.session import CommandRef, Session, WriteResult
+from lms_desktop.i18n import _
+from lms_desktop.school import registry  # noqa: F401  # registers every type of record
+from lms_desktop.school.courses import list_groups, list_key_generations
+from lms_desktop.school.encrypted_items import WrappedKey
+from lms_desktop.school.people import Role
+from lms_desktop.school.records import (
+    MAX_RECORDS_PER_COMMAND,
+    RECORD_TYPES,
+    GroupItemKey,
+    OwnRecordSave,
+    Readers,
+    RecordAddress,
+    RecordBlob,
+    RecordContent,
+    RecordDelete,
+    RecordRow,
+    RecordSave,
+    RecordShare,
+    SharedKey,
+    blob_file_key,
+    get_stable_id,
+    list_records,
+    record_label,
+)
+from lms_desktop.school.schema import AttachedBlob
+from lms_desktop.trust.item_encryption import generate_item_key, wrap_item_key
+
+MAX_CONTENT_BYTES = 60_000
+
+C = TypeVar("C", bound=RecordContent)
+
+
+@dataclass(frozen=True, slots=True)
+class LoadedRecord(Generic[C]):
+    """A decrypted version of a record."""
+
+    row: RecordRow
+    content: C
+
+
+async def save_record(  # noqa: PLR0913
+    session: Session,
+    content: RecordContent,
+    *,
+    course: int,
+    assignment: int = 0,
+    student: int = 0,
+    slot: int = 0,
+    replaces: int | None = None,
+    release: bool = False,
+    wait_s: float | None = None,
+) -> WriteResult:
+    """Save a new version of a record.
+
+    Saves commit in order, except that one with a blob waits for its replication and can be overtaken.
+
+    Args:
+        replaces: The version that the user edited. If another has superseded it, this one is flagged.
+        release: Let `student` read it at once.
+        wait_s: See `Session.send`.
+
+    Raises:
+        InvalidInputError: The content is too large.
+        CannotDecryptError: The student should read it but has never signed in.
+        CommandRejectedError: The type's policy does not allow it.
+    """
+    if assignment and not student:
+        rows = await session.query(get_stable_id, course, assignment)
+        assignment = rows[0].stable_id if rows else assignment
+    address, label = RecordAddress(course, assignment, student, slot), record_label(content.TYPE)
+    build = await prepare_save(session, content, address, replaces, release=release)
+    blob = _attached_blob(content)
+    if blob is None:
+        return await session.send(build, label=label, wait_s=wait_s)
+    await fetch_blob(session.link, blob.manifest)
+    command_id = session.new_command_id()
+    envelope = session.sign(session.keys, command_id, build(command_id))
+    item = await session.enqueue(envelope, blob.manifest, label)
+    return WriteResult(await session.wait_for_outcome(item, label, wait_s=wait_s), command_id.reference)
+
+
+async def prepare_save(
+    session: Session, content: RecordContent, address: RecordAddress, replaces: int | None, *, release: bool
+) -> Callable[[CommandRef], RecordSave]:
+    """Look up a record's recipients, and return a function that encrypts it for a command ID."""
+    if content.padding_size > MAX_CONTENT_BYTES:
+        raise InvalidInputError(
+            _("This is too large to save."),
+            location=record_label(content.TYPE),
+            hint=_("Shorten it or split it in two."),
+        )
+    course, assignment, student, slot = address
+    readers = content.POLICY.readers
+    staff, reader = await session.decryptor.staff_recipient(course, student), None
+    if release or readers is Readers.STUDENT:
+        reader = await session.decryptor.student_recipient(student)
+    groups = await group_recipients(session, course) if readers is Readers.ASSISTANTS else {}
+    command = OwnRecordSave if student == session.person.number else RecordSave
+
+    def build(command_id: CommandRef) -> RecordSave:
+        key, context = generate_item_key(), command_id.context(content.TYPE, course, assignment)
+        return command(
+            content.TYPE,
+            course,
+            assignment or None,
+            student or None,
+            slot,
+            replaces,
+            encrypt_item(content, context, staff=staff, student=reader, item_key=key),
+            _attached_blob(content),
+            tuple(
+                GroupItemKey(group, WrappedKey(recipient.key, wrap_item_key(key, recipient.public, context)))
+                for group, recipient in groups.items()
+            ),
+            key if readers is Readers.EVERYONE else None,
+        )
+
+    return build
+
+
+def _attached_blob(content: RecordContent) -> AttachedBlob | None:
+    blob = getattr(content, "blob", None)
+    return AttachedBlob(blob.manifest, blob.size) if isinstance(blob, RecordBlob) else None
+
+
+async def group_recipients(session: Session, course: int) -> dict[int, Recipient]:
+    """Return the current key of each of a course's groups, by group ID."""
+    recipients = {}
+    for row in await session.query(list_groups, course):
+        newest, *_older = await session.query(list_key_generations, row.group)
+        recipients[row.group] = Recipient(newest.generation, newest.public, row.group)
+    return recipients
+
+
+async def load_records(
+    session: Session,
+    kind: type[C],
+    *,
+    course: int,
+    assignment: int | None = None,
+    student: int | None = None,
+    slot: int | None = None,
+    history: bool = False,
+) -> list[LoadedRecord[C]]:
+    """Return the records that `list_records` selects for the user, skipping any that cannot be decrypted."""
+    rows = await session.query(
+        list_records, kind.TYPE, session.person.number, course, assignment, student, slot, history
+    )
+    return [
+        LoadedRecord(row, content)
+        for row, content in zip(rows, await decrypt_records(session, rows, kind), strict=True)
+        if not isinstance(content, CannotDecryptError)
+    ]
+
+
+async def load_record(
+    session: Session, kind: type[C], *, course: int, assignment: int = 0, student: int = 0, slot: int = 0
+) -> LoadedRecord[C] | None:
+    """Return the newest version of one record that the user may see, or None.
+
+    Raises:
+        CannotDecryptError: It is damaged, or has not been rewrapped for the user's keys yet.
+    """
+    rows = await session.query(
+        list_records, kind.TYPE, session.person.number, course, assignment, student, slot
+    )
+    for content in await decrypt_records(session, rows, kind):
+        if isinstance(content, CannotDecryptError):
+            raise content
+        return LoadedRecord(rows[0], content)
+    return None
+
+
+async def decrypt_records(
+    session: Session, rows: Sequence[RecordRow], kind: type[C]
+) -> list[C | CannotDecryptError]:
+    """Decrypt the user's rows from `list_records` in a thread, returning the content or error for each."""
+    if not rows:
+        return []
+    await session.wait_for_keys()
+    decryptor = session.decryptor
+    if kind.POLICY.readers is Readers.EVERYONE:
+        return await asyncio.to_thread(lambda: [_try_public(decryptor, row, kind) for row in rows])
+    if session.person.role is Role.STUDENT:
+        return await asyncio.to_thread(decryptor.decrypt_all_as_student, rows, kind)
+    return await decryptor.decrypt_all_as_staff(rows, kind)
+
+
+def _try_public(decryptor: Decryptor, row: RecordRow, kind: type[C]) -> C | CannotDecryptError:
+    try:
+        return decryptor.decrypt_public(row, kind)
+    except CannotDecryptError as error:
+        return error
+
+
+async def load_copyable_records(
+    session: Session, *, course: int, assignment: int | None = None
+) -> list[LoadedRecord[RecordContent]]:
+    """Return the records that a copy of a course, or of one assignment, includes."""
+    records = []
+    for kind in RECORD_TYPES.values():
+        if kind.POLICY.copied:
+            records += await load_records(session, kind, course=course, assignment=assignment, student=0)
+    return records
+
+
+async def release_records(
+    session: Session,
+    rows: Sequence[RecordRow],
+    students: Collection[int] | None = None,
+    *,
+    wait_s: float | None = None,
+) -> list[WriteResult]:
+    """Let students read versions of one course's records. Those who have never signed in are skipped.
+
+    Args:
+        students: Who gets every row. By default, each row goes to the student whom it is about.
+        wait_s: See `Session.send`.
+
+    Raises:
+        CannotDecryptError: The user cannot read a record.
+        CommandRejectedError: A record's policy does not allow it.
+    """
+    shares = [
+        (row, student) for row in rows for student in ((row.student,) if students is None else students)
+    ]
+    results = []
+    for start in range(0, len(shares), MAX_RECORDS_PER_COMMAND):
+        if keys := await wrap_for_students(session, shares[start : start + MAX_RECORDS_PER_COMMAND]):
+            label = record_label(rows[0].type)
+            results.append(await session.send(RecordShare(rows[0].course, keys), label=label, wait_s=wait_s))
+    return results
+
+
+async def release_with_grades(
+    session: Session, *, course: int, assignment: int, students: Collection[int]
+) -> None:
+    """Queue the release of these students' unreleased `Readers.WITH_GRADE` records."""
+    for kind in RECORD_TYPES.values():
+        if kind.POLICY.readers is Readers.WITH_GRADE:
+            rows = await session.query(list_records, kind.TYPE, session.person.number, course, assignment)
+            due = [row for row in rows if row.student in students and not row.is_released]
+            await release_records(session, due, wait_s=0)
+
+
+async def wrap_for_students(
+    session: Session, shares: Sequence[tuple[RecordRow, int]]
+) -> tuple[SharedKey, ...]:
+    """Wrap the key of each (version, student) pair, skipping students who have no keys."""
+    keys = []
+    for row, student in shares:
+        item_key = await session.decryptor.item_key_as_staff(row, row.type)
+        with suppress(CannotDecryptError):
+            reader = await session.decryptor.student_recipient(student)
+            wrapped = wrap_item_key(item_key, reader.public, encryption_context(row, row.type))
+            keys.append(SharedKey(row.item, student, WrappedKey(reader.key, wrapped)))
+    return tuple(keys)
+
+
+async def delete_records(session: Session, rows: Sequence[RecordRow]) -> list[WriteResult]:
+    """Delete versions of one course's records, with their history.
+
+    Raises:
+        CommandRejectedError: A record's policy does not allow it.
+    """
+    results = []
+    for start in range(0, len(rows), MAX_RECORDS_PER_COMMAND):
+        items = tuple(row.item for row in rows[start : start + MAX_RECORDS_PER_COMMAND])
+        results.append(
+            await session.send(RecordDelete(rows[0].course, items), label=record_label(rows[0].type))
+        )
+    return results
+
+
+async def upload_blob(
+    session: Session,
+    data: bytes = b"",
+    files: Sequence[CheckedFile] = (),
+    on_progress: Progress | None = None,
+) -> RecordBlob:
+    """Encrypt `files` followed by `data`, at least one byte in all, and store them on the local node.
+
+    Raises:
+        InvalidFileError: A file has changed since it was checked.
+        NodeRequestError: The node's disk is full.
+    """
+    key = generate_item_key()
+    manifest = await upload_files(
+        session.link, files, key=blob_file_key(key), on_progress=on_progress, trailer=data
+    )
+    return RecordBlob(manifest, sum(entry.file.size for entry in files) + len(data), key)
+
+
+async def read_blob(session: Session, blob: RecordBlob) -> bytes:
+    """Return a whole blob's plaintext. See `StoredFiles` for the errors, and for reading single files."""
+    stored = StoredFiles(session.link, blob.manifest, blob.file_key, ())
+    return b"".join([block async for block in stored.read_range(0, blob.size)])

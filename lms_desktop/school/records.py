@@ -1,0 +1,576 @@
+"""Versioned, encrypted course records whose types are declared instead of having commands of their own.
+
+A type is a subclass of `RecordContent`. Each `RecordAddress` of a type is a last-writer-wins register that
+keeps a bounded history. Nodes see a record's type, address, author and padded size, but not its content.
+"""
+
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Annotated, ClassVar, NamedTuple
+
+import msgspec
+from msgspec import Meta
+
+from lms_desktop.i18n import N_, _
+from lms_desktop.school import limits
+from lms_desktop.school.assignments import require_course_assignment
+from lms_desktop.school.courses import (
+    can_view_student_sql,
+    is_enrolled,
+    require_active_course,
+    require_ever_enrolled,
+    require_staff,
+    require_staff_for_student,
+)
+from lms_desktop.school.encrypted_items import (
+    EVERYONE,
+    ITEM_COLUMNS,
+    EncryptedItem,
+    EncryptedRow,
+    ErasableWrappedKey,
+    ItemPlaintext,
+    WrappedKey,
+    discard_item,
+    erase_items,
+    join_item,
+    require_new_item,
+    set_recipient,
+    store_item,
+    validate_encrypted_item,
+    validate_student_wrapped_key,
+)
+from lms_desktop.school.outcomes import Changes, Outcome
+from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.rules import (
+    CommandContext,
+    RuleResult,
+    insert,
+    register_tables,
+    require,
+    require_row,
+    rule,
+    select_int,
+)
+from lms_desktop.school.schema import (
+    AttachedBlob,
+    Command,
+    ContentHash,
+    Database,
+    FileSize,
+    Hash,
+    Number,
+    Numbers,
+    Trait,
+    length_range,
+    single_line,
+)
+from lms_desktop.trust.item_encryption import EncryptionContext, FileKey
+from lms_desktop.trust.wire import Record
+
+MAX_RECORDS_PER_COMMAND = 300
+
+
+class Writers(Enum):
+    """Who may save and delete a record. Graders are instructors and teaching assistants."""
+
+    INSTRUCTORS = auto()
+    GRADERS = auto()
+    STUDENT = auto()
+    GRADERS_AND_STUDENT = auto()
+
+
+class Readers(Enum):
+    """Who may read a record, besides the instructors and the teaching assistants of its student."""
+
+    STAFF = auto()
+    ASSISTANTS = auto()
+    """All of the course's teaching assistants. Not for per-student records."""
+    STUDENT = auto()
+    RELEASED = auto()
+    """The students to whom a version has been released."""
+    WITH_GRADE = auto()
+    """Like `RELEASED`, and releasing the student's grade for the assignment releases it too."""
+    EVERYONE = auto()
+    """It is as public as an assignment's instructions."""
+
+
+@dataclass(frozen=True, slots=True)
+class RecordPolicy:
+    """The rules for one type of record. Nodes enforce them, so they are part of the replicated format.
+
+    Attributes:
+        label: Names the type on screen. Mark it with `N_`.
+        changes: The areas whose views reload when a record changes.
+        per_student: Each record is about one student, and is erased with their data.
+        versions: How many versions to keep. The newest released one is kept in addition.
+        max_slots: The limit per course, assignment and student.
+        copied: Course copies include it.
+        audited: Saves appear in the audit log.
+    """
+
+    label: str
+    changes: Changes
+    per_student: bool = False
+    writers: Writers = Writers.INSTRUCTORS
+    readers: Readers = Readers.STAFF
+    versions: int = 5
+    max_slots: int = 1_000
+    copied: bool = False
+    audited: bool = True
+
+    @property
+    def is_releasable(self) -> bool:
+        """Whether staff decide when students may read it."""
+        return self.readers in (Readers.RELEASED, Readers.WITH_GRADE)
+
+
+RECORD_TYPES: dict[str, type["RecordContent"]] = {}
+
+
+class RecordContent(ItemPlaintext):
+    """Base class of a record's plaintext. A `RecordBlob` in a field named ``blob`` is stored with it."""
+
+    POLICY: ClassVar[RecordPolicy]
+
+    def __init_subclass__(cls) -> None:
+        if "TYPE" in vars(cls):
+            assert cls.TYPE not in RECORD_TYPES, f"duplicate record type {cls.TYPE}"
+            RECORD_TYPES[cls.TYPE] = cls
+
+    @classmethod
+    def validate(cls, db: Database, command: "RecordSave", ctx: CommandContext) -> None:
+        """Apply further rules to a save, raising `RuleViolationError` to reject it. It must not write."""
+
+
+def record_label(record_type: str) -> str:
+    """Return the localised name of a type of record."""
+    return _(RECORD_TYPES[record_type].POLICY.label) if record_type in RECORD_TYPES else record_type
+
+
+class RecordBlob(Record):
+    """An encrypted blob of ``size`` plaintext bytes. Whoever can read its record has its key."""
+
+    manifest: Hash
+    size: FileSize
+    key: Hash
+
+    def __repr__(self) -> str:
+        return f"RecordBlob(size={self.size})"
+
+    @property
+    def file_key(self) -> FileKey:
+        """The key for the blob's chunks."""
+        return blob_file_key(self.key)
+
+
+def blob_file_key(key: bytes) -> FileKey:
+    """Derive a `RecordBlob`'s chunk key. It has no context, so versions and copies can share the blob."""
+    return FileKey(key, EncryptionContext("recordfile", 0, 0, 0, b"", 0))
+
+
+class RecordAddress(NamedTuple):
+    """Identifies a record within its type. Unused parts are 0.
+
+    Without a student, ``assignment`` is the stable ID, so the record survives publishing and unpublishing.
+    """
+
+    course: int
+    assignment: int
+    student: int
+    slot: int
+
+
+class GroupItemKey(Record):
+    """An item key, wrapped for the teaching assistants of a group."""
+
+    group: Number
+    wrapped_key: ErasableWrappedKey
+
+
+class RecordSave(Command):
+    """Save a version of a record (course staff, as its type allows).
+
+    Attributes:
+        replaces: The version that this one is based on.
+        groups: Only for types that all teaching assistants read.
+        disclosed_key: The item key, only for public types.
+    """
+
+    TRAITS = Trait.RESTORABLE
+
+    type: Annotated[str, single_line(40)]
+    course: Number
+    assignment: Number | None
+    student: Number | None
+    slot: Annotated[int, Meta(ge=0, le=limits.MAX_NUMBER)]
+    replaces: Number | None
+    content: EncryptedItem
+    blob: AttachedBlob | None = None
+    groups: Annotated[tuple[GroupItemKey, ...], length_range(0, limits.MAX_GROUPS)] = ()
+    disclosed_key: ContentHash | None = None
+
+    @property
+    def address(self) -> RecordAddress:
+        """The record that this is a version of."""
+        return RecordAddress(self.course, self.assignment or 0, self.student or 0, self.slot)
+
+    def attached_blob(self) -> AttachedBlob | None:
+        return self.blob
+
+
+class OwnRecordSave(RecordSave):
+    """Save a version of a record about its author (students, as its type allows)."""
+
+    TRAITS = Trait.RESTORABLE | Trait.STUDENT_RESTORABLE | Trait.RESENT
+
+
+class SharedKey(Record):
+    """The key of a record's version, wrapped for a student or a group."""
+
+    item: Number
+    recipient: Number
+    wrapped_key: WrappedKey
+
+
+class RecordShare(Command):
+    """Atomically add recipients to versions of records (course staff). Obsolete versions are skipped."""
+
+    TRAITS = Trait.RESTORABLE
+
+    course: Number
+    keys: Annotated[tuple[SharedKey, ...], length_range(1, MAX_RECORDS_PER_COMMAND)]
+
+
+class RecordDelete(Command):
+    """Delete versions of records, and all earlier ones (their writers). A concurrent edit survives."""
+
+    TRAITS = Trait.RESTORABLE
+
+    course: Number
+    items: Annotated[tuple[Number, ...], length_range(1, MAX_RECORDS_PER_COMMAND)]
+
+
+register_tables("""
+CREATE TABLE IF NOT EXISTS school_records (
+    item INTEGER PRIMARY KEY,
+    type TEXT NOT NULL,
+    course INTEGER NOT NULL,
+    assignment INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    slot INTEGER NOT NULL,
+    position INTEGER NOT NULL,
+    conflicting INTEGER NOT NULL,
+    is_released INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS school_records_address ON school_records (
+    course, type, assignment, student, slot, position);
+""")
+_IN_SCOPE = "d.type = ? AND d.course = ? AND d.assignment = ? AND d.student = ?"
+
+
+class _Version(NamedTuple):
+    item: int
+    position: int
+    is_released: bool
+    client_session: bytes
+
+
+def _list_versions(db: Database, record_type: str, address: RecordAddress) -> list[_Version]:
+    sql = f"""
+        SELECT d.item, d.position, d.is_released, i.client_session
+        FROM school_records d CROSS JOIN school_items i ON i.item = d.item
+        WHERE {_IN_SCOPE} AND d.slot = ? ORDER BY d.position DESC"""
+    return [_Version(*row) for row in db.execute(sql, (record_type, *address))]
+
+
+def _find_version(db: Database, course: int, item: int) -> tuple[str, RecordAddress, int] | None:
+    """Return a version's type, address and log index, or None if it is obsolete."""
+    sql = """
+        SELECT d.type, d.assignment, d.student, d.slot, d.position FROM school_items i
+        LEFT JOIN school_records d ON d.item = i.item WHERE i.item = ? AND i.course = ?"""
+    record_type, *address, position = require_row(db, Outcome.UNKNOWN_ITEM, sql, (item, course))
+    return None if record_type is None else (record_type, RecordAddress(course, *address), position)
+
+
+def _delete_version(db: Database, item: int) -> None:
+    db.execute("DELETE FROM school_records WHERE item = ?", (item,))
+    discard_item(db, item)
+
+
+def _require_writer(db: Database, policy: RecordPolicy, address: RecordAddress, ctx: CommandContext) -> None:
+    if ctx.author == address.student:
+        require(policy.writers in (Writers.STUDENT, Writers.GRADERS_AND_STUDENT), Outcome.NOT_STAFF)
+        require(is_enrolled(db, address.course, ctx.author), Outcome.NOT_ENROLLED)
+        return
+    require(policy.writers is not Writers.STUDENT, Outcome.NOT_OWNER)
+    if policy.writers is Writers.INSTRUCTORS:
+        require_staff(db, address.course, ctx)
+    elif address.student:
+        require_staff_for_student(db, address.course, address.student, ctx)
+    else:
+        sql = "SELECT 1 FROM school_staff WHERE course = ? AND person = ?"
+        require_row(db, Outcome.NOT_STAFF, sql, (address.course, ctx.author))
+
+
+def _validate_address(db: Database, policy: RecordPolicy, command: RecordSave) -> None:
+    require(policy.per_student == (command.student is not None), Outcome.INVALID)
+    if command.student is not None:
+        require_course_assignment(db, command.course, command.assignment)
+        require_ever_enrolled(db, command.course, command.student)
+    elif command.assignment is not None:
+        stable_ids = get_stable_id(db, command.course, command.assignment)
+        require(StableIdRow(command.assignment) in stable_ids, Outcome.UNKNOWN_ASSIGNMENT)
+
+
+def _validate_group_key(db: Database, course: int, group: int, wrapped_key: WrappedKey) -> None:
+    sql = 'SELECT generation FROM school_groups WHERE "group" = ? AND course = ?'
+    (generation,) = require_row(db, Outcome.UNKNOWN_GROUP, sql, (group, course))
+    require(wrapped_key.key <= generation, Outcome.WRONG_GENERATION)
+
+
+def _validate_recipients(db: Database, policy: RecordPolicy, command: RecordSave) -> None:
+    content = command.content
+    if policy.readers is Readers.STUDENT:
+        require(content.student is not None, Outcome.WRONG_KEY)
+    else:
+        require(content.student is None or policy.is_releasable, Outcome.FOR_STAFF_ONLY)
+    require(content.group is None or policy.per_student, Outcome.FOR_STAFF_ONLY)
+    require(not command.groups or policy.readers is Readers.ASSISTANTS, Outcome.FOR_STAFF_ONLY)
+    require((command.disclosed_key is not None) == (policy.readers is Readers.EVERYONE), Outcome.WRONG_KEY)
+    validate_encrypted_item(db, command.course, command.student or 0, content)
+    for key in command.groups:
+        _validate_group_key(db, command.course, key.group, key.wrapped_key)
+
+
+def _check_limits(db: Database, policy: RecordPolicy, command: RecordSave, *, is_new: bool) -> None:
+    if is_new:
+        sql = f"SELECT count(DISTINCT slot) FROM school_records d WHERE {_IN_SCOPE}"
+        slots = select_int(db, sql, (command.type, *command.address[:3]))
+        require(slots < policy.max_slots, Outcome.TOO_MANY_RECORDS)
+    if command.blob is not None and command.student is not None:
+        used = select_int(db, "SELECT total(size) FROM school_items WHERE student = ?", (command.student,))
+        require(used + command.blob.size <= limits.STUDENT_QUOTA_BYTES, Outcome.QUOTA_EXCEEDED)
+
+
+@rule(
+    RecordSave,
+    300,
+    N_("{who} tried to save a course record."),
+    N_("{who} saved a record in “{course}”: {subject}."),
+    N_("{who} saved a record for {person} in “{course}”: {subject}."),
+    erase=erase_items,
+)
+def _apply_record_save(db: Database, command: RecordSave, ctx: CommandContext) -> RuleResult:
+    require(command.type in RECORD_TYPES, Outcome.UNKNOWN_KIND)
+    policy, address = RECORD_TYPES[command.type].POLICY, command.address
+    require_active_course(db, command.course)
+    _require_writer(db, policy, address, ctx)
+    _validate_address(db, policy, command)
+    _validate_recipients(db, policy, command)
+    earlier = _list_versions(db, command.type, address)
+    _check_limits(db, policy, command, is_new=not earlier)
+    RECORD_TYPES[command.type].validate(db, command, ctx)
+    item = require_new_item(db, ctx)
+
+    course, assignment, student, _slot = address
+    store_item(
+        db, command, ctx, command.type, command.content, course=course, assignment=assignment, student=student
+    )
+    for key in command.groups:
+        set_recipient(db, item, key.group, key.wrapped_key)
+    if command.disclosed_key is not None:
+        set_recipient(db, item, EVERYONE, WrappedKey(1, command.disclosed_key))
+    is_released = command.content.student is not None
+    conflicting = any(
+        last.item != command.replaces and last.client_session != ctx.client_session for last in earlier[:1]
+    )
+    insert(
+        db,
+        "school_records",
+        item=item,
+        type=command.type,
+        **address._asdict(),
+        position=ctx.index,
+        conflicting=conflicting,
+        is_released=is_released,
+    )
+    visible = None if is_released else next((version for version in earlier if version.is_released), None)
+    for version in earlier[policy.versions - 1 :]:
+        if version is not visible:
+            _delete_version(db, version.item)
+    return RuleResult(
+        (item, conflicting),
+        policy.changes,
+        course=course,
+        person=command.student,
+        count=int(policy.per_student),
+        subject=command.type,
+        audited=policy.audited,
+        assignment=command.assignment if policy.per_student else None,
+        student=command.student,
+    )
+
+
+@rule(
+    OwnRecordSave,
+    301,
+    N_("{who} tried to save a course record."),
+    N_("{who} saved a record in “{course}”: {subject}."),
+    erase=erase_items,
+)
+def _apply_own_record_save(db: Database, command: OwnRecordSave, ctx: CommandContext) -> RuleResult:
+    require(command.student == ctx.author, Outcome.NOT_OWNER)
+    return _apply_record_save(db, command, ctx)
+
+
+RECORD_KINDS = (RecordSave.KIND, OwnRecordSave.KIND)
+"""The commands whose audit subject is a record type."""
+
+
+@rule(RecordShare, 302, N_("{who} tried to share course records."), N_("{who} shared {items} in “{course}”."))
+def _apply_record_share(db: Database, command: RecordShare, ctx: CommandContext) -> RuleResult:
+    changes, shared = Changes.NOTHING, []
+    for key in command.keys:
+        # A group is not an enrolled student, so only instructors pass this for one.
+        require_staff_for_student(db, command.course, key.recipient, ctx)
+        if (version := _find_version(db, command.course, key.item)) is None:
+            continue
+        record_type, address, _position = version
+        policy = RECORD_TYPES[record_type].POLICY
+        if policy.readers is Readers.ASSISTANTS:
+            _validate_group_key(db, command.course, key.recipient, key.wrapped_key)
+        else:
+            require(policy.is_releasable, Outcome.FOR_STAFF_ONLY)
+            require(address.student in (0, key.recipient), Outcome.NOT_OWNER)
+            if policy.writers is Writers.INSTRUCTORS:
+                require_staff(db, command.course, ctx)
+            require_ever_enrolled(db, command.course, key.recipient)
+            validate_student_wrapped_key(db, key.recipient, key.wrapped_key)
+        changes |= policy.changes
+        shared.append((key, policy.is_releasable))
+    for key, is_released in shared:
+        set_recipient(db, key.item, key.recipient, key.wrapped_key)
+        db.execute("UPDATE school_records SET is_released = ? WHERE item = ?", (is_released, key.item))
+    effects = tuple((key.item, key.recipient) for key, _is_released in shared)
+    return RuleResult(effects, changes, course=command.course, count=len({item for item, _to in effects}))
+
+
+@rule(
+    RecordDelete, 303, N_("{who} tried to delete course records."), N_("{who} deleted {items} in “{course}”.")
+)
+def _apply_record_delete(db: Database, command: RecordDelete, ctx: CommandContext) -> RuleResult:
+    require_active_course(db, command.course)
+    changes, deleted = Changes.NOTHING, []
+    versions = [version for item in command.items if (version := _find_version(db, command.course, item))]
+    for record_type, address, position in versions:
+        policy = RECORD_TYPES[record_type].POLICY
+        _require_writer(db, policy, address, ctx)
+        if ctx.author == address.student:  # a student must not delete what staff wrote or collected
+            require(policy.writers is Writers.STUDENT, Outcome.NOT_STAFF)
+        changes |= policy.changes
+        deleted += [old.item for old in _list_versions(db, record_type, address) if old.position <= position]
+    for item in deleted:
+        _delete_version(db, item)
+    return RuleResult(
+        tuple(deleted), changes, course=command.course, count=len(versions), audited=bool(versions)
+    )
+
+
+class RecordRow(EncryptedRow):
+    """One version of a record, with the wrapped keys that its reader needs.
+
+    Attributes:
+        item: The version's ID.
+        conflicting: It replaced a version that its author had not seen.
+        is_released: At least one student has its key.
+    """
+
+    item: int
+    type: str
+    student: int
+    slot: int
+    position: int
+    author_name: str
+    conflicting: bool
+    is_released: bool
+
+
+class StableIdRow(Row):
+    """The ID that an assignment keeps while it is drafted, published and unpublished."""
+
+    stable_id: int
+
+
+@query
+def get_stable_id(db: Database, course: int, assignment: int) -> list[StableIdRow]:
+    """Look up an assignment or draft by its current or stable ID. An unknown one gives no rows."""
+    sql = """
+        SELECT stable_id FROM school_assignments WHERE course = :course AND :id IN (assignment, stable_id)
+        UNION SELECT stable_id FROM school_drafts WHERE course = :course AND :id IN (draft, stable_id)"""
+    return fetch_rows(StableIdRow, db.execute(sql, {"course": course, "id": assignment}))
+
+
+# A teaching assistant gets their group's key in place of the course's.
+_RECORDS = f"""
+SELECT d.*, {ITEM_COLUMNS}, ei.author, ei.client_session, ei.seq, ei.timestamp, p.name AS author_name,
+    coalesce(g.recipient, ei.staff_group) AS staff_group, coalesce(g.key, ei.staff_key) AS staff_key,
+    coalesce(g.wrapped_key, ei.staff_wrapped_key) AS staff_wrapped_key
+FROM school_records d {join_item("d.item", ":recipient")}
+JOIN school_people p ON p.person = ei.author
+LEFT JOIN school_item_recipients g ON g.item = d.item AND g.recipient = nullif(:group, 0)
+"""
+
+
+@query
+def list_records(  # noqa: PLR0913
+    db: Database,
+    record_type: str,
+    reader: int,
+    course: int,
+    assignment: int | None = None,
+    student: int | None = None,
+    slot: int | None = None,
+    history: bool = False,
+) -> list[RecordRow]:
+    """Return the newest version that `reader` may see of each matching record, in log order.
+
+    Erased versions are left out.
+
+    Args:
+        reader: A person, or 0 for what the instructors see.
+        assignment: None matches all, as for `student` and `slot`.
+        history: Include the earlier versions that are still kept.
+    """
+    policy = RECORD_TYPES[record_type].POLICY if record_type in RECORD_TYPES else None
+    is_public = policy is not None and policy.readers is Readers.EVERYONE
+    if assignment and policy is not None and not policy.per_student:
+        assignment = next((row.stable_id for row in get_stable_id(db, course, assignment)), assignment)
+    sql = 'SELECT min("group") FROM school_staff WHERE course = ? AND person = ?'
+    (group,) = db.execute(sql, (course, reader)).fetchone()
+    filters = {
+        "course": course,
+        "type": record_type,
+        "assignment": assignment,
+        "student": student,
+        "slot": slot,
+    }
+    where = " AND ".join(f"v.{name} = :{name}" for name, value in filters.items() if value is not None)
+    if group:
+        where += f" AND (v.student = 0 OR {can_view_student_sql('v.course', 'v.student', ':reader')})"
+    elif group is None and reader:
+        where += """ AND EXISTS (
+            SELECT 1 FROM school_item_recipients r WHERE r.item = v.item AND r.recipient = :recipient)"""
+    grouping = "v.item" if history else "v.assignment, v.student, v.slot"
+    sql = f"""{_RECORDS} WHERE ei.staff_wrapped_key <> x'00' AND d.item IN (SELECT item FROM (
+        SELECT v.item, max(v.position) FROM school_records v WHERE {where} GROUP BY {grouping}))
+        ORDER BY d.position"""
+    params = {**filters, "reader": reader, "recipient": EVERYONE if is_public else reader, "group": group}
+    return fetch_rows(RecordRow, db.execute(sql, params))
+
+
+@query
+def get_records(db: Database, items: Numbers) -> list[RecordRow]:
+    """Return the versions with these IDs that are still kept, as the instructors see them."""
+    sql = f"{_RECORDS} WHERE d.item IN (SELECT value FROM json_each(:items)) ORDER BY d.position"
+    params = {"items": msgspec.json.encode(items).decode(), "recipient": EVERYONE, "group": 0}
+    return fetch_rows(RecordRow, db.execute(sql, params))

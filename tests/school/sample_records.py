@@ -1,0 +1,38 @@
+"""Record types with one policy each, for tests that apply the rules in this process."""
+
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.records import Readers, RecordContent, RecordPolicy, Writers
+
+
+class Mark(RecordContent):
+    TYPE = "test-mark"
+    POLICY = RecordPolicy(
+        "Mark",
+        Changes.GRADES,
+        per_student=True,
+        writers=Writers.GRADERS,
+        readers=Readers.RELEASED,
+        versions=2,
+    )
+
+
+class Diary(RecordContent):
+    TYPE = "test-diary"
+    POLICY = RecordPolicy(
+        "Diary",
+        Changes.PROGRESS,
+        per_student=True,
+        writers=Writers.STUDENT,
+        readers=Readers.STUDENT,
+        max_slots=1,
+    )
+
+
+class Paper(RecordContent):
+    TYPE = "test-paper"
+    POLICY = RecordPolicy("Paper", Changes.ASSIGNMENTS, readers=Readers.RELEASED)
+
+
+class Guide(RecordContent):
+    TYPE = "test-guide"
+    POLICY = RecordPolicy("Guide", Changes.ASSIGNMENTS, readers=Readers.ASSISTANTS)
