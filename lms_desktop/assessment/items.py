@@ -18,8 +18,9 @@ from lms_desktop.assessment.prompts import (
     Markdown,
     Response,
 )
+from lms_desktop.assessment.text import item_plain_text
 from lms_desktop.assessment.types.base import FULL_CREDIT, Credit, InvalidItemError
-from lms_desktop.assessment.types.blanks import FillInBlanks
+from lms_desktop.assessment.types.blanks import BLANK_MARKER, FillInBlanks
 from lms_desktop.assessment.types.essay import Essay
 from lms_desktop.assessment.types.file_upload import FileUpload
 from lms_desktop.assessment.types.matching import Matching
@@ -86,6 +87,11 @@ class QuizItem(Record):
     correct_feedback: Markdown = ""
     incorrect_feedback: Markdown = ""
     images: Annotated[tuple[ItemImage, ...], PARTS] = ()
+
+    @property
+    def title(self) -> str:
+        """The name, or else the start of the text."""
+        return self.name or BLANK_MARKER.sub("____", item_plain_text(self.text))[:120] or _(self.body.LABEL)
 
     def validate(self) -> None:
         """Raise `InvalidItemError` unless the question can be stored, answered and scored."""

@@ -8,7 +8,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QLabel
 
-from lms_desktop.assessment.items import BODY_TYPES
+from lms_desktop.assessment.items import BODY_TYPES, item_image
 from lms_desktop.assessment.prompts import Response, ResponseFile
 from lms_desktop.client.errors import InvalidFileError
 from lms_desktop.views.items.body_editor import GrowingTextEdit
@@ -108,3 +108,11 @@ def test_a_failed_upload_is_reported_and_keeps_the_others(qtbot) -> None:
     view.answer.add_files([Path("huge"), Path("small")])
     qtbot.waitUntil(lambda: "Too large" in view.findChild(Banner).text())
     assert view.response().files == (ResponseFile("small", 1),)
+
+
+def test_svg_images_are_drawn(qtbot) -> None:
+    svg = b'<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"><circle r="4"/></svg>'
+    image = item_image(svg, ".svg")
+    text = ItemText("text", f"![circle]({image.name})", [image])
+    qtbot.addWidget(text)
+    qtbot.waitUntil(lambda: text.toPlainText() == "\N{OBJECT REPLACEMENT CHARACTER}", timeout=30_000)

@@ -1,6 +1,7 @@
 """Type a number, possibly with a unit. The first answer in range counts. Arithmetic is exact."""
 
 from fractions import Fraction
+from functools import lru_cache
 from typing import Annotated, Final
 
 from msgspec import Meta
@@ -97,6 +98,7 @@ class Numeric(ItemBody, tag="numeric"):
         return (f"{0 if value == ANY_NUMBER else value} {unit}".strip(),)
 
 
+@lru_cache(maxsize=1_024)
 def exact_number(text: str) -> Fraction:
     """Read a number in an answer key. Raises `InvalidItemError` if it is not one."""
     quantity = parse_quantity(text, decimal_comma=True)

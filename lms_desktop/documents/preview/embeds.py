@@ -1,13 +1,21 @@
 """Renders the formulas, code blocks and attached images of rich text in subprocesses."""
 
 import asyncio
+import base64
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final
 
 import msgspec
 
-from lms_desktop.documents.preview.content import CodeBlock, Formula, FormulaImage, ImageOutput, Markup
+from lms_desktop.documents.preview.content import (
+    CodeBlock,
+    Formula,
+    FormulaImage,
+    ImageOutput,
+    Markup,
+    RichText,
+)
 from lms_desktop.documents.preview.document import PREVIEW_LIMITS, open_file
 from lms_desktop.documents.preview.messages import EmbedRequest, RenderedPage, RenderRequest
 from lms_desktop.system.limited_process import LimitedProcess
@@ -54,8 +62,21 @@ async def render_embed(embed: Formula | CodeBlock) -> FormulaImage | Markup | No
     return result
 
 
+async def _render_svg(data: bytes) -> ImageOutput | None:
+    """On its own, an SVG file would be opened as source code."""
+    page = b'<img src="data:image/svg+xml;base64,%s">' % base64.b64encode(data)
+    document, opened = await open_file(page, "image.html")
+    document.close()
+    match opened.content:
+        case RichText(parts=[Markup(embeds=[ImageOutput() as image])]):
+            return image
+    return None
+
+
 async def render_image_file(data: bytes) -> ImageOutput | None:
     """Decode an image file, or return None if it is not one. Raises like `render_embed`."""
+    if data.lstrip(b"\xef\xbb\xbf \r\n").startswith(b"<"):
+        return await _render_svg(data)
     document, opened = await open_file(data, "image")
     try:
         if not opened.is_image:
