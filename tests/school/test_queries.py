@@ -301,7 +301,7 @@ def test_audit_log_shows_names_verbatim(world: World) -> None:
     assert row.message == "Ada Admin added <b>Bobby</b> {0} with the username bobby."
 
 
-_EXAMPLES = {int: 1, str: "ann", bytes: bytes(32), AuditFilter: AuditFilter()}
+_EXAMPLES = {int: 1, int | None: 1, bool: False, str: "ann", bytes: bytes(32), AuditFilter: AuditFilter()}
 
 
 @pytest.mark.parametrize("name", sorted(QUERIES))
