@@ -152,7 +152,9 @@ class MajorityRollbackDetector:
         )
 
     def _has_applied(self, announcement: CommitAnnouncement) -> bool:
-        position = self._ledger.position_at(announcement.index)
+        position = (
+            self._ledger.position_at(announcement.index) if self._host.applied >= announcement.index else None
+        )
         return position is not None and position[0] == announcement.head
 
     def _is_majority(self, machines: Set[int]) -> bool:

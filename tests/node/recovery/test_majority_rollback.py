@@ -67,7 +67,7 @@ class Node:
         )
         self.host.voters, self.host.is_disk_full = (ME, OTHER, THIRD), False
         self.host.transport = SimpleNamespace(boots=self.boots)
-        self.host.entry = lambda index: SimpleNamespace(head=head(index))
+        self.host.ledger.position_at = lambda index: (head(index), 0)
         self.host.raft = SimpleNamespace(configuration=SimpleNamespace(voters=voters), log=SimpleNamespace())
         self.host.raft.leader = leader
         self.gossip: Any = SimpleNamespace(reports={}, forked=set(), confirmed_index=0)
@@ -111,6 +111,13 @@ def test_leader_detects_a_machine_that_is_ahead(tmp_path: Path, school: Cluster)
     assert node.run_ticks(ticks=CONFIRMATION_TICKS - 1) is None, "the entries may be in flight"
     assert node.run_ticks(ticks=1) == MajorityRollback("PC-8", 19, False)
     assert "“PC-8” still has the lost data" in node.host.alarms[Alarm.MAJORITY_ROLLBACK].message
+
+
+def test_guest_is_never_named_as_the_source_for_recovery(tmp_path: Path, school: Cluster) -> None:
+    school.ledger.db.execute("UPDATE school_machines SET room = token WHERE machine = ?", (WORKSTATION,))
+    node = Node(tmp_path, school, 12, ME)
+    node.receive_status(WORKSTATION, 19)
+    assert node.run_ticks() is None
 
 
 def test_follower_detects_a_forked_machine(tmp_path: Path, school: Cluster) -> None:

@@ -86,6 +86,22 @@ def test_announcements_reach_all_learners_in_idle_cluster(
     run(main)
 
 
+def test_guest_with_a_snapshot_gets_entries_instead_of_segments(tmp_path: Path) -> None:
+    async def main() -> None:
+        async with learner_cluster(tmp_path, 1) as cluster:
+            await cluster.wait_for_applied(await cluster.write())
+            voter, guest = await cluster.leader(), cluster.nodes[cluster.learners[0]]
+            head = voter.host.raft.log.position(2).head
+            voter.host.raft.log.compact(voter.host.raft.log.position(5))
+            for from_snapshot, expected in ((False, SegmentsAvailable), (True, PulledEntries)):
+                request = PullEntries(2, head, 0, True, from_snapshot)
+                assert isinstance(
+                    await guest.endpoint.transport.request(voter.number, request, WAIT_S), expected
+                )
+
+    run(main)
+
+
 def test_learner_applies_clock_correction(tmp_path: Path) -> None:
     async def main() -> None:
         async with learner_cluster(tmp_path, 1) as cluster:

@@ -14,16 +14,18 @@ import pytest
 from msgspec import structs
 
 from lms_desktop.config import Provisioning, Seed
+from lms_desktop.node.errors import PeerError
 from lms_desktop.node.ledger.ledger import Ledger
 from lms_desktop.node.machine.runtime import cancel_and_wait
 from lms_desktop.node.machine.timeouts import Timeouts
 from lms_desktop.node.snapshots import files, rows
 from lms_desktop.node.snapshots.installer import SnapshotInstaller, discard_snapshot
+from lms_desktop.node.snapshots.old_entries import OldEntryFetcher
 from lms_desktop.node.snapshots.producer import SnapshotProducer
 from lms_desktop.node.snapshots.voter_history import VOTER_CHAIN_FILE
 from lms_desktop.node.storage.log_storage import LogStorage
 from lms_desktop.node.transport.cluster_file import ClusterInfo, LocalMachine
-from lms_desktop.protocol.peers import GetSnapshotChunk, GetSnapshotOffer, SnapshotOffer
+from lms_desktop.protocol.peers import GetLogEntry, GetSnapshotChunk, GetSnapshotOffer, SnapshotOffer
 from lms_desktop.school.audit import Checkpoint, Purge
 from lms_desktop.school.machines import GuestTokenAdd
 from lms_desktop.school.people import PersonRename
@@ -348,6 +350,20 @@ async def test_chunk_cannot_write_outside_the_ledger(lab: SnapshotLab) -> None:
     for chunk in (msgpack.packb("raft_history") + msgpack.packb([1, b""]), b"", b"\xc1"):
         with pytest.raises(WireError):
             rows.load_chunk(db, chunk)
+
+
+@with_lab
+async def test_old_entry_is_accepted_only_if_it_matches_the_hash_chain(lab: SnapshotLab) -> None:
+    reader, honest = lab.running[2], lab.running[4]
+    fetcher, entry = OldEntryFetcher(reader.host, reader.local), lab.school.entries[lab.secret_index - 1]
+    forged = structs.replace(entry, payload=lab.school.entries[-1].payload)
+    for node in lab.running.values():
+        node.endpoint.transport.on_request(GetLogEntry, lambda *_: forged)
+    await honest.endpoint.transport.request(2, GetLogEntry(1), WAIT_S)  # It now counts as online.
+    with pytest.raises(PeerError, match="could not be downloaded"):
+        await fetcher._fetch(entry.index)
+    OldEntryFetcher(honest.host, honest.local)
+    assert await fetcher._fetch(entry.index) == entry
 
 
 @pytest.mark.slow
