@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from lms_desktop.assessment.interchange.conversion import ConvertedItem
 from lms_desktop.assessment.interchange.html_text import TextImporter
-from lms_desktop.assessment.interchange.moodle_export import write_moodle_xml
+from lms_desktop.assessment.interchange.moodle_export import MoodleExport
 from lms_desktop.assessment.interchange.reader import QuestionFileError, read_questions
 from lms_desktop.assessment.items import QuizItem
 from lms_desktop.assessment.text import item_plain_text, literal_text
@@ -34,6 +34,12 @@ def only(text: str) -> QuizItem:
     (result,) = read(text)
     assert result.item, result.notes
     return result.item
+
+
+def write_moodle_xml(items: list[QuizItem]) -> tuple[bytes, list[ConvertedItem]]:
+    export = MoodleExport()
+    export.add(items)
+    return export.to_bytes(), export.report
 
 
 def percent(item: QuizItem, answer: object) -> int | None:

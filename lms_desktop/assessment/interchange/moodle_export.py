@@ -35,22 +35,29 @@ from lms_desktop.assessment.types.true_false import TrueFalse
 from lms_desktop.i18n import _
 
 
-def write_moodle_xml(items: Iterable[QuizItem]) -> tuple[bytes, list[ConvertedItem]]:
-    """Return the file, and the questions that differ in it or were left out."""
-    root, category, report = etree.Element("quiz"), "", []
-    for item in items:
-        if item.category != category:
-            category = item.category
-            path = f"$course$/top/{category}".rstrip("/").replace("\N{DIVISION SLASH}", "//")
-            _add(_add(_add(root, "question", type="category"), "category"), "text", path)
-        writer = _MoodleWriter(item)
-        try:
-            root.append(writer.write())
-        except InvalidItemError as error:
-            report.append(ConvertedItem(item.title, None, (str(error),)))
-        if writer.notes:
-            report.append(ConvertedItem(item.title, item, tuple(dict.fromkeys(writer.notes))))
-    return etree.tostring(root, encoding="UTF-8", xml_declaration=True, pretty_print=True), report
+class MoodleExport:
+    """Builds one file. `report` lists the questions that differ in it or were left out."""
+
+    def __init__(self) -> None:
+        self._root, self._category = etree.Element("quiz"), ""
+        self.report: list[ConvertedItem] = []
+
+    def add(self, items: Iterable[QuizItem]) -> None:
+        for item in items:
+            if item.category != self._category:
+                self._category = item.category
+                path = f"$course$/top/{item.category}".rstrip("/").replace("\N{DIVISION SLASH}", "//")
+                _add(_add(_add(self._root, "question", type="category"), "category"), "text", path)
+            writer = _MoodleWriter(item)
+            try:
+                self._root.append(writer.write())
+            except InvalidItemError as error:
+                self.report.append(ConvertedItem(item.title, None, (str(error),)))
+            if writer.notes:
+                self.report.append(ConvertedItem(item.title, item, tuple(dict.fromkeys(writer.notes))))
+
+    def to_bytes(self) -> bytes:
+        return bytes(etree.tostring(self._root, encoding="UTF-8", xml_declaration=True, pretty_print=True))
 
 
 def _add(parent: Element, tag: str, text: object = "", **attributes: str) -> Element:

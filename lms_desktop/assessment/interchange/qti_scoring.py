@@ -74,6 +74,7 @@ class Interaction:
                 self.correct,
                 *((option,) for option in options),
                 *(tuple(correct ^ {option}) for option in options),
+                *(tuple({*self.correct[1:], option}) for option in options),
                 *(options[: count + 1] for count in range(len(options))),
             ]
         if self.kind == "number":

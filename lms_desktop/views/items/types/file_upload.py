@@ -54,7 +54,7 @@ class FileUploadWidget(AnswerWidget):
 
     def add_files(self, paths: Sequence[Path]) -> None:
         """Upload files. Each replaces an earlier one of the same name."""
-        if len({file.name for file in (*self._files, *paths)}) > MAX_RESPONSE_FILES:
+        if len({file.name for file in self._files} | {path.name for path in paths}) > MAX_RESPONSE_FILES:
             text = _("You can add up to {limit} files. Put more into a ZIP file.")
             self._status.set_message(text.format(limit=MAX_RESPONSE_FILES), "danger")
         elif not self._is_read_only:
