@@ -14,10 +14,10 @@ from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses import course, sources
 from lms_desktop.client.errors import SignInError
 from lms_desktop.client.files.printouts import PrintableInvitation
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.grading import grades
 from lms_desktop.client.machines import machines, setup
-from lms_desktop.client.people import people
+from lms_desktop.client.people import cohorts, people
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.questions import discussions, tutor
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import submit
@@ -164,6 +164,9 @@ class DemoSchool:
                 seeded[course[0]] = await self._seed_course(instructor, students, *course)
 
             await run_concurrently(enumerate(sample_courses(), start=1), fill, limit=SEED_CONCURRENCY)
+            members = [student.person.number for student in students]
+            cohort = await cohorts.save_cohort(administrator, title="10A", added=members)
+            await cohorts.link_cohort(instructor, course=seeded[1][0], cohort=cohort)
             await joining
             on_progress(_("Indexing materials and adding sample discussions"))
             await seed_discussions(instructor, students, *seeded[1], self.index_timeout_s)

@@ -56,7 +56,7 @@ def read_columns(data: bytes, required: str, *optional: str) -> list[tuple[str, 
     return records
 
 
-def read_rows(data: bytes) -> Iterator[tuple[int, list[str]]]:
+def read_rows(data: bytes, max_bytes: int = MAX_BYTES) -> Iterator[tuple[int, list[str]]]:
     """Yield (1-based line number, cells) for each non-blank row, including the header.
 
     Whitespace within cells is collapsed.
@@ -64,7 +64,7 @@ def read_rows(data: bytes) -> Iterator[tuple[int, list[str]]]:
     Raises:
         CsvFormatError: The file is too large, wrongly encoded or malformed.
     """
-    reader = csv_reader(_decode(data), has_header=True)
+    reader = csv_reader(_decode(data, max_bytes), has_header=True)
     start_line = 1
     while True:
         try:
@@ -83,11 +83,11 @@ def read_rows(data: bytes) -> Iterator[tuple[int, list[str]]]:
         start_line = reader.line_num + 1
 
 
-def _decode(data: bytes) -> str:
-    if len(data) > MAX_BYTES:
+def _decode(data: bytes, max_bytes: int) -> str:
+    if len(data) > max_bytes:
         raise CsvFormatError(
             _("The file is larger than {limit} MB. Choose a smaller CSV file.").format(
-                limit=MAX_BYTES // 1000000
+                limit=max_bytes // 1000000
             )
         )
     encoding = "utf-16" if data.startswith((b"\xff\xfe", b"\xfe\xff")) else "utf-8-sig"

@@ -202,6 +202,11 @@ CREATE TABLE IF NOT EXISTS school_enrolments (
     PRIMARY KEY (course, student)
 ) WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS school_enrolments_student ON school_enrolments (student, active);
+CREATE TABLE IF NOT EXISTS school_cohort_enrolments ( -- those that a cohort created and may end
+    course INTEGER NOT NULL,
+    student INTEGER NOT NULL,
+    PRIMARY KEY (course, student)
+) WITHOUT ROWID;
 """)
 
 
@@ -258,6 +263,30 @@ def is_enrolled(db: Database, course: int, student: int) -> bool:
         ).fetchone()
         is not None
     )
+
+
+def add_enrolments(db: Database, course: int, students: Collection[int], timestamp: int) -> None:
+    """Enrol students who are not currently enrolled."""
+    db.executemany(
+        "INSERT INTO school_enrolments VALUES (?, ?, 1, ?, 0) "
+        "ON CONFLICT DO UPDATE SET active = 1, timestamp = excluded.timestamp",
+        [(course, student, timestamp) for student in students],
+    )
+
+
+def end_enrolments(db: Database, course: int, students: Collection[int], timestamp: int) -> None:
+    """Unenrol students and remove them from their groups."""
+    db.executemany(
+        'UPDATE school_enrolments SET active = 0, timestamp = ?, "group" = 0 '
+        "WHERE course = ? AND student = ?",
+        [(timestamp, course, student) for student in students],
+    )
+    _detach_from_cohorts(db, course, students)
+
+
+def _detach_from_cohorts(db: Database, course: int, students: Collection[int]) -> None:
+    sql = "DELETE FROM school_cohort_enrolments WHERE course = ? AND student = ?"
+    db.executemany(sql, [(course, student) for student in students])
 
 
 def require_ever_enrolled(db: Database, course: int, student: int) -> None:
@@ -515,11 +544,8 @@ def _apply_course_enrol(db: Database, command: CourseEnrol, ctx: CommandContext)
         require(row[0] == Role.STUDENT, Outcome.WRONG_ROLE)
         require(row[1], Outcome.PERSON_INACTIVE)
     new = tuple(student for student in command.students if not is_enrolled(db, command.course, student))
-    db.executemany(
-        "INSERT INTO school_enrolments VALUES (?, ?, 1, ?, 0) "
-        "ON CONFLICT DO UPDATE SET active = 1, timestamp = excluded.timestamp",
-        [(command.course, student, ctx.timestamp) for student in new],
-    )
+    add_enrolments(db, command.course, new, ctx.timestamp)
+    _detach_from_cohorts(db, command.course, command.students)
     return RuleResult((command.course, new), Changes.COURSES, course=command.course, count=len(new))
 
 
@@ -534,11 +560,7 @@ def _apply_course_unenrol(db: Database, command: CourseUnenrol, ctx: CommandCont
     require_staff_or_administrator(db, command.course, ctx)
     require(len(set(command.students)) == len(command.students), Outcome.DUPLICATE)
     unenrolled = tuple(student for student in command.students if is_enrolled(db, command.course, student))
-    db.executemany(
-        'UPDATE school_enrolments SET active = 0, timestamp = ?, "group" = 0 '
-        "WHERE course = ? AND student = ?",
-        [(ctx.timestamp, command.course, student) for student in unenrolled],
-    )
+    end_enrolments(db, command.course, unenrolled, ctx.timestamp)
     return RuleResult(
         (command.course, unenrolled), Changes.COURSES, course=command.course, count=len(unenrolled)
     )

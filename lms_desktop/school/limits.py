@@ -34,6 +34,8 @@ MAX_CIPHERTEXT_BYTES = 61_480
 
 MAX_STUDENTS_PER_COMMAND = 2_000
 MAX_GRADES_PER_COMMAND = 300
+MAX_COHORTS = 5_000
+MAX_COHORT_MEMBERS = 10_000
 MAX_STAFF = 100
 MAX_GROUPS = 16
 """Per course. One command rotates every group's key, which also limits the assistants per group."""

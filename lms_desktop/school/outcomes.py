@@ -90,6 +90,9 @@ class Outcome(IntEnum):
     HAS_STUDENT_ACTIVITY = 109
     UNKNOWN_GROUP = 110
     TOO_MANY_GROUPS = 111
+    UNKNOWN_COHORT = 360
+    TOO_MANY_COHORTS = 361
+    COHORT_FULL = 362
     SUBMISSION_TOO_LARGE = 112
     UNKNOWN_SECTION = 113
 
@@ -279,6 +282,9 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.HAS_STUDENT_ACTIVITY: N_(
         "This item has student activity and cannot be unpublished. Archive it instead to keep their work."
     ),
+    Outcome.UNKNOWN_COHORT: N_("This class no longer exists."),
+    Outcome.TOO_MANY_COHORTS: N_("The school has too many classes. Delete those of earlier years."),
+    Outcome.COHORT_FULL: N_("This class has too many members. Split it into smaller classes."),
     Outcome.UNKNOWN_GROUP: N_("Group not found in this course."),
     Outcome.TOO_MANY_GROUPS: N_("This course has reached its limit of {limit} groups. Remove one first."),
     Outcome.UNKNOWN_DRAFT: N_(

@@ -49,6 +49,9 @@ class Role(IntEnum):
 
 
 PersonName = Annotated[Name, Erasable(ERASED_TEXT)]
+ROSTER_HASH_BYTES = 16
+RosterHash = Annotated[bytes, length_range(0, ROSTER_HASH_BYTES), Erasable(b"")]
+"""A hash of an external ID or email address, by which later rosters are matched. Empty if unknown."""
 WrappedKeysBytes = Annotated[bytes, length_range(1, limits.MAX_WRAPPED_PERSON_KEYS_BYTES)]
 
 
@@ -65,6 +68,8 @@ class PersonAdd(Command):
     username: Username
     role: Role
     invitation: PublicKey
+    id_hash: RosterHash = b""
+    email_hash: RosterHash = b""
 
 
 class PersonInvite(Command):
@@ -110,6 +115,8 @@ class PersonRename(Command):
     person: Number
     name: PersonName
     username: Username
+    id_hash: RosterHash = b""
+    email_hash: RosterHash = b""
 
 
 _ACCEPTANCE_TAG = b"LMS/v1/accept\0"
@@ -135,6 +142,8 @@ CREATE TABLE IF NOT EXISTS school_people (
     person INTEGER PRIMARY KEY,
     name TEXT NOT NULL,
     username TEXT NOT NULL,
+    id_hash BLOB NOT NULL DEFAULT x'',
+    email_hash BLOB NOT NULL DEFAULT x'',
     role INTEGER NOT NULL,
     key INTEGER NOT NULL,
     encryption BLOB,
@@ -162,7 +171,12 @@ CREATE TABLE IF NOT EXISTS school_invitations (
 CREATE INDEX IF NOT EXISTS school_invitations_person ON school_invitations (person, state);
 """)
 """Usernames are not unique here, because a uniqueness rule would replay differently after a purge."""
-_ERASED_VALUES = {"name": ERASED_TEXT, "username": ERASED_USERNAME}
+_ERASED_VALUES: dict[str, str | bytes] = {
+    "name": ERASED_TEXT,
+    "username": ERASED_USERNAME,
+    "id_hash": b"",
+    "email_hash": b"",
+}
 
 
 def role_of(db: Database, person: int) -> Role:
@@ -238,6 +252,8 @@ def _apply_person_add(db: Database, command: PersonAdd, ctx: CommandContext) -> 
         person=person,
         name=command.name,
         username=command.username,
+        id_hash=command.id_hash,
+        email_hash=command.email_hash,
         role=command.role,
         key=0,
         timestamp=ctx.timestamp,
@@ -405,8 +421,9 @@ def _apply_person_rename(db: Database, command: PersonRename, ctx: CommandContex
         (command.person,),
     )
     db.execute(
-        "UPDATE school_people SET name = ?, username = ?, position = ? WHERE person = ?",
-        (command.name, command.username, ctx.index, command.person),
+        "UPDATE school_people SET name = ?, username = ?, id_hash = ?, email_hash = ?, position = ? "
+        "WHERE person = ?",
+        (command.name, command.username, command.id_hash, command.email_hash, ctx.index, command.person),
     )
     name, subject_index = row
     return RuleResult(
@@ -449,6 +466,8 @@ class AccountRow(PersonRow):
 
     courses: Annotated[tuple[str, ...], length_range(0, MAX_ARRAY_ITEMS)]
     shares_username: bool
+    id_hash: bytes
+    email_hash: bytes
 
 
 class PersonKeysRow(PersonRow):
@@ -506,7 +525,10 @@ def list_accounts(db: Database) -> list[AccountRow]:
     ):
         titles.setdefault(person, []).append(title)
     shares = ", EXISTS (SELECT 1 FROM school_people o WHERE o.username = p.username AND o.person <> p.person)"
-    cursor = db.execute(_PEOPLE.format(more=f"{shares} AS shares_username") + "ORDER BY p.name, p.person")
+    cursor = db.execute(
+        _PEOPLE.format(more=f"{shares} AS shares_username, p.id_hash, p.email_hash")
+        + "ORDER BY p.name, p.person"
+    )
     return fetch_rows(AccountRow, cursor, lambda row: {"courses": tuple(titles.get(row["person"], ()))})
 
 

@@ -4,6 +4,7 @@ from lms_desktop.school import (  # noqa: F401
     announcements,
     assignments,
     audit,
+    cohorts,
     courses,
     discussions,
     drafts,

@@ -10,9 +10,9 @@ from unittest.mock import patch
 
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.grading import bulk_download
 from lms_desktop.client.people import people
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Session
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.trust.primitives import random_bytes

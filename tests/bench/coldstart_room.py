@@ -18,9 +18,9 @@ from pathlib import Path
 
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.people import people
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Person, Role, School, Session
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from lms_desktop.client.people import people
+from lms_desktop.client.people.roster import importer
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
 
 MACHINES = ("A", "B", "C")
@@ -27,9 +28,9 @@ async def _measure(folder: Path, students: int) -> dict[str, float]:
         path = folder / "students.csv"
         path.write_text(make_roster_csv(students), encoding="utf-8")
         started_at = time.perf_counter()
-        preview = await people.preview_roster(admin, path=path)
+        preview = await importer.preview_students(admin, path=path)
         previewed_at = time.perf_counter()
-        result = await people.import_roster(admin, preview=preview)
+        result = (await importer.import_roster(admin, preview)).invited
         imported_at = time.perf_counter()
         await people.save_invitations(
             admin, invitations=result.invitations, destination=folder / "slips.pdf", per_page=3
@@ -40,7 +41,7 @@ async def _measure(folder: Path, students: int) -> dict[str, float]:
         assert not result.pending
         return {
             "people": len(result.invitations),
-            "bad_rows": len(preview.roster.invalid),
+            "bad_rows": len(preview.skipped),
             "preview_s": round(previewed_at - started_at, 3),
             "import_s": round(imported_at - previewed_at, 3),
             "slips_s": round(saved_at - imported_at, 3),
@@ -51,8 +52,13 @@ async def _measure(folder: Path, students: int) -> dict[str, float]:
 
 
 def make_roster_csv(students: int) -> str:
-    """Return a roster with 50 invalid rows: no username, no name, a duplicate or an unknown role."""
-    bad = ("Nobody Known,,", ",no.name,", "Twice Named,student.0,", "Wrong Role,wrong.role,headmaster")
+    """Return a roster with 50 invalid rows: a bad username, no name, a duplicate or an unknown role."""
+    bad = (
+        "Nobody Known,has spaces,",
+        ",no.name,",
+        "Twice Named,student.0,",
+        "Wrong Role,wrong.role,headmaster",
+    )
     rows = [f"Student Number {number},student.{number}," for number in range(students - INVALID_ROWS)]
     step = len(rows) // INVALID_ROWS
     for number in range(INVALID_ROWS):

@@ -18,8 +18,8 @@ from lms_desktop.cli import verify
 from lms_desktop.client.courses import course
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.preflight import CheckedFile, inspect_all
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.people import people
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details

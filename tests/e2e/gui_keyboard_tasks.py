@@ -16,9 +16,9 @@ from pathlib import Path
 from PySide6.QtWidgets import QAbstractItemView
 
 from lms_desktop.client.courses import course as courses
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.machines import machines
 from lms_desktop.client.people import people
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Session
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import INSTRUCTOR, STUDENTS, DemoSchool, due_in_days, submit_file

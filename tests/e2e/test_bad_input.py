@@ -16,11 +16,12 @@ from lms_desktop.client.errors import (
     SignedOutError,
     SignInError,
 )
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.grading import gradebook, grades
 from lms_desktop.client.home import dashboard
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.people import people
+from lms_desktop.client.people.people import NewPerson
+from lms_desktop.client.people.roster import importer
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.client.timeouts import UNATTENDED
@@ -170,13 +171,16 @@ def test_invalid_fields_are_rejected_by_the_client(classroom: Classroom) -> None
 
 def test_a_roster_with_bad_rows_is_previewed_line_by_line(classroom: Classroom, tmp_path: Path) -> None:
     path = tmp_path / "roster.csv"
-    path.write_text(f"username;name\n{MIA};Mia Again\nnew1;New One\nnew1;Twice\n;Nobody\n", "utf-8-sig")
-    preview = asyncio.run(people.preview_roster(classroom.admin, path=path))
-    assert [person.username for person in preview.roster.people] == ["new1"]
-    assert [error.line for error in preview.roster.invalid] == [2, 4, 5]
+    path.write_text(f"username;name\n{MIA};Someone Else\nnew1;New One\nnew1;Twice\nnobody;\n", "utf-8-sig")
+    preview = asyncio.run(importer.preview_students(classroom.admin, path=path))
+    assert [new.person.username for new in preview.new] == ["new1"]
+    assert [error.line for error in preview.skipped] == [2, 4, 5]
     path.write_text("who,where\nmia,here\n")
-    with pytest.raises(InvalidFileError, match="missing") as caught:
-        asyncio.run(people.preview_roster(classroom.admin, path=path))
+    with pytest.raises(InvalidInputError, match="missing"):
+        asyncio.run(importer.preview_students(classroom.admin, path=path))
+    path.write_text("")
+    with pytest.raises(InvalidFileError, match="empty") as caught:
+        asyncio.run(importer.preview_students(classroom.admin, path=path))
     assert caught.value.location == "roster.csv"
 
 

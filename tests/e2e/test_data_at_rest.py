@@ -9,9 +9,9 @@ from pathlib import Path
 
 from lms_desktop.client.courses import announcements, course, extensions
 from lms_desktop.client.files.preflight import inspect_file
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.grading import comment_bank, grades, returned_files
 from lms_desktop.client.people import erasure, people
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.questions import discussions
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit

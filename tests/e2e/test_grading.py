@@ -22,7 +22,6 @@ from lms_desktop.client.errors import (
     InvalidFileError,
     InvalidInputError,
 )
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.grading import (
     bulk_download,
     comment_bank,
@@ -35,6 +34,7 @@ from lms_desktop.client.grading.grade_csv import ImportState
 from lms_desktop.client.grading.local_drafts import save_local_draft
 from lms_desktop.client.grading.returned_files import ReturnState
 from lms_desktop.client.people import people
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, School, Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from tests.client import pdfs

@@ -12,10 +12,10 @@ from lms_desktop.client.courses.course import get_assignment, load_course_detail
 from lms_desktop.client.courses.overrides import load_overrides
 from lms_desktop.client.encryption import GradeContent, SubmissionContent
 from lms_desktop.client.errors import CannotDecryptError, CommandRejectedError
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.people import people
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.questions import discussions
 from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.resources import resource

@@ -7,12 +7,12 @@ import pytest
 
 from lms_desktop.client.courses import course, extensions, staff
 from lms_desktop.client.errors import CannotDecryptError, SignInError
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.gradebook import load_own_grades
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
 from lms_desktop.client.home import dashboard
 from lms_desktop.client.people import people
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.questions import discussions
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.signin import sign_in

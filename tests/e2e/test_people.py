@@ -8,11 +8,13 @@ import pytest
 
 from lms_desktop.client import signin
 from lms_desktop.client.errors import CommandRejectedError, InvalidFileError, InvalidInputError, SignInError
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.people import audit, people
+from lms_desktop.client.people.people import NewPerson
+from lms_desktop.client.people.roster import importer
 from lms_desktop.client.session import Role, Session
 from lms_desktop.demo.school import DemoSchool
 from lms_desktop.school.audit import AuditFilter
+from lms_desktop.school.cohorts import list_cohorts
 from lms_desktop.school.outcomes import Outcome
 from lms_desktop.school.people import AccountRow, PersonAdd
 from lms_desktop.trust.keyring import derive_invitation_key, generate_invitation_code
@@ -35,16 +37,16 @@ def test_roster_import_reports_each_invalid_row(tmp_path: Path) -> None:
         admin = await school.create_cluster()
         path = tmp_path / "students.csv"
         path.write_text(make_roster_csv(STUDENTS), encoding="utf-8-sig")
-        preview = await people.preview_roster(admin, path=path)
-        assert len(preview.roster.people) == STUDENTS - INVALID_ROWS
+        preview = await importer.preview_students(admin, path=path)
+        assert len(preview.new) == STUDENTS - INVALID_ROWS
         lines = path.read_text("utf-8-sig").splitlines()
-        bad = {row.line: row.problem for row in preview.roster.invalid}
+        bad = {row.line: row.problem for row in preview.skipped}
         assert len(bad) == INVALID_ROWS
         for line, message in bad.items():
             name, username, role = lines[line - 1].split(",")
             reason = (
-                "username is missing"
-                if not username
+                "username must be"
+                if " " in username
                 else "name"
                 if not name
                 else "headmaster"
@@ -54,7 +56,11 @@ def test_roster_import_reports_each_invalid_row(tmp_path: Path) -> None:
             assert reason in message, (line, lines[line - 1], message)
         await people.add_person(admin, person=NewPerson("student.7", "Taken Meanwhile"))
         progress: list[int] = []
-        result = await people.import_roster(admin, preview=preview, on_progress=progress.append)
+        result = (
+            await importer.import_roster(
+                admin, preview, on_progress=lambda done, _total: progress.append(done)
+            )
+        ).invited
         ((rejected, error),) = result.rejected
         assert (rejected.username, result.pending) == ("student.7", 0)
         assert error
@@ -65,12 +71,13 @@ def test_roster_import_reports_each_invalid_row(tmp_path: Path) -> None:
             admin, invitations=result.invitations[:40], destination=tmp_path / "invitations.pdf", per_page=3
         )
         assert pdf.read_bytes().startswith(b"%PDF")
-        second_preview = await people.preview_roster(admin, path=path)
-        assert not second_preview.roster.people, "importing again must not add duplicates"
+        second_preview = await importer.preview_students(admin, path=path)
+        assert not second_preview.new, "importing again must not add duplicates"
 
         # As after an interrupted import: the accounts exist, but their invitations were lost.
-        assert len(second_preview.already_invited) == STUDENTS - INVALID_ROWS
-        renewed = await people.reinvite_all(admin, people=second_preview.already_invited[:120])
+        already_invited = people.filter_never_signed_in(second_preview.existing)
+        assert len(already_invited) == len(result.invitations)
+        renewed = await people.reinvite_all(admin, people=already_invited[:120])
         assert len(renewed.invitations) == 120
         old = next(
             invitation
@@ -88,14 +95,14 @@ def test_roster_import_reports_each_invalid_row(tmp_path: Path) -> None:
 
         for name, content, expected in (
             ("latin.csv", "name,username\nJosé Núñez,jose\n".encode("latin-1"), "UTF-8"),
-            ("long.csv", b"name,username\n" + b"x" * 10_000_000 + b",y\n", "larger than 4 MB"),
+            ("long.csv", b"name,username\n" + b"x" * 21_000_000 + b",y\n", "larger than 20 MB"),
             ("field.csv", b"name,username\n" + b"x" * 1_000_000 + b",y\n", "Line 2"),
             ("empty.csv", b"", "empty"),
         ):
             file = tmp_path / name
             file.write_bytes(content)
             with pytest.raises(InvalidFileError, match=expected):
-                await people.preview_roster(admin, path=file)
+                await importer.preview_students(admin, path=file)
 
     try:
         asyncio.run(run())
@@ -198,6 +205,38 @@ def test_users_with_a_duplicate_username_can_sign_in_and_be_renamed(tmp_path: Pa
         await people.rename(admin, person=mia.number, name=mia.name, username="mia.berg")
         assert (await enter("mia.berg", berg)).person.number == mia.number
         assert not any(row.shares_username for row in await people.list_accounts(admin))
+
+    try:
+        asyncio.run(run())
+    finally:
+        school.close()
+
+
+@pytest.mark.slow
+def test_stopped_import_of_10_000_rows_resumes_and_then_changes_nothing(tmp_path: Path) -> None:
+    school, path = DemoSchool(tmp_path / "school", ("A",)), tmp_path / "school.csv"
+    rows = (f"{'Kim Lee' if n % 20 else '#REF!'},s{n}@x.org,Year {n % 3}\n" for n in range(10_000))
+    path.write_text("Name,Email,Class\n" + "".join(rows), "utf-8")
+
+    async def run() -> None:
+        admin = await school.create_cluster()
+        plan = await importer.preview_students(admin, path=path)
+        assert (len(plan.new), len(plan.skipped)) == (9_500, 500)
+        report = await importer.export_skipped(plan, tmp_path / "skipped.csv")
+        assert report.read_text("utf-8").count("formula error") == 500
+        stop = asyncio.Event()
+        first = await importer.import_roster(
+            admin, plan, on_progress=lambda *_: stop.set(), should_stop=stop.is_set
+        )
+        second = await importer.import_roster(admin, await importer.preview_students(admin, path=path))
+        assert (first.is_complete, second.is_complete) == (False, True)
+        assert len(first.invited.invitations + second.invited.invitations) == 9_500
+        assert sum(len(row.members) for row in await admin.query(list_cohorts)) == 9_500
+        await people.rename(
+            admin, person=(await by_username(admin, "s1")).person, name="Kim Lee", username="kim"
+        )
+        plan = await importer.preview_students(admin, path=path)
+        assert (plan.new, plan.changed, plan.departed) == ([], [], [])
 
     try:
         asyncio.run(run())

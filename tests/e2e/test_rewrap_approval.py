@@ -7,9 +7,9 @@ import pytest
 
 from lms_desktop.client.courses import course
 from lms_desktop.client.errors import CannotDecryptError
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
 from lms_desktop.client.people import people
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details

@@ -23,11 +23,11 @@ from lms_desktop.client.errors import (
     EditConflictError,
     InvalidInputError,
 )
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.grading import comment_bank, grades
 from lms_desktop.client.grading.rewrap import Rewrapper
 from lms_desktop.client.home import dashboard, inbox
 from lms_desktop.client.people import erasure, people
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
 from lms_desktop.protocol.local import GetCommand

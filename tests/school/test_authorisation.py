@@ -20,6 +20,7 @@ from lms_desktop.school.assignments import (
     AssignmentPublish,
 )
 from lms_desktop.school.audit import Checkpoint, Purge
+from lms_desktop.school.cohorts import CohortDelete, CohortLink, CohortSave
 from lms_desktop.school.courses import (
     Course,
     CourseArchive,
@@ -132,6 +133,9 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     CourseArchive: STAFF_AND_ADMINISTRATOR,
     CourseSetStaff: STAFF_AND_ADMINISTRATOR,
     CourseSetGroup: STAFF,
+    CohortSave: ("administrator",),
+    CohortDelete: ("administrator",),
+    CohortLink: STAFF_AND_ADMINISTRATOR,
     CourseEnrol: STAFF_AND_ADMINISTRATOR,
     CourseUnenrol: STAFF_AND_ADMINISTRATOR,
     MaterialPublish: STAFF,
@@ -228,6 +232,7 @@ def _build_scenario() -> Scenario:
         "token": token,
         "invitation": invitation,
     }
+    cohort = world.accept(ADMIN, CohortSave(None, "7A", (classroom.outsider,), ()))
     material = world.add_material(instructor, course)
     section = world.accept(instructor, SectionPublish(course, Section("Week 1")))
     draft = world.draft_grade(instructor, assignment, classroom.bo)
@@ -272,6 +277,9 @@ def _build_scenario() -> Scenario:
             (GroupKeyGeneration(group, make_generation(assistant, number=2, parent_generation=2)),),
         ),
         CourseSetGroup(course, group, "Tuesday", (classroom.ann,), make_generation(assistant, number=2)),
+        CohortSave(cohort, "8A", (classroom.ann,), ()),
+        CohortDelete(cohort),
+        CohortLink(course, cohort, True),
         CourseEnrol(course, (classroom.outsider,)),
         CourseUnenrol(course, (classroom.bo,)),
         MaterialPublish(course, Material("Map", make_file_set())),

@@ -52,6 +52,8 @@ STRUCTURAL_FIELDS = {
     ("Submission", "permit"),
     ("CourseCreate", "generation"),
     ("DraftSave", "schedule.commitment"),
+    ("CohortSave", "added"),
+    ("CohortSave", "removed"),
     ("CourseSetGroup", "students"),
     ("CourseSetGroup", "generation"),
 }

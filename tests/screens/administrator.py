@@ -26,6 +26,7 @@ from lms_desktop.views.machines.machine_dialogs import (
     RenameMachineDialog,
 )
 from lms_desktop.views.machines.machines import SampleQuestionDialog
+from lms_desktop.views.people.cohorts import CohortsDialog, EditCohortDialog
 from lms_desktop.views.people.erasure import EraseEntryDialog, ErasePersonDialog
 from lms_desktop.views.people.people import EditPersonDialog
 from lms_desktop.views.screen.page import PageContext, Route
@@ -62,6 +63,8 @@ async def administrator_screens(
 ) -> None:
     mia = next(row for row in await people_api.list_accounts(session) if row.username == "mia")
     await camera.capture_dialog("person-edit", window, EditPersonDialog(window, context, mia, lambda: None))
+    await camera.capture_dialog("classes", window, CohortsDialog(window, context))
+    await camera.capture_dialog("class-edit", window, EditCohortDialog(window, context, None, lambda: None))
     content = await erasure_api.find_personal_content(session, person=mia.person)
     await camera.capture_dialog(
         "erase-person", window, ErasePersonDialog(window, context, mia, content, lambda: None)

@@ -22,9 +22,10 @@ from lms_desktop.client import signin
 from lms_desktop.client.courses import course as courses_api
 from lms_desktop.client.courses import staff as staff_api
 from lms_desktop.client.files.printouts import PrintableInvitation
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.home import dashboard as dashboard_api
 from lms_desktop.client.people import people as people_api
+from lms_desktop.client.people.people import NewPerson
+from lms_desktop.client.people.roster import importer
 from lms_desktop.client.questions.tutor import TutorState
 from lms_desktop.client.session import Role
 from lms_desktop.client.submissions import history as history_api
@@ -39,7 +40,8 @@ from lms_desktop.school.tutor import TutorMode, TutorPolicyRow
 from lms_desktop.views.courses.dialogs import AssignmentDialog, CourseDialog
 from lms_desktop.views.machines.machine_dialogs import ProvisioningDialog
 from lms_desktop.views.people.invitations import InvitationsDialog
-from lms_desktop.views.people.people import AddPersonDialog, ImportRosterDialog
+from lms_desktop.views.people.people import AddPersonDialog
+from lms_desktop.views.people.roster_import import ImportRosterDialog
 from lms_desktop.views.questions.reply_form import PagePickerDialog
 from lms_desktop.views.questions.tutor_management import TutorSettingDialog
 from lms_desktop.views.questions.tutor_trial import TutorTrialDialog
@@ -75,7 +77,13 @@ from tests.views.school import (
     sign_in,
 )
 
-ROSTER = "name;login;room\nNils Holm;nils;12\n;nobody;12\nAda Berg;ada;14\nMia Again;mia;12\n"
+ROSTER = """First name;Last name;Email;Role;Class
+Nils;Holm;nils.holm@example.org;student;10B
+Ada;Berg;;student;10B
+Søren;Lund;;student;10B
+Grace;Okafor;g.okafor@example.org;teacher;10B
+;;nobody@example.org;student;10B
+"""
 PASSPHRASE = "marble lantern quiet orchard kayak"
 ASSISTANT = "tilda"
 
@@ -421,13 +429,17 @@ async def capture_administrator(camera: Camera, school: DemoSchool, folder: Path
     await camera.capture_page("backup", window, Route("backup"))
     roster = folder / "class-2b.csv"
     roster.write_text(ROSTER, "utf-8")
-    preview = await people_api.preview_roster(session, path=roster)
-    await camera.capture_dialog("import", window, ImportRosterDialog(window, shell.context, preview))
+    preview = await importer.preview_students(session, path=roster)
+    await camera.capture_dialog(
+        "import",
+        window,
+        ImportRosterDialog(window, shell.context, roster.name, await importer.open_roster(roster)),
+    )
     invitations = tuple(
         PrintableInvitation(
             new.name, new.username, new.role, "marble lantern quiet orchard tunnel breeze", ""
         )
-        for new in preview.roster.people
+        for new in (newcomer.person for newcomer in preview.new)
     )
     await camera.capture_dialog(
         "person-dialog", window, AddPersonDialog(window, shell.context, lambda _: None)

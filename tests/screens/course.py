@@ -26,6 +26,7 @@ from lms_desktop.views.courses.dialogs import (
 from lms_desktop.views.courses.publishing import ScheduleDialog
 from lms_desktop.views.courses.roster import DueDateDialog, ExemptionDialog, ExtensionDialog, StudentListPage
 from lms_desktop.views.courses.versions import VersionHistoryDialog
+from lms_desktop.views.people.cohorts import CourseCohortsDialog
 from lms_desktop.views.screen.page import Route
 from lms_desktop.views.shell.window import AppWindow
 from tests.views.barrier import wait_for_render
@@ -122,6 +123,7 @@ async def course_screens(camera: Camera, window: AppWindow, page: courses_api.Co
     due = DueDateDialog(window, context, changed, lambda: None)
     due.due.setDateTime(due.due.dateTime().addDays(-20))
     dialogs: dict[str, QDialog] = {
+        "course-classes": CourseCohortsDialog(window, context, course),
         "enrol-dialog": EnrolDialog(window, context, course, lambda: None),
         "extension-dialog": ExtensionDialog(
             window, context, card.assignment, lambda: None, students=[students[0].person]

@@ -20,7 +20,7 @@ from lms_desktop.views.signin.signin import PassphraseView
 from tests.views.actor import Actor
 from tests.views.school import get_demo_person
 
-ROSTER = "\ufeffusername;name\nnils;Nils Holm\n;Nobody\nmia;Mia Again\nada;Ada Berg\n"
+ROSTER = "\ufeffusername;name\nnils;Nils Holm\nnobody;\nmia;Someone Else\nada;Ada Berg\n"
 
 
 @pytest.fixture
@@ -100,8 +100,9 @@ def test_csv_import_previews_invalid_rows_and_creates_invitations(ines: Actor, t
     roster.write_text(ROSTER, "utf-8")
     ines.press("people.import", settle=False)
     ines.choose_file(roster)
-    dialog = ines.dialog("import")
-    assert "2 to add, 2 to skip." in ines.visible_text(dialog)
+    ines.find("import.default_role").setCurrentText("Student")
+    ines.wait_for_text("2 new, 0 changed, 0 unchanged, 0 departed, 2 skipped.")
+    ines.find("import.tabs").setCurrentIndex(3)
     errors = ines.find("import.errors").rows.rows
     assert [row.line for row in errors] == [3, 4]
     ines.press("import.ok", settle=False)
@@ -164,9 +165,10 @@ def test_import_continues_after_dialog_closes_and_session_locks(
 
     ines.press("nav.people")
     roster = tmp_path / "late.csv"
-    roster.write_text("username,name\nulla,Ulla Lind\nveit,Veit Kern\nines,Ines Again\n", "utf-8")
+    roster.write_text("username,name\nulla,Ulla Lind\nveit,Veit Kern\nines,Someone Else\n", "utf-8")
     ines.page.import_file(roster)
     dialog = ines.dialog("import")
+    ines.find("import.default_role").setCurrentText("Student")
     monkeypatch.setattr(session, "outbox", blocked_outbox)
     ines.press("import.ok", settle=False)
     ines.wait_until(lambda: dialog.cancel_button.text() == "&Close")
@@ -182,7 +184,7 @@ def test_import_continues_after_dialog_closes_and_session_locks(
 def test_invalid_roster_file_shows_error(ines: Actor, tmp_path: Path) -> None:
     ines.press("nav.people")
     wrong = tmp_path / "wrong.csv"
-    wrong.write_text("a,b\n1,2\n")
+    wrong.write_text("a,b\n")
     ines.page.import_file(wrong)
     ines.wait_until(lambda: ines.window.toasts.visible_toasts())
     (toast,) = ines.window.toasts.visible_toasts()

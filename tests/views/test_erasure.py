@@ -2,9 +2,9 @@
 
 import pytest
 
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.people import erasure, people
 from lms_desktop.client.people.audit import fetch_page
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.school.audit import AuditFilter
 from tests.views.actor import Actor
 

@@ -18,11 +18,11 @@ from lms_desktop.client.courses import staff
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files import preflight
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.grading import bulk_download, gradebook, grades, returned_files
 from lms_desktop.client.grading.grades import load_grade_history
 from lms_desktop.client.grading.local_drafts import save_local_draft
 from lms_desktop.client.people import people
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session, WriteResult
 from lms_desktop.client.submissions.student_assignment import ReleasedGrade, load_assignment_details
 from lms_desktop.demo.school import INSTRUCTOR, DemoSchool

@@ -10,8 +10,8 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.courses import course as courses_api
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.people import people
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.questions import discussions
 from lms_desktop.client.session import Role
 from lms_desktop.demo.school import DemoSchool, due_in_days, submit_file

@@ -36,6 +36,7 @@ OpenApp = Callable[[str], Actor]
 
 WITHOUT_AUTOSAVE = {
     **dict.fromkeys(("CommentBankDialog", "DiagnosticsDialog", "PaletteDialog"), "a search box"),
+    "_CohortListDialog": "a search box",
     "CrashDialog": "read-only",
     "LostChangesDialog": "read-only",
     "PlacementDialog": "a question about the files just dropped",

@@ -26,6 +26,7 @@ DAY_MS = 86_400_000
 CATEGORIES = {
     N_("All activity"): (0, MAX_NUMBER),
     N_("People"): (1, 19),
+    N_("Classes"): (360, 379),
     N_("Computers"): (20, 39),
     N_("Courses"): (40, 59),
     N_("Materials"): (60, 79),

@@ -1,4 +1,4 @@
-"""Manage user accounts, roster imports, invitations and school settings."""
+"""Manage user accounts, invitations and school settings."""
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
@@ -6,12 +6,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from lms_desktop.client.concurrency import run_concurrently
-from lms_desktop.client.errors import InvalidFileError, InvalidInputError, file_read_error
+from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files import printouts
 from lms_desktop.client.files.printouts import PrintableInvitation
-from lms_desktop.client.files.roster_import import NewPerson, RosterPreview, read_roster
 from lms_desktop.client.session import Role, Session, WriteResult
-from lms_desktop.formats.csv_table import MAX_BYTES, CsvFormatError
 from lms_desktop.i18n import N_, _
 from lms_desktop.protocol.local import GetCommandResult
 from lms_desktop.school import deadlines, outcomes
@@ -30,6 +28,8 @@ from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.keyring import derive_invitation_key, generate_invitation_code
 
 MAX_CONCURRENT_REQUESTS = 64
+BATCH_SIZE = 500
+"""Invitations in flight. The outbox limits each author's pending commands."""
 POLL_INTERVAL_S = 0.2
 USERNAME_TAKEN = N_("This username is already in use. Choose another.")
 ROLE_LABELS = {
@@ -40,16 +40,14 @@ ROLE_LABELS = {
 
 
 @dataclass(frozen=True, slots=True)
-class RosterImportPlan:
-    """A parsed roster file, before import.
+class NewPerson:
+    """A person to add. The hashes are described at `RosterHash`."""
 
-    Attributes:
-        already_invited: People in the file who have an account but have never signed in.
-    """
-
-    file_name: str
-    roster: RosterPreview
-    already_invited: tuple[AccountRow, ...]
+    username: str
+    name: str
+    role: Role = Role.STUDENT
+    id_hash: bytes = b""
+    email_hash: bytes = b""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,11 +58,15 @@ class InvitationResult:
         invitations: Those that were accepted or are still pending.
         rejected: The others, each with an error message.
         pending: How many of `invitations` have not committed, and so cannot be used yet.
+        unsent: How many people were left when it stopped early.
+        failure: The error that stopped it, if any. The pending invitations may then never commit.
     """
 
     invitations: tuple[PrintableInvitation, ...]
     rejected: tuple[tuple[PrintableInvitation, str], ...]
     pending: int
+    unsent: int = 0
+    failure: str = ""
 
 
 async def list_accounts(session: Session) -> list[AccountRow]:
@@ -85,53 +87,35 @@ async def add_person(session: Session, *, person: NewPerson) -> PrintableInvitat
     return invitation
 
 
-async def preview_roster(session: Session, *, path: Path) -> RosterImportPlan:
-    """Parse a roster CSV (comma or semicolon separated, optional BOM) without importing it.
-
-    Raises:
-        InvalidFileError: The file cannot be read or has no usable header.
-    """
-    try:
-        data = await asyncio.to_thread(_read, path)
-    except OSError as error:
-        raise file_read_error(path.name, error) from error
-    accounts = {row.username: row for row in await list_accounts(session)}
-    try:
-        roster = await asyncio.to_thread(read_roster, data, accounts.keys())
-    except CsvFormatError as error:
-        raise InvalidFileError(str(error), location=path.name) from error
-    existing = (accounts[row.existing_username] for row in roster.invalid if row.existing_username)
-    return RosterImportPlan(path.name, roster, filter_never_signed_in(existing))
-
-
 def filter_never_signed_in(accounts: Iterable[AccountRow]) -> tuple[AccountRow, ...]:
     """Return the active accounts that have never signed in, without duplicates."""
     return tuple(dict.fromkeys(row for row in accounts if row.active and not row.has_signed_in))
 
 
-async def import_roster(
-    session: Session, *, preview: RosterImportPlan, on_progress: Callable[[int], None] = lambda done: None
+async def add_people(
+    session: Session,
+    *,
+    people: Sequence[NewPerson],
+    on_progress: Callable[[int], None],
+    should_stop: Callable[[], bool],
 ) -> InvitationResult:
-    """Create accounts for a previewed roster, skipping usernames taken since the preview.
+    """Create accounts in bulk, rejecting usernames that are taken.
 
-    Each command has its own client session, so none waits for another.
+    If the node fails or loses its quorum, this stops and returns the invitations sent so far.
 
     Args:
         on_progress: Called with the number of people processed so far.
-
-    Raises:
-        NodeRequestError, NodeUnreachableError: Some accounts may have been created and their
-            invitations lost. Use `reinvite_all` to issue new ones.
+        should_stop: Polled between batches.
     """
     taken = {row.username for row in await list_accounts(session)}
-    prepared = await asyncio.to_thread(
-        lambda: [_prepare_new_account(session, person) for person in preview.roster.people]
-    )
+    prepared = await asyncio.to_thread(lambda: [_prepare_new_account(session, person) for person in people])
     new = [(invitation, command) for invitation, command in prepared if invitation.username not in taken]
     conflicts = tuple(
         (invitation, _(USERNAME_TAKEN)) for invitation, _command in prepared if invitation.username in taken
     )
-    result = await _send_invitations(session, new, lambda committed: on_progress(len(conflicts) + committed))
+    result = await _send_invitations(
+        session, new, lambda committed: on_progress(len(conflicts) + committed), should_stop
+    )
     return replace(result, rejected=conflicts + result.rejected)
 
 
@@ -141,7 +125,7 @@ async def reinvite_all(
     people: Sequence[AccountRow],
     on_progress: Callable[[int], None] = lambda done: None,
 ) -> InvitationResult:
-    """Issue new invitations in bulk, revoking unused ones. Progress and errors are as in `import_roster`."""
+    """Issue new invitations in bulk, revoking unused ones. Progress and errors are as in `add_people`."""
     prepared = await asyncio.to_thread(lambda: [_prepare_reinvitation(session, person) for person in people])
     return await _send_invitations(session, prepared, on_progress)
 
@@ -150,7 +134,10 @@ _PreparedInvitation = tuple[PrintableInvitation, PersonAdd | PersonInvite]
 
 
 async def _send_invitations(
-    session: Session, prepared: Sequence[_PreparedInvitation], on_progress: Callable[[int], None]
+    session: Session,
+    prepared: Sequence[_PreparedInvitation],
+    on_progress: Callable[[int], None],
+    should_stop: Callable[[], bool] = lambda: False,
 ) -> InvitationResult:
     keys = session.keys
 
@@ -166,17 +153,29 @@ async def _send_invitations(
         invitation, envelope = pair
         await session.enqueue(envelope, None, _("Invitation for {name}").format(name=invitation.name))
 
-    await run_concurrently(signed, enqueue, limit=MAX_CONCURRENT_REQUESTS)
-    codes = await _wait_for_outcomes(
-        session, [_command_key(envelope) for _invitation, envelope in signed], on_progress
-    )
+    codes: dict[tuple[int, bytes, int], int] = {}
+    sent, failure = 0, ""
+    try:
+        while len(codes) == sent < len(signed) and not should_stop():
+            batch = signed[sent : sent + BATCH_SIZE]
+            sent += len(batch)
+            await run_concurrently(batch, enqueue, limit=MAX_CONCURRENT_REQUESTS)
+            batch_codes = await _wait_for_outcomes(
+                session,
+                [_command_key(envelope) for _invitation, envelope in batch],
+                lambda done: on_progress(len(codes) + done),
+            )
+            codes.update(batch_codes)
+    except ClientError as error:
+        failure = error.message
+    del signed[sent:]
     rejected = tuple(
         (invitation, outcomes.outcome_message(code))
         for invitation, envelope in signed
         if (code := codes.get(_command_key(envelope)))
     )
     accepted = tuple(invitation for invitation, envelope in signed if not codes.get(_command_key(envelope)))
-    return InvitationResult(accepted, rejected, len(signed) - len(codes))
+    return InvitationResult(accepted, rejected, sent - len(codes), len(prepared) - sent, failure)
 
 
 def _command_key(envelope: Envelope) -> tuple[int, bytes, int]:
@@ -244,7 +243,11 @@ async def rename(session: Session, *, person: int, name: str, username: str) -> 
         InvalidInputError: Either is invalid, or the username is taken.
         CommandRejectedError: The command was rejected.
     """
-    command = PersonRename(person, " ".join(name.split()), username.strip().lower())
+    hashes = next(
+        ((row.id_hash, row.email_hash) for row in await list_accounts(session) if row.person == person),
+        (b"", b""),
+    )
+    command = PersonRename(person, " ".join(name.split()), username.strip().lower(), *hashes)
     await _check_username_available(session, command.username, person)
     return await session.send(command, label=_("Change name and username"))
 
@@ -276,7 +279,7 @@ def _prepare_new_account(session: Session, person: NewPerson) -> tuple[Printable
     code = generate_invitation_code()
     name, username = person.name.strip(), person.username.strip().lower()
     key = derive_invitation_key(session.cluster_id, code)
-    command = PersonAdd(name, username, person.role, key.public)
+    command = PersonAdd(name, username, person.role, key.public, person.id_hash, person.email_hash)
     return PrintableInvitation(name, username, person.role, code, session.school), command
 
 
@@ -285,11 +288,6 @@ def _prepare_reinvitation(session: Session, person: AccountRow) -> tuple[Printab
     key = derive_invitation_key(session.cluster_id, code)
     invitation = PrintableInvitation(person.name, person.username, person.role, code, session.school)
     return invitation, PersonInvite(person.person, key.public)
-
-
-def _read(path: Path) -> bytes:
-    with path.open("rb") as file:
-        return file.read(MAX_BYTES + 1)
 
 
 async def edit_school(

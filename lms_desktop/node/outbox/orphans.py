@@ -31,7 +31,7 @@ from lms_desktop.protocol.peers import ORPHANS_PER_PAGE, GetOrphans, Orphan, Orp
 from lms_desktop.school import rules
 from lms_desktop.school.assignments import AssignmentArchive, AssignmentClose, AssignmentEdit
 from lms_desktop.school.audit import AuditRow, Purge
-from lms_desktop.school.courses import CourseEnrol
+from lms_desktop.school.cohorts import students_enrolled_by
 from lms_desktop.school.lifecycle import Void
 from lms_desktop.school.orphans import replacement_client_session
 from lms_desktop.school.outcomes import Changes, Outcome
@@ -178,7 +178,7 @@ class OrphanTracker:
                 decode(AuditRow, details.audit).about if details.audit else getattr(command, "student", None)
             )
             self._pending[ref] = _Pending(details, envelope, command, subject)
-            for student in command.students if isinstance(command, CourseEnrol) else ():
+            for student in students_enrolled_by(self._ledger.db, command):
                 self._enrolments[student].append(ref)
             if isinstance(command, AssignmentEdit | AssignmentClose | AssignmentArchive):
                 self._amendments[command.assignment].append(ref)

@@ -44,6 +44,7 @@ from lms_desktop.views.courses.materials import MaterialsTab
 from lms_desktop.views.courses.publishing import DraftsCard
 from lms_desktop.views.courses.roster import DueDateDialog, ExemptionDialog, ExtensionDialog
 from lms_desktop.views.courses.versions import VersionHistoryDialog
+from lms_desktop.views.people.cohorts import CourseCohortsDialog
 from lms_desktop.views.people.invitations import ReinviteDialog, show_invitations
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
@@ -327,6 +328,11 @@ class PeopleTab(CourseTab):
             on_click=self.enrol_students,
         )
         self.staff = button(_("Sta&ff ..."), "course.staff", icon_name="key", on_click=self._edit_staff)
+        self.classes = button(
+            _("Classes ..."),
+            "course.classes",
+            on_click=lambda: CourseCohortsDialog(self, self.context, self.course).open(),
+        )
         self.groups = button(_("Gro&ups"), "course.groups", icon_name="people")
         self.reinvite_button = button(
             _("Re&invite ..."), "course.invitation", icon_name="print", on_click=self._reinvite_selected
@@ -345,13 +351,14 @@ class PeopleTab(CourseTab):
             self.unenrol,
             self.groups,
             self.staff,
+            self.classes,
             self.enrol,
         )
 
     def show_course(self, details: courses_api.CourseDetails) -> None:
         super().show_course(details)
         can_manage = details.row.is_staff or self.session.person.role == Role.ADMINISTRATOR
-        for widget in (self.enrol, self.unenrol):
+        for widget in (self.enrol, self.unenrol, self.classes):
             widget.setVisible(can_manage and not details.row.archived)
         for widget in (self.staff, self.reinvite_button):
             widget.setVisible(can_manage)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Callable
+from pathlib import Path
 
 from msgspec.structs import replace
 from PySide6.QtWidgets import (
@@ -20,6 +22,7 @@ from lms_desktop.client.courses.drafts import Draft, validate_files
 from lms_desktop.client.courses.roster import load_roster
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.grading.points import format_points, parse_points
+from lms_desktop.client.people.roster.importer import preview_students
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
@@ -28,9 +31,10 @@ from lms_desktop.school.courses import Course, CourseRow, GroupRow
 from lms_desktop.views.courses.base import FilesField, FormDialog, format_save_label
 from lms_desktop.views.courses.file_requirements import FileRequirementFields
 from lms_desktop.views.courses.publishing import PublishDialog
+from lms_desktop.views.people.roster_import import choose_roster_file
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import PageContext
-from lms_desktop.views.widgets.common import Banner, hbox, label, named, relabel, vbox
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox
 from lms_desktop.views.widgets.dialogs import form_field, line_edit, text_edit
 from lms_desktop.views.widgets.due_date_edit import DueDateEdit, DueDateNotice, zone_hint
 from lms_desktop.views.widgets.fields import RecoveryKeyEdit
@@ -164,10 +168,39 @@ class EnrolDialog(FormDialog):
             _("All students are already enrolled."),
         )
         self.choices.changed.connect(self._on_selection_changed)
-        self.add(self.choices)
+        self._roster_button = button(
+            _("&Import roster ..."),
+            "enrol_dialog.roster",
+            icon_name="upload",
+            on_click=lambda: choose_roster_file(self, self._on_roster_chosen),
+        )
+        self._roster_notice = Banner()
+        self.add(self.choices, hbox(self._roster_button, None), self._roster_notice)
         self.submit_button.setEnabled(False)
         self.tasks.start(self._load())
         FormAutosave(self, context, str(course))
+
+    def _on_roster_chosen(self, path: Path) -> None:
+        self.error_banner.set_message("")
+        self.tasks.start(self._select_from_roster(path), busy=self._roster_button, on_error=self.show_error)
+
+    async def _select_from_roster(self, path: Path) -> None:
+        plan = await preview_students(self.session, path=path)
+        self.choices.select_people(account.person for account in plan.existing)
+        missing = [new.person.name for new in plan.new if new.person.role is Role.STUDENT]
+        missing += [account.name for account in plan.existing if not account.active]
+        notices = (
+            (_("No active account: {names}. Ask an administrator to import this roster."), missing),
+            (_("Skipped rows: {names}."), [f"{entry.line} ({entry.problem})" for entry in plan.skipped]),
+        )
+        self._roster_notice.set_message(
+            "\n".join(
+                text.format(names=textwrap.shorten(", ".join(names), 300, placeholder=" ..."))
+                for text, names in notices
+                if names
+            ),
+            "warning",
+        )
 
     async def _load(self) -> None:
         available = await courses_api.list_students(self.session, course=self._course)

@@ -532,7 +532,7 @@ class AdministratorDashboard(TeachingDashboard):
             (
                 "add_people",
                 _("Add people"),
-                _("Invite people individually or import a CSV file"),
+                _("Invite people individually or import a roster"),
                 "people",
                 Route("people", 0, _("People")),
             ),

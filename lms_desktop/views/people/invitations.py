@@ -43,15 +43,18 @@ def _show_invitation_result(context: PageContext, result: api.InvitationResult) 
             ),
             hint=reason,
         )
-    if len(result.rejected) > MAX_REJECTIONS_SHOWN:
-        more = len(result.rejected) - MAX_REJECTIONS_SHOWN
+    if more := len(result.rejected[MAX_REJECTIONS_SHOWN:]) + result.unsent:
         context.messages.warning(
             ngettext(
                 "{n} more person could not be invited", "{n} more people could not be invited", more
             ).format(n=more),
             hint=_("Try again to see who is left."),
         )
-    if result.pending:
+    if result.failure:
+        context.messages.warning(
+            result.failure, hint=_("Some of these invitations may not work. Try again to see who is left.")
+        )
+    elif result.pending:
         context.messages.warning(
             _("Invitations waiting to sync: {waiting}").format(waiting=result.pending),
             hint=_("They will work once the school network is available."),

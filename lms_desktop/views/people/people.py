@@ -1,30 +1,34 @@
-"""The administrator's People page, with dialogs for adding, editing and importing accounts."""
+"""The administrator's People page, with dialogs for adding and editing accounts."""
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from PySide6.QtWidgets import QLineEdit, QTabWidget, QWidget
+from PySide6.QtWidgets import QLineEdit, QWidget
 from shiboken6 import isValid
 
 from lms_desktop.client.files.printouts import PrintableInvitation
-from lms_desktop.client.files.roster_import import InvalidRow, NewPerson
 from lms_desktop.client.people import erasure
 from lms_desktop.client.people import people as api
+from lms_desktop.client.people.cohorts import titles_by_member
+from lms_desktop.client.people.people import NewPerson
+from lms_desktop.client.people.roster.importer import open_roster
 from lms_desktop.client.session import Role
 from lms_desktop.i18n import _, ngettext
 from lms_desktop.school import limits
 from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.cohorts import list_cohorts
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.people import AccountRow
+from lms_desktop.views.people.cohorts import CohortsDialog
 from lms_desktop.views.people.erasure import ErasePersonDialog
-from lms_desktop.views.people.invitations import ReinviteDialog, show_invitation_result, show_invitations
+from lms_desktop.views.people.invitations import ReinviteDialog, show_invitations
+from lms_desktop.views.people.roster_import import ImportRosterDialog, choose_roster_file
 from lms_desktop.views.screen.autosave import FormAutosave
 from lms_desktop.views.screen.page import Page, PageContext, Route
-from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox, wrap_layout
-from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, choose_file, confirm, form_field
+from lms_desktop.views.widgets.common import button, hbox, label, named, relabel, vbox
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.layouts import FlowLayout
 from lms_desktop.views.widgets.tables import Column, Table
@@ -50,14 +54,15 @@ class PeoplePage(Page):
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
         self._accounts: Sequence[AccountRow] = ()
+        self._classes = titles_by_member(())
         self._person_to_select = route.item
         self._import_dialog: ImportRosterDialog | None = None
         self._count_label = label("", "muted")
         self._invitations = button(
             "", "people.invitations", kind="link", icon_name="print", on_click=self._reinvite_pending
         )
-        self.search = named(QLineEdit(), "people.search", _("Search by name or username"))
-        self.search.setPlaceholderText(_("Search by name or username"))
+        self.search = named(QLineEdit(), "people.search", _("Search by name, username or class"))
+        self.search.setPlaceholderText(_("Search by name, username or class"))
         self.search.setClearButtonEnabled(True)
         self.search.setFixedWidth(280)
         self.search.textChanged.connect(lambda _: self._filter())
@@ -65,7 +70,13 @@ class PeoplePage(Page):
             _("&Add person"), "people.add", kind="primary", icon_name="plus", on_click=self._open_add_dialog
         )
         self._import = button(
-            _("&Import CSV ..."), "people.import", icon_name="upload", on_click=self._choose_roster_file
+            _("&Import roster ..."), "people.import", icon_name="upload", on_click=self._choose_roster_file
+        )
+        classes = button(
+            _("C&lasses ..."),
+            "people.classes",
+            icon_name="people",
+            on_click=lambda: CohortsDialog(self, context).open(),
         )
         self._invite = button(
             _("Rei&nvite ..."),
@@ -91,6 +102,7 @@ class PeoplePage(Page):
                 Column(_("Name"), lambda person: person.name, strong=True),
                 Column(_("Username"), lambda person: person.username, 180, muted=True),
                 Column(_("Role"), lambda person: _(api.ROLE_LABELS[person.role]), 130),
+                Column(_("Classes"), self._format_classes, 120, tip=self._format_classes),
                 Column(_("Courses"), lambda person: ", ".join(person.courses), muted=True),
                 Column(
                     _("Account"),
@@ -104,7 +116,9 @@ class PeoplePage(Page):
         self.table.row_selected.connect(self._on_selection_changed)
         content = QWidget()
         summary = hbox(self._count_label, self._invitations, None)
-        header = hbox(vbox(label(_("People"), "display"), summary, gap=2), None, self._import, self._add)
+        header = hbox(
+            vbox(label(_("People"), "display"), summary, gap=2), None, classes, self._import, self._add
+        )
         content.setLayout(
             vbox(
                 header,
@@ -122,6 +136,7 @@ class PeoplePage(Page):
         self._on_selection_changed(None)
 
     async def load(self) -> None:
+        self._classes = titles_by_member(await self.session.query(list_cohorts))
         self.show_people(await api.list_accounts(self.session))
 
     def show_people(self, accounts: Sequence[AccountRow]) -> None:
@@ -138,14 +153,22 @@ class PeoplePage(Page):
         relabel(self._invitations, text.format(n=pending))
         self._invitations.setVisible(pending > 0)
         self._filter()
+        self.table.viewport().update()  # The classes are not part of the rows.
         if self._person_to_select:
             self.table.select(self._person_to_select)
             self._person_to_select = None
 
+    def _format_classes(self, person: AccountRow) -> str:
+        return ", ".join(self._classes[person.person])
+
     def _filter(self) -> None:
         query = self.search.text().casefold()
         self.table.set_rows(
-            [item for item in self._accounts if query in f"{item.name} {item.username}".casefold()]
+            [
+                item
+                for item in self._accounts
+                if query in f"{item.name} {item.username} {self._format_classes(item)}".casefold()
+            ]
         )
 
     def on_changes(self, changes: ChangeSet) -> None:
@@ -166,15 +189,15 @@ class PeoplePage(Page):
         AddPersonDialog(self, self.context, self._show_invitations).open()
 
     def _choose_roster_file(self) -> None:
-        choose_file(self, _("Choose a CSV file to import"), _("CSV files (*.csv)"), self.import_file)
+        choose_roster_file(self, self.import_file)
 
     def import_file(self, path: Path) -> None:
-        """Parse a roster CSV and open the import preview."""
+        """Read a roster and open the import preview."""
         self.tasks.start(self._preview(path), busy=self._import)
 
     async def _preview(self, path: Path) -> None:
-        preview = await api.preview_roster(self.session, path=path)
-        self._import_dialog = ImportRosterDialog(self, self.context, preview)
+        tables = await open_roster(path)
+        self._import_dialog = ImportRosterDialog(self, self.context, path.name, tables)
         self._import_dialog.destroyed.connect(self.refresh)
         self._import_dialog.open()
 
@@ -343,114 +366,3 @@ class EditPersonDialog(Dialog):
         if role != person.role:
             await api.set_role(self._session, person=person.person, role=role)
         self._on_done()
-
-
-class ImportRosterDialog(Dialog):
-    """Previews a roster CSV and imports it on confirmation. Invalid rows are listed and skipped."""
-
-    def __init__(self, parent: QWidget, context: PageContext, preview: api.RosterImportPlan) -> None:
-        roster, count = preview.roster, len(preview.roster.people)
-        submit_text = ngettext("&Add {n} person", "&Add {n} people", count).format(n=count)
-        super().__init__(
-            parent,
-            "import",
-            _("Import {file_name}").format(file_name=preview.file_name),
-            submit_text,
-            context.messages,
-            width=720,
-        )
-        self._context = context
-        self._preview = preview
-        bad = len(roster.invalid)
-        text = _("{count} to add, {bad} to skip.").format(count=count, bad=bad)
-        if roster.ignored:
-            text = _("{text} Ignored columns: {names}.").format(text=text, names=", ".join(roster.ignored))
-        tabs = named(QTabWidget(), "import.tabs", _("Import preview"))
-        tabs.tabBar().setObjectName("import.tab_bar")
-        tabs.tabBar().setAccessibleName(_("Import preview"))
-        additions: Table[NewPerson] = Table(
-            "import.add",
-            _("People to add"),
-            [
-                Column(_("Name"), lambda person: person.name, strong=True),
-                Column(_("Username"), lambda person: person.username, muted=True),
-                Column(_("Role"), lambda person: _(api.ROLE_LABELS[person.role]), 140),
-            ],
-            identity=lambda person: person.username,
-        )
-        additions.set_rows(roster.people)
-        errors: Table[InvalidRow] = Table(
-            "import.errors",
-            _("Rows that cannot be imported"),
-            [
-                Column(_("Row"), lambda row: str(row.line), 60, right=True, key=lambda row: row.line),
-                Column(_("Problem"), _format_problem, strong=True, tip=_format_problem),
-                Column(_("Row content"), lambda row: row.text, 240, muted=True, tip=lambda row: row.text),
-            ],
-            identity=lambda row: row.line,
-        )
-        errors.set_rows(roster.invalid)
-        for table in (additions, errors):
-            table.setMinimumHeight(260)
-        tabs.addTab(_wrap_in_tab(additions), _("To add ({count})").format(count=count))
-        tabs.addTab(_wrap_in_tab(errors), _("Skipped ({bad})").format(bad=bad))
-        if bad:
-            tabs.setCurrentIndex(1)
-        self._banner = Banner(text, "warning" if bad else "accent")
-        self.add(self._banner)
-        if preview.already_invited:
-            self.add(self._build_reinvite_banner(parent))
-        self.add(tabs)
-        self.submit_button.setEnabled(count > 0)
-        self.submit_button.setFocus()
-        self.on_submit = self._import
-
-    def _build_reinvite_banner(self, parent: QWidget) -> Banner:
-        """Offer to reinvite existing accounts, whose invitations an interrupted import may have lost."""
-        pending = self._preview.already_invited
-
-        def open_reinvite_dialog() -> None:
-            self.reject()
-            ReinviteDialog(parent, self._context, pending).open()
-
-        text = ngettext(
-            "{n} person in this file already has an account but has never signed in.",
-            "{n} people in this file already have accounts but have never signed in.",
-            len(pending),
-        ).format(n=len(pending))
-        return Banner(
-            text, "accent", button(_("Rei&nvite ..."), "import.invitations", on_click=open_reinvite_dialog)
-        )
-
-    async def _import(self) -> None:
-        """Run the import as a shell task that outlives this dialog.
-
-        Invitation codes exist only in that task's memory, so cancelling it would lose them.
-        """
-        relabel(self.cancel_button, _("&Close"))
-        await asyncio.wait([self._context.run_in_background(self._run_import())])
-
-    async def _run_import(self) -> None:
-        context = self._context
-        result = await api.import_roster(
-            context.session, preview=self._preview, on_progress=self._on_progress
-        )
-        show_invitation_result(context, result)
-
-    def _on_progress(self, committed: int) -> None:
-        if isValid(self):
-            text = _(
-                "Added {done} of {total}. You can close this window. The invitations will appear when "
-                "they are ready."
-            )
-            self._banner.set_message(
-                text.format(done=committed, total=len(self._preview.roster.people)), "accent"
-            )
-
-
-def _format_problem(row: InvalidRow) -> str:
-    return row.problem[:1].upper() + row.problem[1:]
-
-
-def _wrap_in_tab(content: QWidget) -> QWidget:
-    return wrap_layout(vbox(content, None, margins=(0, 10, 0, 0)))

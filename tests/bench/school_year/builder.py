@@ -29,10 +29,10 @@ from lms_desktop.client.encryption import (
     Recipient,
     encrypt_item,
 )
-from lms_desktop.client.files.roster_import import NewPerson
 from lms_desktop.client.grading import grades
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
+from lms_desktop.client.people.people import NewPerson
 from lms_desktop.client.session import Role, Session
 from lms_desktop.config import PROVISIONING_FILE
 from lms_desktop.demo.nodes import DemoNode, reserve_ports

@@ -13,6 +13,7 @@ from lms_desktop.client.errors import NodeRequestError, SignInError
 from lms_desktop.client.files.printouts import PrintableInvitation
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import people
+from lms_desktop.client.people.roster import importer
 from lms_desktop.client.session import Role
 from lms_desktop.config import Provisioning
 from lms_desktop.demo.cluster import poll_until
@@ -112,11 +113,13 @@ async def add_people(scenario: ScenarioState) -> None:
     invitations = [await people.add_person(admin, person=INSTRUCTOR)]
     roster = scenario.folder / "students.csv"
     roster.write_text(ROSTER, "utf-8-sig")
-    preview = await people.preview_roster(admin, path=roster)
-    expect(preview.roster.people == STUDENTS, "The preview does not list the three students.")
-    bad = tuple(error.line for error in preview.roster.invalid)
+    preview = await importer.preview_students(admin, path=roster)
+    expect(
+        tuple(new.person for new in preview.new) == STUDENTS, "The preview does not list the three students."
+    )
+    bad = tuple(error.line for error in preview.skipped)
     expect(bad == ROSTER_BAD_LINES, f"The preview names lines {bad} as bad, not {ROSTER_BAD_LINES}.")
-    imported = await people.import_roster(admin, preview=preview)
+    imported = (await importer.import_roster(admin, preview)).invited
     expect(not imported.rejected, "A student on the roster was rejected.")
     invitations += imported.invitations
     printed = await people.save_invitations(

@@ -1,0 +1,1 @@
+"""Roster import: `files` reads tables, `rows` interprets them, `plan` compares and `importer` applies."""

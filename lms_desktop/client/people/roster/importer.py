@@ -1,0 +1,183 @@
+"""Preview and apply a roster import.
+
+An import is not atomic, but it converges: after an interruption, importing the same file does what is left.
+"""
+
+import asyncio
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+
+from lms_desktop.client.errors import ClientError, CommandRejectedError, InvalidInputError, NodeRequestError
+from lms_desktop.client.files.csv_export import save_csv
+from lms_desktop.client.people import people
+from lms_desktop.client.people.cohorts import save_cohort
+from lms_desktop.client.people.roster.files import RosterTable, read_tables
+from lms_desktop.client.people.roster.plan import Leaver, RosterOptions, RosterPlan, plan_import
+from lms_desktop.client.session import Role, Session
+from lms_desktop.i18n import _
+from lms_desktop.school.cohorts import list_cohorts
+
+_Step = tuple[str, Callable[[], Awaitable[object]]]
+"""The name of a person or class, and a write that concerns it."""
+
+
+@dataclass(slots=True)
+class RosterResult:
+    """What an import did.
+
+    Attributes:
+        problems: One message for each rejected change or interruption.
+        is_complete: Every change was attempted.
+    """
+
+    invited: people.InvitationResult
+    problems: list[str] = field(default_factory=list)
+    is_complete: bool = False
+
+
+async def open_roster(path: Path) -> tuple[RosterTable, ...]:
+    """Run `read_tables` in a thread."""
+    return await asyncio.to_thread(read_tables, path)
+
+
+async def preview_table(session: Session, table: RosterTable, options: RosterOptions) -> RosterPlan:
+    """Run `plan_import` against the school's current accounts and classes."""
+    accounts, cohorts = await people.list_accounts(session), await session.query(list_cohorts)
+    return await asyncio.to_thread(plan_import, table, options, session.cluster_id, accounts, cohorts)
+
+
+async def preview_students(session: Session, *, path: Path) -> RosterPlan:
+    """Preview a file's first table with the suggested mapping, taking people without a role as students."""
+    return await preview_table(session, (await open_roster(path))[0], RosterOptions(Role.STUDENT))
+
+
+async def export_skipped(plan: RosterPlan, destination: Path) -> Path:
+    """Write the skipped rows and their problems to a CSV file, and return its path."""
+    rows = ((str(entry.line), entry.name, entry.username, entry.problem) for entry in plan.skipped)
+    return await save_csv(destination, ("row", "name", "username", "problem"), rows)
+
+
+async def import_roster(
+    session: Session,
+    plan: RosterPlan,
+    *,
+    confirmed_leavers: Collection[int] = (),
+    on_progress: Callable[[int, int], None] = lambda done, total: None,
+    should_stop: Callable[[], bool] = lambda: False,
+) -> RosterResult:
+    """Apply a plan. Once it has begun, errors are returned, so that no invitation code is lost.
+
+    Args:
+        confirmed_leavers: The IDs of the departed people to remove. The others are left as they are.
+        on_progress: Called with the numbers of finished and known changes.
+        should_stop: Polled between changes.
+
+    Raises:
+        InvalidInputError: A role has yet to be chosen.
+        NodeRequestError: There is no quorum, so the plan may be out of date.
+    """
+    if plan.needs_role:
+        raise InvalidInputError(_("Choose a role for the people who have none in the file."))
+    await require_quorum(session)
+    added = len(plan.new)
+    result = RosterResult(
+        await people.add_people(
+            session,
+            people=[newcomer.person for newcomer in plan.new],
+            on_progress=lambda done: on_progress(done, added),
+            should_stop=should_stop,
+        )
+    )
+    if result.invited.pending or result.invited.unsent:
+        return result
+    leavers = [leaver for leaver in plan.departed if leaver.account.person in confirmed_leavers]
+    try:
+        steps = [
+            *_account_steps(session, plan, leavers),
+            *await _class_steps(session, plan, leavers, result.invited),
+        ]
+        for done, (name, write) in enumerate(steps, start=added + 1):
+            if should_stop():
+                return result
+            await require_quorum(session)
+            try:
+                await write()
+            except CommandRejectedError as error:
+                result.problems.append(f"{name}: {error.message}")
+            on_progress(done, added + len(steps))
+        result.is_complete = True
+    except ClientError as error:
+        result.problems.append(error.message)
+    return result
+
+
+async def require_quorum(session: Session) -> None:
+    """Raise `NodeRequestError` unless changes can commit now."""
+    if not (await session.status()).quorum:
+        raise NodeRequestError(
+            "no_quorum",
+            _("The roster cannot be imported because too few storage computers are online."),
+            hint=_("Turn on more storage computers and try again."),
+        )
+
+
+def _account_steps(session: Session, plan: RosterPlan, leavers: Sequence[Leaver]) -> Iterator[_Step]:
+    for change in plan.changed:
+        name, person = change.account.name, change.account.person
+        if change.rename is not None:
+            yield name, partial(session.send, change.rename, label=_("Change name and username"))
+        if change.role is not None:
+            yield name, partial(people.set_role, session, person=person, role=change.role)
+        if not change.account.active:
+            yield name, partial(people.set_active, session, person=person, active=True)
+    for leaver in leavers:
+        if leaver.deactivate:
+            yield (
+                leaver.account.name,
+                partial(people.set_active, session, person=leaver.account.person, active=False),
+            )
+
+
+async def _class_steps(
+    session: Session, plan: RosterPlan, leavers: Sequence[Leaver], invited: people.InvitationResult
+) -> list[_Step]:
+    """Add before removing, so that a student who moves between a course's classes stays enrolled."""
+    created = {invitation.username for invitation in invited.invitations}
+    ids = {row.username: row.person for row in await people.list_accounts(session) if row.username in created}
+    joins = [(ids[new.person.username], new.classes) for new in plan.new if new.person.username in ids]
+    joins += [(change.account.person, change.joins) for change in plan.changed]
+    leaves = [(change.account.person, change.leaves) for change in plan.changed]
+    leaves += [(leaver.account.person, leaver.leaves) for leaver in leavers]
+    cohorts = await session.query(list_cohorts)
+    cohort_ids = {row.title.casefold(): row.cohort for row in cohorts}
+    removed = _group_by_class(leaves)
+    return [
+        *(
+            (
+                title,
+                partial(
+                    save_cohort, session, title=title, cohort=cohort_ids.get(title.casefold()), added=members
+                ),
+            )
+            for title, members in _group_by_class(joins).items()
+        ),
+        *(
+            (
+                row.title,
+                partial(save_cohort, session, title=row.title, cohort=row.cohort, removed=removed[row.title]),
+            )
+            for row in cohorts
+            if row.title in removed
+        ),
+    ]
+
+
+def _group_by_class(memberships: Sequence[tuple[int, tuple[str, ...]]]) -> dict[str, list[int]]:
+    members = defaultdict(list)
+    for person, titles in memberships:
+        for title in titles:
+            members[title].append(person)
+    return members

@@ -1,0 +1,169 @@
+"""Match roster entries with existing accounts, and generate usernames for the others."""
+
+import re
+import unicodedata
+from collections import Counter, defaultdict
+from collections.abc import Callable, Collection, Sequence
+from itertools import chain, count
+
+from lms_desktop.client.people.roster.rows import RosterEntry, strip_leading_zeros
+from lms_desktop.i18n import _
+from lms_desktop.school.people import ROSTER_HASH_BYTES, AccountRow, Role
+from lms_desktop.trust.primitives import domain_tag, tagged_hash
+
+_HASH_TAG = domain_tag("roster-identifier")
+_LETTERS = str.maketrans(
+    {"ø": "o", "æ": "ae", "œ": "oe", "đ": "d", "ð": "d", "ł": "l", "þ": "th", "\u0131": "i"}
+)
+_MAX_STEM_LENGTH = 40
+
+
+def identifier_hash(cluster_id: bytes, identifier: str) -> bytes:
+    """Return what is stored in place of an email address or external ID. Empty text gives empty bytes."""
+    return tagged_hash(_HASH_TAG, cluster_id, identifier.encode())[:ROSTER_HASH_BYTES] if identifier else b""
+
+
+def _fold(text: str) -> str:
+    decomposed = unicodedata.normalize("NFKD", text.casefold()).translate(_LETTERS)
+    return re.sub("[\u0300-\u036f'\u2019]", "", decomposed)
+
+
+def _words(name: str) -> tuple[str, ...]:
+    return tuple(_fold(name).replace(",", " ").split())
+
+
+class UsernameGenerator:
+    """Derives unused usernames from an email address, a name ("mia.larsen", "mia.larsen2") or "user"."""
+
+    def __init__(self, taken: Collection[str]) -> None:
+        self._taken = set(map(strip_leading_zeros, taken))
+        self._suffixes: defaultdict[str, count[int]] = defaultdict(lambda: count(2))
+
+    def generate(self, entry: RosterEntry) -> str:
+        """Reserve and return a username."""
+        sources = (entry.email.rpartition("@")[0], entry.name, "user")
+        stems = (".".join(re.findall("[a-z0-9][a-z0-9_-]*", _fold(source))) for source in sources)
+        stem = next(filter(None, stems))[:_MAX_STEM_LENGTH]
+        candidates = chain([stem], (f"{stem}{number}" for number in self._suffixes[stem]))
+        username = next(name for name in candidates if strip_leading_zeros(name) not in self._taken)
+        self._taken.add(strip_leading_zeros(username))
+        return username
+
+
+class AccountMatcher:
+    """Finds accounts by username, then external ID, then email address, then name.
+
+    A wrong match would give one person another's work. IDs from two systems can collide and siblings can
+    share an address, so the name has to agree in part too.
+    """
+
+    def __init__(self, cluster_id: bytes, accounts: Sequence[AccountRow], default_role: Role | None) -> None:
+        self._cluster_id = cluster_id
+        self._default_role = default_role
+        self._index: defaultdict[object, list[AccountRow]] = defaultdict(list)
+        for account in accounts:
+            keys = {
+                strip_leading_zeros(account.username),
+                account.id_hash,
+                account.email_hash,
+                _words(account.name),
+            }
+            for key in filter(None, keys):
+                self._index[key].append(account)
+
+    def match(self, entries: Sequence[RosterEntry]) -> dict[int, AccountRow]:
+        """Return the accounts by line number, and set `problem` on entries that are ambiguous."""
+        matches: dict[int, AccountRow] = {}
+        finders: tuple[Callable[[RosterEntry], list[AccountRow]], ...] = (
+            self._by_username,
+            self._by_id,
+            self._by_email,
+            self._by_name,
+        )
+        for find in finders:
+            claimed = {account.person for account in matches.values()}
+            candidates = [
+                (entry, [account for account in find(entry) if account.person not in claimed])
+                for entry in entries
+                if not entry.problem and entry.line not in matches
+            ]
+            claims = Counter(account.person for _entry, accounts in candidates for account in accounts)
+            for entry, accounts in candidates:
+                if len(accounts) == 1 and claims[accounts[0].person] == 1:
+                    matches[entry.line] = accounts[0]
+                elif accounts:
+                    entry.problem = _(
+                        "it is unclear whether this is {usernames}. Add the exact username to the row"
+                    ).format(usernames=", ".join(account.username for account in accounts[:5]))
+        return matches
+
+    def possible_accounts(self, entry: RosterEntry) -> set[int]:
+        """Return the IDs of everyone whom an invalid row might mean."""
+        keys = (
+            strip_leading_zeros(entry.username),
+            self._hash(entry.external_id),
+            self._hash(entry.email),
+            _words(entry.name),
+        )
+        return {account.person for key in keys for account in self._index[key]}
+
+    def _hash(self, identifier: str) -> bytes:
+        return identifier_hash(self._cluster_id, identifier)
+
+    def _by_username(self, entry: RosterEntry) -> list[AccountRow]:
+        owners = self._index[strip_leading_zeros(entry.username)]
+        same_id = self._index[self._hash(entry.external_id)]
+        accounts = [
+            account
+            for account in owners
+            if account in same_id
+            or _words(account.name) == _words(entry.name)
+            or (_share_first_name(entry, account) and not (entry.external_id and account.id_hash))
+        ]
+        if owners and not accounts:
+            entry.problem = _("the username {username} belongs to {name}").format(
+                username=owners[0].username, name=owners[0].name
+            )
+        return _prefer_same_name(entry, accounts)
+
+    def _by_id(self, entry: RosterEntry) -> list[AccountRow]:
+        accounts = [
+            account
+            for account in self._index[self._hash(entry.external_id)]
+            if (_words(account.name) == _words(entry.name) or not self._has_other_role(entry, account))
+            and _share_word(entry, account)
+        ]
+        return _prefer_same_name(entry, accounts)
+
+    def _by_email(self, entry: RosterEntry) -> list[AccountRow]:
+        owners = self._index[self._hash(entry.email)] or self._index[entry.email]
+        accounts = [account for account in owners if _share_first_name(entry, account)]
+        return _prefer_same_name(entry, accounts)
+
+    def _by_name(self, entry: RosterEntry) -> list[AccountRow]:
+        return [
+            account
+            for account in self._index[_words(entry.name)]
+            if not (
+                entry.username
+                or (entry.external_id and account.id_hash)
+                or (entry.email and account.email_hash)
+                or self._has_other_role(entry, account)
+            )
+        ]
+
+    def _has_other_role(self, entry: RosterEntry, account: AccountRow) -> bool:
+        role = entry.role or self._default_role or account.role
+        return (role is Role.STUDENT) != (account.role is Role.STUDENT)
+
+
+def _share_first_name(entry: RosterEntry, account: AccountRow) -> bool:
+    return _words(entry.name)[:1] == _words(account.name)[:1]
+
+
+def _share_word(entry: RosterEntry, account: AccountRow) -> bool:
+    return not set(_words(entry.name)).isdisjoint(_words(account.name))
+
+
+def _prefer_same_name(entry: RosterEntry, accounts: list[AccountRow]) -> list[AccountRow]:
+    return [account for account in accounts if account.name == entry.name] or accounts

@@ -1,0 +1,195 @@
+"""Compare a roster with the school to find new, changed and departed people. Nothing is written."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.people.cohorts import titles_by_member
+from lms_desktop.client.people.people import NewPerson
+from lms_desktop.client.people.roster.columns import ColumnMapping, RosterField, suggest_mapping
+from lms_desktop.client.people.roster.files import RosterTable
+from lms_desktop.client.people.roster.matching import AccountMatcher, UsernameGenerator, identifier_hash
+from lms_desktop.client.people.roster.rows import RosterEntry, read_entries, strip_leading_zeros
+from lms_desktop.i18n import _
+from lms_desktop.school.cohorts import CohortRow
+from lms_desktop.school.people import AccountRow, PersonRename, Role
+
+
+@dataclass(frozen=True, slots=True)
+class RosterOptions:
+    """The user's choices.
+
+    Attributes:
+        default_role: For new people whose row has no role.
+        mapping: None uses the suggested one.
+        extra_class: A class for everyone in the file.
+    """
+
+    default_role: Role | None = None
+    mapping: ColumnMapping | None = None
+    extra_class: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Newcomer:
+    """A person without an account. Unless `has_role`, their role has yet to be chosen."""
+
+    person: NewPerson
+    classes: tuple[str, ...]
+    has_role: bool
+
+
+@dataclass(frozen=True, slots=True)
+class AccountChange:
+    """How an account differs from the roster. None means unchanged. An inactive account is reactivated."""
+
+    account: AccountRow
+    rename: PersonRename | None
+    role: Role | None
+    joins: tuple[str, ...]
+    leaves: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Leaver:
+    """Someone whom the roster marks as inactive, or omits although it covers one of their classes.
+
+    `deactivate` is false for administrators, and for omitted people who are still in another class.
+    """
+
+    account: AccountRow
+    leaves: tuple[str, ...]
+    deactivate: bool
+
+
+@dataclass(slots=True)
+class RosterPlan:
+    """The preview of an import."""
+
+    new: list[Newcomer] = field(default_factory=list)
+    changed: list[AccountChange] = field(default_factory=list)
+    unchanged: list[AccountRow] = field(default_factory=list)
+    departed: list[Leaver] = field(default_factory=list)
+    skipped: list[RosterEntry] = field(default_factory=list)
+
+    @property
+    def needs_role(self) -> bool:
+        """Whether a default role must be chosen before importing."""
+        return not all(newcomer.has_role for newcomer in self.new)
+
+    @property
+    def existing(self) -> list[AccountRow]:
+        """The accounts of the people that the roster lists as active."""
+        return [*self.unchanged, *(change.account for change in self.changed)]
+
+
+def plan_import(
+    table: RosterTable,
+    options: RosterOptions,
+    cluster_id: bytes,
+    accounts: Sequence[AccountRow],
+    cohorts: Sequence[CohortRow],
+) -> RosterPlan:
+    """Work out what an import would change. Classes are identified by title, ignoring case.
+
+    Raises:
+        InvalidInputError: No column is mapped to a name.
+    """
+    mapping = suggest_mapping(table.headings) if options.mapping is None else options.mapping
+    if not any(map(mapping.get, (RosterField.NAME, RosterField.FIRST_NAME, RosterField.LAST_NAME))):
+        raise InvalidInputError(
+            _("The name column is missing. A roster needs a full name, or a first and last name.")
+        )
+    entries = read_entries(table, mapping, options.extra_class)
+    titles = {cohort.title.casefold(): cohort.title for cohort in cohorts}
+    for entry in entries:
+        entry.classes = tuple(
+            dict.fromkeys(titles.setdefault(title.casefold(), title) for title in entry.classes)
+        )
+    matcher = AccountMatcher(cluster_id, accounts, options.default_role)
+    matches = matcher.match(entries)
+    usernames = UsernameGenerator(
+        [account.username for account in accounts] + [entry.username for entry in entries]
+    )
+    memberships = titles_by_member(cohorts)
+    imported = _imported_classes(entries, matches, options.default_role)
+    listed = {account.person for account in matches.values()}
+    plan = RosterPlan()
+    for entry in entries:
+        account = matches.get(entry.line)
+        hashes = identifier_hash(cluster_id, entry.external_id), identifier_hash(cluster_id, entry.email)
+        if entry.problem:
+            listed |= matcher.possible_accounts(entry)
+            plan.skipped.append(entry)
+        elif not entry.active:
+            if account is not None and account.active and account.role is not Role.ADMINISTRATOR:
+                plan.departed.append(Leaver(account, tuple(memberships[account.person]), deactivate=True))
+            else:
+                entry.problem = _("the file marks this person as inactive")
+                plan.skipped.append(entry)
+        elif account is None:
+            role = entry.role or options.default_role
+            person = NewPerson(
+                entry.username or usernames.generate(entry), entry.name, role or Role.STUDENT, *hashes
+            )
+            plan.new.append(Newcomer(person, entry.classes, role is not None))
+        elif change := _compare(entry, account, hashes, memberships[account.person], imported[account.role]):
+            plan.changed.append(change)
+        else:
+            plan.unchanged.append(account)
+    for account in accounts:
+        classes = memberships[account.person]
+        leaves = tuple(title for title in classes if title in imported[account.role])
+        if leaves and account.person not in listed:
+            deactivate = (
+                account.active and len(leaves) == len(classes) and account.role is not Role.ADMINISTRATOR
+            )
+            plan.departed.append(Leaver(account, leaves, deactivate))
+    return plan
+
+
+def _imported_classes(
+    entries: Sequence[RosterEntry], matches: dict[int, AccountRow], default_role: Role | None
+) -> dict[Role, set[str]]:
+    """Return the classes that the file covers for each role. A list of students says nothing about staff."""
+    staff: set[str] = set()
+    classes = {Role.STUDENT: set[str](), Role.INSTRUCTOR: staff, Role.ADMINISTRATOR: staff}
+    for entry in entries:
+        role = entry.role or (matches[entry.line].role if entry.line in matches else default_role)
+        if role is not None and entry.active and not entry.problem:
+            classes[role].update(entry.classes)
+    return classes
+
+
+def _compare(
+    entry: RosterEntry,
+    account: AccountRow,
+    hashes: tuple[bytes, bytes],
+    classes: Sequence[str],
+    imported: set[str],
+) -> AccountChange | None:
+    """Return the changes, if any. A file never grants or revokes an existing account's administrator role."""
+    keeps_username = strip_leading_zeros(entry.username) in ("", strip_leading_zeros(account.username))
+    current = PersonRename(
+        account.person, account.name, account.username, account.id_hash, account.email_hash
+    )
+    rename = PersonRename(
+        account.person,
+        entry.name,
+        account.username if keeps_username else entry.username,
+        hashes[0] or account.id_hash,
+        hashes[1] or account.email_hash,
+    )
+    keeps_role = entry.role is account.role or Role.ADMINISTRATOR in (entry.role, account.role)
+    change = AccountChange(
+        account,
+        None if rename == current else rename,
+        None if keeps_role else entry.role,
+        tuple(title for title in entry.classes if title not in classes),
+        tuple(title for title in classes if title in imported and title not in entry.classes),
+    )
+    return (
+        change
+        if change.rename or change.role or change.joins or change.leaves or not account.active
+        else None
+    )

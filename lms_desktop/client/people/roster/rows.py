@@ -1,0 +1,216 @@
+"""Interpret and validate a roster's rows. A doubtful row is reported rather than guessed."""
+
+import re
+import unicodedata
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from lms_desktop.client.people.roster.columns import ColumnMapping, RosterField, normalize_label
+from lms_desktop.client.people.roster.files import RosterTable
+from lms_desktop.i18n import _
+from lms_desktop.school.people import Role
+from lms_desktop.school.schema import CommandError, Name, Title, Username, validate_field
+
+_ROLES = {
+    **dict.fromkeys(("student", "learner", "pupil", "élève", "étudiant"), Role.STUDENT),
+    **dict.fromkeys(("instructor", "teacher", "editingteacher", "noneditingteacher"), Role.INSTRUCTOR),
+    **dict.fromkeys(("classcoach", "facilitycoach", "ta", "aide", "faculty", "staff"), Role.INSTRUCTOR),
+    **dict.fromkeys(("professor", "lecturer", "enseignant", "professeur"), Role.INSTRUCTOR),
+    **dict.fromkeys(("administrator", "admin"), Role.ADMINISTRATOR),
+}
+_MOODLE_ROLES = {
+    "type": {"1": Role.STUDENT, "2": Role.INSTRUCTOR, "3": Role.INSTRUCTOR},
+    "role": {"5": Role.STUDENT, "3": Role.INSTRUCTOR, "4": Role.INSTRUCTOR},
+}
+"""The numbers that Moodle accepts in the columns type1, role1 and so on."""
+_STATUSES = {
+    **dict.fromkeys(("active", "enrolled", "true", "yes", "1"), True),
+    **dict.fromkeys(("inactive", "tobedeleted", "deleted", "suspended", "false", "no", "0"), False),
+}
+_MANGLED_NUMBER = re.compile(r"\d([.,]\d+)?e\+\d+|\d+[.,]0+", re.ASCII)
+"""Long numbers as reformatted by spreadsheets: 2.02101E+11, 20210100124.0."""
+_FORMULA_ERROR = re.compile(r"#[A-Z/0]+[!?A]")
+
+
+@dataclass(slots=True)
+class RosterEntry:
+    """One person in a roster. Absent values are empty, and `problem` says why the row cannot be imported."""
+
+    line: int
+    name: str
+    username: str
+    email: str
+    external_id: str
+    classes: tuple[str, ...]
+    role: Role | None = None
+    active: bool = True
+    problem: str = ""
+
+
+class _RowError(Exception):
+    """One row is invalid."""
+
+
+def strip_leading_zeros(text: str) -> str:
+    """Return a number as a spreadsheet would save it. Other text is unchanged."""
+    return (text.lstrip("0") or "0") if text.isdecimal() else text
+
+
+def read_entries(table: RosterTable, mapping: ColumnMapping, extra_class: str = "") -> list[RosterEntry]:
+    """Return one entry per person, and one per invalid row. Everyone also joins `extra_class`, if given.
+
+    Rows that repeat a person with another class are merged. If most names have the form "Last, First", their
+    parts are swapped.
+    """
+    parser = _RowParser(table, mapping, " ".join(extra_class.split()))
+    entries = [parser.parse(line, cells) for line, cells in table.rows if not parser.is_placeholder(cells)]
+    if 2 * sum("," in entry.name for entry in entries) > sum(bool(entry.name) for entry in entries):
+        for entry in entries:
+            last, _comma, first = entry.name.partition(",")
+            entry.name = " ".join(f"{first} {last}".split()) or entry.name
+    return list(_merge_duplicates(entries))
+
+
+class _RowParser:
+    def __init__(self, table: RosterTable, mapping: ColumnMapping, extra_class: str) -> None:
+        self._labels = [normalize_label(heading) for heading in table.headings]
+        self._mapping = mapping
+        self._extra_class = extra_class
+        self._is_canvas_gradebook = "sisloginid" in self._labels
+        self._class_cells = {
+            text for _line, cells in table.rows for _label, text in self._values(cells, RosterField.CLASSES)
+        }
+
+    def _values(self, cells: Sequence[str], field: RosterField) -> list[tuple[str, str]]:
+        """Return (normalised heading, text) for each non-blank cell of a field."""
+        return [
+            (self._labels[index], unicodedata.normalize("NFC", cells[index]))
+            for index in self._mapping.get(field, ())
+            if index < len(cells) and cells[index]
+        ]
+
+    def _text(self, cells: Sequence[str], *fields: RosterField) -> str:
+        return " ".join(text for field in fields for _label, text in self._values(cells, field))
+
+    def is_placeholder(self, cells: Sequence[str]) -> bool:
+        """Recognise Canvas's posting policy and Points Possible rows, and its Test Student."""
+        return self._is_canvas_gradebook and (
+            not any(cells[1:4]) or bool(re.fullmatch("[0-9a-f]{40}", self._text(cells, RosterField.USERNAME)))
+        )
+
+    def parse(self, line: int, cells: Sequence[str]) -> RosterEntry:
+        classes = [
+            title.strip()
+            for label, text in self._values(cells, RosterField.CLASSES)
+            for title in self._split_classes(label, text)
+        ]
+        entry = RosterEntry(
+            line,
+            self._text(cells, RosterField.NAME)
+            or self._text(cells, RosterField.FIRST_NAME, RosterField.LAST_NAME),
+            self._text(cells, RosterField.USERNAME).casefold(),
+            self._text(cells, RosterField.EMAIL).casefold(),
+            strip_leading_zeros(self._text(cells, RosterField.ID).casefold()),
+            tuple(filter(None, (*classes, self._extra_class))),
+        )
+        try:
+            if any(cells[len(self._labels) :]):
+                raise _RowError(
+                    _("the row has {count} columns, but the header has {width}").format(
+                        count=len(cells), width=len(self._labels)
+                    )
+                )
+            _validate(entry)
+            entry.active = all(_is_active(*value) for value in self._values(cells, RosterField.STATUS))
+            entry.role = _parse_role(self._values(cells, RosterField.ROLE))
+        except _RowError as error:
+            entry.problem = str(error)
+        if entry.role is Role.ADMINISTRATOR and "sourcedid" in self._labels:
+            entry.role = Role.INSTRUCTOR  # OneRoster means school management, not IT.
+        return entry
+
+    def _split_classes(self, label: str, text: str) -> list[str]:
+        if "\n" in text or label[-1:].isdigit():  # OneRoster, or Moodle's one column per course
+            return text.split("\n")
+        if label in ("enrolledin", "assignedto"):  # Kolibri puts no space after its separators.
+            return re.split(",(?! )", text)
+        if self._is_canvas_gradebook:  # "7A and 7B", unlike "Art and Design"
+            parts = re.split(",? and |, ", text)
+            return parts if self._class_cells.intersection(parts) else [text]
+        return re.split("[,;|]", text)
+
+
+def _validate(entry: RosterEntry) -> None:
+    for value in (entry.username, entry.external_id):
+        if _MANGLED_NUMBER.fullmatch(value):
+            raise _RowError(
+                _("a spreadsheet changed the username or ID to {value}. Format the column as text").format(
+                    value=value
+                )
+            )
+    for value in (entry.name, *entry.classes):
+        if _FORMULA_ERROR.search(value):
+            raise _RowError(_("the row contains a formula error: {value}").format(value=value))
+    try:
+        validate_field("name", entry.name, Name)
+        if entry.username:
+            validate_field("username", entry.username, Username)
+        for title in entry.classes:
+            validate_field("title", title, Title)
+    except CommandError as error:
+        field = _("class name") if error.field == "title" else _(error.field)
+        raise _RowError(_("the {field} {problem}").format(field=field, problem=error.problem)) from error
+
+
+def _is_active(label: str, text: str) -> bool:
+    status = _STATUSES.get(normalize_label(text))
+    if status is None:
+        raise _RowError(_("the status “{text}” is not active or inactive").format(text=text))
+    is_negated = label in ("suspended", "deleted") and normalize_label(text) not in (label, "active")
+    return status != is_negated
+
+
+def _parse_role(values: Sequence[tuple[str, str]]) -> Role | None:
+    roles = set()
+    for label, text in values:
+        numbers = _MOODLE_ROLES.get(label[:4], {}) if label[4:].isdigit() else {}
+        role = _ROLES.get(normalize_label(text)) or numbers.get(text)
+        if role is None:
+            raise _RowError(
+                _("the role “{cell}” is not student, instructor or administrator").format(cell=text)
+            )
+        roles.add(role)
+    if len(roles) > 1:
+        raise _RowError(
+            _("the row has several roles: {roles}").format(roles=", ".join(text for _label, text in values))
+        )
+    return roles.pop() if roles else None
+
+
+def _merge_duplicates(entries: Sequence[RosterEntry]) -> Iterator[RosterEntry]:
+    seen: dict[tuple[str, str], RosterEntry] = {}
+    for entry in entries:
+        identifiers = ((_("username"), strip_leading_zeros(entry.username)), (_("ID"), entry.external_id))
+        # Siblings may share a parent's email address, so it identifies nobody on its own.
+        keys = [key for key in identifiers if key[1]] or [
+            (_("name"), f"{entry.name.casefold()} {entry.email}".strip())
+        ]
+        repeated = next((key for key in keys if key in seen), None)
+        if entry.problem:
+            yield entry
+        elif repeated is None:
+            seen.update(dict.fromkeys(keys, entry))
+            yield entry
+        elif _is_same_person(first := seen[repeated], entry):
+            first.classes = tuple(title for row in (first, entry) if row.active for title in row.classes)
+            first.active |= entry.active
+        else:
+            entry.problem = _("the {field} {value} is already on line {line}").format(
+                field=repeated[0], value=repeated[1], line=first.line
+            )
+            yield entry
+
+
+def _is_same_person(first: RosterEntry, second: RosterEntry) -> bool:
+    identities = {(entry.name, entry.username, entry.external_id, entry.role) for entry in (first, second)}
+    return len(identities) == 1 and bool(first.username or first.external_id or first.email)

@@ -1,0 +1,329 @@
+"""The roster import dialog: column mapping, and a preview of new, changed and departed people."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+from PySide6.QtWidgets import QGridLayout, QSizePolicy, QTabWidget, QWidget
+from shiboken6 import isValid
+
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.people.people import ROLE_LABELS, filter_never_signed_in
+from lms_desktop.client.people.roster import importer
+from lms_desktop.client.people.roster.columns import RosterField, suggest_mapping
+from lms_desktop.client.people.roster.files import RosterTable
+from lms_desktop.client.people.roster.plan import AccountChange, Leaver, Newcomer, RosterOptions, RosterPlan
+from lms_desktop.client.people.roster.rows import RosterEntry
+from lms_desktop.client.session import Role
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.school import limits
+from lms_desktop.views.people.invitations import MAX_REJECTIONS_SHOWN, ReinviteDialog, show_invitation_result
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import Banner, button, hbox, label, named, relabel, vbox, wrap_layout
+from lms_desktop.views.widgets.dialogs import Dialog, choose_file, choose_save_path, form_field, line_edit
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.people_picker import PeoplePicker, PersonChoice
+from lms_desktop.views.widgets.tables import Column, Table
+
+FIELD_LABELS = {
+    RosterField.NAME: N_("Full name"),
+    RosterField.FIRST_NAME: N_("First name"),
+    RosterField.LAST_NAME: N_("Last name"),
+    RosterField.USERNAME: N_("Username"),
+    RosterField.EMAIL: N_("Email"),
+    RosterField.ID: N_("ID number"),
+    RosterField.ROLE: N_("Role"),
+    RosterField.CLASSES: N_("Classes"),
+    RosterField.STATUS: N_("Status"),
+}
+FIELDS_PER_ROW = 6
+PREVIEW_DELAY_S = 0.15  # coalesces keystrokes
+
+
+def choose_roster_file(parent: QWidget, on_chosen: Callable[[Path], None]) -> None:
+    """Ask for a file in any supported roster format."""
+    choose_file(parent, _("Choose a roster"), _("Rosters (*.csv *.tsv *.txt *.xlsx *.zip)"), on_chosen)
+
+
+class ImportRosterDialog(Dialog):
+    """Previews a roster as its options change, and imports it on confirmation."""
+
+    def __init__(
+        self, parent: QWidget, context: PageContext, file_name: str, tables: Sequence[RosterTable]
+    ) -> None:
+        title = _("Import {file_name}").format(file_name=file_name)
+        super().__init__(parent, "import", title, _("&Import"), context.messages, risk="visible", width=1000)
+        self._page = parent
+        self._context = context
+        self._tables = tables
+        self.plan = RosterPlan()
+        self._is_current = False
+        self._stopped = asyncio.Event()
+        self._options = self._build_options()
+        self._stop = button(_("&Stop"), "import.stop", on_click=self._stopped.set)
+        self._reinvite = button("", "import.invitations", kind="link", on_click=self._open_reinvite)
+        self._banner = Banner(_("Reading the roster ..."), "accent", self._stop)
+        self._tabs = self._build_tabs()
+        hint = _("Check which column holds each field. Only a name is required.")
+        self.add(
+            label(hint, "muted", wrap=True),
+            self._options,
+            self._banner,
+            self._tabs,
+            hbox(self._reinvite, None),
+        )
+        self._stop.hide()
+        self._show_plan(self.plan)
+        self._show_sheet()
+        self.on_submit = self._import
+        # Departures are not saved, because they must be confirmed each time.
+        FormAutosave(
+            self, context, file_name, only=(self._sheet, *self._columns.values(), self._role, self._class)
+        )
+
+    def _build_options(self) -> QWidget:
+        self._sheet = DropDown("import.sheet", _("Sheet"))
+        self._sheet.addItems([table.title for table in self._tables])
+        self._sheet.currentIndexChanged.connect(lambda _index: self._show_sheet())
+        self._columns = {field: DropDown(f"import.{field}", _(text)) for field, text in FIELD_LABELS.items()}
+        for field, box in self._columns.items():
+            box.addItem(_("(generate)") if field is RosterField.USERNAME else _("(none)"), "")
+        self._role = DropDown("import.default_role", _("Default role"))
+        self._role.addItem(_("Choose ..."), 0)
+        for role in (Role.STUDENT, Role.INSTRUCTOR):
+            self._role.addItem(_(ROLE_LABELS[role]), int(role))
+        for box in (*self._columns.values(), self._role):
+            box.currentIndexChanged.connect(lambda _index: self._refresh())
+        self._class = line_edit("import.extra_class", _("Add all to class"), "", limits.MAX_TITLE_LENGTH)
+        self._class.setPlaceholderText(_("Optional"))
+        self._class.textChanged.connect(lambda _text: self._refresh())
+        options = QWidget()
+        grid = QGridLayout(options)
+        grid.setContentsMargins(0, 0, 0, 0)
+        grid.setSpacing(10)
+        for number, widget in enumerate((*self._columns.values(), self._role, self._class, self._sheet)):
+            widget.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
+            cell = form_field(widget.accessibleName(), widget)
+            grid.addWidget(cell, *divmod(number, FIELDS_PER_ROW))
+            grid.setColumnStretch(number % FIELDS_PER_ROW, 1)
+            if widget is self._sheet and len(self._tables) == 1:
+                cell.hide()
+        return options
+
+    def _build_tabs(self) -> QTabWidget:
+        self._new: Table[Newcomer] = Table(
+            "import.add",
+            _("People to add"),
+            [
+                Column(_("Name"), lambda row: row.person.name, strong=True),
+                Column(_("Username"), lambda row: row.person.username, muted=True),
+                Column(_("Role"), lambda row: _(ROLE_LABELS[row.person.role]) if row.has_role else "", 140),
+                Column(_("Classes"), lambda row: ", ".join(row.classes)),
+            ],
+            identity=lambda row: row.person.username,
+        )
+        self._changed: Table[AccountChange] = Table(
+            "import.changed",
+            _("People to update"),
+            [
+                Column(_("Name"), lambda row: row.account.name, 200, strong=True),
+                Column(_("Username"), lambda row: row.account.username, 160, muted=True),
+                Column(_("Changes"), _format_change, tip=_format_change),
+            ],
+            identity=lambda row: row.account.person,
+        )
+        self._departed = PeoplePicker(
+            "import.departed", _("Departed people"), _("Nobody has left the imported classes.")
+        )
+        self._departed.changed.connect(self._update_submit_button)
+        self._skipped: Table[RosterEntry] = Table(
+            "import.errors",
+            _("Rows that cannot be imported"),
+            [
+                Column(_("Row"), lambda row: str(row.line), 70, right=True, key=lambda row: row.line),
+                Column(_("Name"), lambda row: row.name or row.username, 200, strong=True),
+                Column(_("Problem"), _format_problem, tip=_format_problem),
+            ],
+            identity=lambda row: row.line,
+        )
+        export = button(
+            _("E&xport skipped rows ..."), "import.export", kind="link", on_click=self._choose_export_path
+        )
+        hint = _("Select the people who have left. Their submissions and grades are kept.")
+        tabs = named(QTabWidget(), "import.tabs", _("Import preview"))
+        named(tabs.tabBar(), "import.tab_bar", _("Import preview"))
+        for page in (
+            vbox(self._new),
+            vbox(self._changed),
+            vbox(label(hint, "muted", wrap=True), self._departed),
+            vbox(self._skipped, hbox(export, None)),
+        ):
+            page.setContentsMargins(0, 10, 0, 0)
+            tabs.addTab(wrap_layout(page), "")
+        tabs.setFixedHeight(310)
+        return tabs
+
+    def _show_sheet(self) -> None:
+        """List the sheet's columns for each field. An item's data is its space-separated column indexes."""
+        headings = self._tables[self._sheet.currentIndex()].headings
+        titles = [
+            heading or _("Column {number}").format(number=index + 1) for index, heading in enumerate(headings)
+        ]
+        mapping = suggest_mapping(headings)
+        for field, box in self._columns.items():
+            suggested = mapping.get(field, ())
+            choices = dict.fromkeys([*((index,) for index in range(len(titles))), suggested])
+            box.replace_items(
+                (" + ".join(titles[index] for index in columns), " ".join(map(str, columns)))
+                for columns in choices
+                if columns
+            )
+            box.setCurrentIndex(box.findData(" ".join(map(str, suggested))))
+        self._refresh()
+
+    def _refresh(self) -> None:
+        self._is_current = False
+        self._update_submit_button()
+        self.tasks.start(self._preview(), key="preview", on_error=self.show_error)
+
+    async def _preview(self) -> None:
+        await asyncio.sleep(PREVIEW_DELAY_S)
+        role = self._role.currentData()
+        mapping = {field: tuple(map(int, box.currentData().split())) for field, box in self._columns.items()}
+        options = RosterOptions(Role(role) if role else None, mapping, self._class.text())
+        try:
+            plan = await importer.preview_table(
+                self._context.session, self._tables[self._sheet.currentIndex()], options
+            )
+        except InvalidInputError as error:
+            self._show_plan(RosterPlan())
+            self._banner.set_message(error.message, "warning")
+            return
+        self._is_current = True
+        self._show_plan(plan)
+        text = _(
+            "{new} new, {changed} changed, {unchanged} unchanged, {departed} departed, {skipped} skipped."
+        ).format(
+            new=len(plan.new),
+            changed=len(plan.changed),
+            unchanged=len(plan.unchanged),
+            departed=len(plan.departed),
+            skipped=len(plan.skipped),
+        )
+        if plan.needs_role:
+            text += " " + _("Choose a default role for the people who have none in the file.")
+        elif plan.departed:
+            text += " " + _("Confirm who has left under Departed.")
+        self._banner.set_message(text, "warning" if plan.needs_role or plan.skipped else "accent")
+
+    def _show_plan(self, plan: RosterPlan) -> None:
+        self.plan = plan
+        self._new.set_rows(plan.new)
+        self._changed.set_rows(plan.changed)
+        self._skipped.set_rows(plan.skipped)
+        self._departed.set_choices([_leaver_choice(leaver) for leaver in plan.departed])
+        counts = (len(plan.new), len(plan.changed), len(plan.departed), len(plan.skipped))
+        for index, title in enumerate(
+            (_("New ({n})"), _("Changed ({n})"), _("Departed ({n})"), _("Skipped ({n})"))
+        ):
+            self._tabs.setTabText(index, title.format(n=counts[index]))
+        if not counts[self._tabs.currentIndex()]:
+            self._tabs.setCurrentIndex(next((index for index, count in enumerate(counts) if count), 0))
+        pending = len(filter_never_signed_in(plan.existing))
+        text = ngettext(
+            "Reinvite {n} person who has not signed in ...",
+            "Reinvite {n} people who have not signed in ...",
+            pending,
+        )
+        relabel(self._reinvite, text.format(n=pending))
+        self._reinvite.setVisible(pending > 0)
+
+    def _update_submit_button(self) -> None:
+        plan, confirmed = self.plan, set(self._departed.selected_people())
+        count = sum(leaver.deactivate and leaver.account.person in confirmed for leaver in plan.departed)
+        text = ngettext("&Import and deactivate {n} person", "&Import and deactivate {n} people", count)
+        relabel(self.submit_button, text.format(n=count) if count else _("&Import"))
+        self.submit_button.setEnabled(
+            self._is_current and not plan.needs_role and bool(plan.new or plan.changed or confirmed)
+        )
+
+    def _open_reinvite(self) -> None:
+        self.reject()
+        ReinviteDialog(self._page, self._context, filter_never_signed_in(self.plan.existing)).open()
+
+    def _choose_export_path(self) -> None:
+        def export(path: Path) -> None:
+            self.tasks.start(importer.export_skipped(self.plan, path), on_error=self.show_error)
+
+        choose_save_path(self, _("Export skipped rows"), "skipped.csv", export)
+
+    async def _import(self) -> None:
+        """Run the import as a shell task that outlives this dialog, because it holds the invitation codes."""
+        await importer.require_quorum(self._context.session)
+        relabel(self.cancel_button, _("&Close"))
+        for widget in (self._options, self._tabs, self._reinvite):
+            widget.setEnabled(False)
+        self._stop.show()
+        await asyncio.wait(
+            [self._context.run_in_background(self._run_import(set(self._departed.selected_people())))]
+        )
+
+    async def _run_import(self, leavers: set[int]) -> None:
+        context = self._context
+        result = await importer.import_roster(
+            context.session,
+            self.plan,
+            confirmed_leavers=leavers,
+            on_progress=self._on_progress,
+            should_stop=self._stopped.is_set,
+        )
+        context.presence.run_when_present(lambda _shell: _report(context, result))
+        show_invitation_result(context, result.invited)
+
+    def _on_progress(self, done: int, total: int) -> None:
+        if isValid(self):
+            text = _("Saved {done} of {total} changes. The import continues if you close this window.")
+            self._banner.set_message(text.format(done=done, total=total), "accent")
+
+
+def _report(context: PageContext, result: importer.RosterResult) -> None:
+    if result.is_complete and not (result.problems or result.invited.rejected):
+        context.messages.success(_("Roster imported"))
+    else:
+        details = [*result.problems[:MAX_REJECTIONS_SHOWN], _("Import the file again to see what is left.")]
+        context.messages.warning(_("The roster was only partly imported"), hint="\n".join(details))
+
+
+def _format_change(change: AccountChange) -> str:
+    account, rename, parts = change.account, change.rename, []
+    if rename is not None:
+        if rename.name != account.name:
+            parts.append(_("Renamed to {name}").format(name=rename.name))
+        if rename.username != account.username:
+            parts.append(_("New username: {username}").format(username=rename.username))
+        if (rename.id_hash, rename.email_hash) != (account.id_hash, account.email_hash):
+            parts.append(_("New ID or email"))
+    if change.role is not None:
+        parts.append(_("New role: {role}").format(role=_(ROLE_LABELS[change.role])))
+    if not account.active:
+        parts.append(_("Reactivated"))
+    for text, classes in ((_("Joins {classes}"), change.joins), (_("Leaves {classes}"), change.leaves)):
+        if classes:
+            parts.append(text.format(classes=", ".join(classes)))
+    return " · ".join(parts)
+
+
+def _leaver_choice(leaver: Leaver) -> PersonChoice:
+    parts = [_("Leaves {classes}").format(classes=", ".join(leaver.leaves))] if leaver.leaves else []
+    if leaver.deactivate:
+        parts.append(_("Will be deactivated"))
+    return PersonChoice(
+        leaver.account.person, leaver.account.name, leaver.account.username, " · ".join(parts)
+    )
+
+
+def _format_problem(entry: RosterEntry) -> str:
+    return entry.problem[:1].upper() + entry.problem[1:]
