@@ -305,9 +305,9 @@ def test_survivor_persists_until_new_epoch_or_entries_return(tmp_path: Path, sch
     assert restarted.run_ticks() == MajorityRollback("PC-6", 19, False), (
         "the cluster has different entries at that index"
     )
-    restarted.host.entry = lambda index: SimpleNamespace(head=head(index, salt=1))
     school.ledger.epoch = 2
     assert Node(tmp_path, school, 25, ME).detector.report() is None
+    restarted.host.ledger.position_at = lambda index: (head(index, salt=1), 0)
     assert restarted.run_ticks() is None, "the cluster has the entries after all"
     assert Alarm.MAJORITY_ROLLBACK not in restarted.host.alarms
     school.ledger.epoch = 1
