@@ -71,7 +71,7 @@ def _project(folder: Path) -> None:
 
 async def catching_up_screen(camera: Camera, window: AppWindow) -> None:
     """Capture the banner of a computer that has fallen behind."""
-    status = await window.session.status()
+    status = await current_page(window).session.status()
     window.catch_up.show_status(structs.replace(status, catch_up_percent=40))
     await wait_for_render(window)
     camera.capture("catching-up", window)
