@@ -9,6 +9,7 @@ from lms_desktop.documents.text.layout import CELL_MARK, CODE_MARK
 
 MAX_MARKDOWN_CHARS: Final = 800  # the limit of `QuotedPassage.quote`
 
+_MIN_LINE_WIDTH: Final = 50  # characters; a short excerpt may contain no full line
 _BULLET: Final = re.compile(r"[•◦▪‣⁃●○■□➢✓\uf0a7\uf0b7]\s*|[*-] ")
 _NUMBER: Final = re.compile(r"\d{1,3}[.)] ")
 _LETTER: Final = re.compile(r"\(?[a-z]\) ")
@@ -78,9 +79,9 @@ def _format_table(lines: list[str]) -> str:
 
 
 def _format_prose(lines: list[str]) -> str:
-    """Rejoin wrapped lines. A blank line, a list marker or the end of a heading starts a new block."""
+    """Rejoin wrapped lines. A blank line, a list marker or a short last line starts a new block."""
     blocks: list[tuple[str, list[str]]] = []  # list marker and words
-    previous, width = "", max(map(len, lines))
+    previous, width = "", max(_MIN_LINE_WIDTH, *map(len, lines))
     for line in map(str.strip, lines):
         if bullet := _BULLET.match(line):
             blocks.append(("- ", line[bullet.end() :].split()))
@@ -99,7 +100,8 @@ def _format_prose(lines: list[str]) -> str:
 
 def _ends_block(line: str, following: str, width: int) -> bool:
     """Return whether `line` is too short to have been wrapped, and `following` starts a new sentence."""
-    return len(line) < width / 2 and line[0].isupper() and line[-1].isalnum() and following[0].isupper()
+    is_complete = line.endswith((".", "?", "!")) or (line[0].isupper() and line[-1].isalnum())
+    return len(line) < width / 2 and is_complete and following[0].isupper()
 
 
 def _escape(text: str) -> str:

@@ -136,3 +136,4 @@ def test_text_after_a_large_bullet_is_not_a_superscript(tmp_path: Path) -> None:
 def test_heading_without_blank_line_is_its_own_paragraph() -> None:
     first, second = "The search halves the range at every step, as shown by", "Knuth in his third volume."
     assert quote(f"The invariant\n{first}\n{second}") == f"The invariant\n\n{first} {second}"
+    assert to_markdown("The invariant\nWhy is this correct?") == "The invariant\n\nWhy is this correct?"
