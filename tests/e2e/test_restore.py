@@ -10,10 +10,13 @@ import pytest
 
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course
+from lms_desktop.client.courses.copy import copy_course, preview_copy
+from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, SignInError
 from lms_desktop.client.grading import gradebook, grades
 from lms_desktop.client.machines import backup, machines, restore, setup
 from lms_desktop.client.machines.setup import SetupStage
+from lms_desktop.client.people import cohorts
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.receipts import load_receipt, render_receipt_pdf
@@ -21,6 +24,7 @@ from lms_desktop.client.submissions.student_assignment import load_assignment_de
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
 from lms_desktop.protocol.local import CompletedBackup, ItemState
+from lms_desktop.school.cohorts import CohortRow, list_cohorts
 from lms_desktop.school.courses import Course
 from lms_desktop.school.materials import Material
 from tests.client import pdfs
@@ -283,3 +287,33 @@ def test_restore_after_total_loss_preserves_work_and_receipts(tmp_path: Path) ->
         school.close()
         for machine in new:
             machine.close()
+
+
+def test_classes_are_not_copied_with_a_course_and_survive_a_restore(tmp_path: Path) -> None:
+    school = DemoSchool(tmp_path / "lab", ("A",))
+    (new,) = create_demo_nodes(tmp_path / "new", ("D",))
+    share = tmp_path / "share"
+    share.mkdir()
+
+    async def run() -> None:
+        admin = await school.create_cluster()
+        source = (await create_course(admin, Course("Art", "A", ""))).record_id
+        cohort = await cohorts.save_cohort(admin, title="7A", added=[admin.person.number])
+        await cohorts.link_cohort(admin, course=source, cohort=cohort)
+        plan = await preview_copy(admin, course=source, days=365)
+        await copy_course(admin, plan=plan, content=Course("Art again", "B", ""))
+        await back_up(admin, share)
+        school.nodes[0].stop()
+        await new.restart()
+        await restore_latest(
+            new, share, read_recovery_key(school.folder / "recovery-kit.pdf"), school.people[0].passphrase
+        )
+        assert await new.link.query(list_cohorts) == [
+            CohortRow(cohort, "7A", (admin.person.number,), (source,))
+        ]
+
+    try:
+        asyncio.run(run())
+    finally:
+        new.close()
+        school.close()
