@@ -8,7 +8,9 @@ from dataclasses import dataclass
 from typing import Annotated, TypeVar
 
 from msgspec import Meta
+from msgspec.structs import replace
 
+from lms_desktop.assessment.rubrics import RubricAssessment, Scores
 from lms_desktop.client.errors import CannotDecryptError, ContentErasedError, OutdatedKeyError
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.i18n import _
@@ -108,6 +110,19 @@ class GradeContent(ItemPlaintext):
     points: Count | None = None
     feedback: str = ""
     returned: FeedbackFiles | None = None
+    rubric: RubricAssessment | None = None
+
+    @property
+    def scores(self) -> Scores:
+        """The scores per rubric criterion."""
+        return () if self.rubric is None else self.rubric.scores
+
+    @property
+    def padding_size(self) -> int:
+        """The padded size in bytes, which is the same whichever rubric items were chosen."""
+        if self.rubric is None:
+            return super().padding_size
+        return replace(self, rubric=None).padding_size + self.rubric.padding_size
 
 
 class OverrideContent(ItemPlaintext):

@@ -512,6 +512,13 @@ def list_assignment_grades(db: Database, assignment: int) -> list[GradeRow]:
 
 
 @query
+def list_conflicting_grades(db: Database, assignment: int) -> list[GradeRow]:
+    """Return an assignment's grades that never became current, because another was saved at the same time."""
+    where = "WHERE g.assignment = ? AND g.conflicting ORDER BY g.position"
+    return fetch_rows(GradeRow, db.execute(_GRADES + where, (assignment,)))
+
+
+@query
 def list_student_grades(db: Database, student: int) -> list[GradeRow]:
     """Return a student's current released grades in all courses, newest first."""
     where = (

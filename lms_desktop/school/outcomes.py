@@ -131,6 +131,7 @@ class Outcome(IntEnum):
 
     # Records.
     TOO_MANY_RECORDS = 300
+    REGRADES_CLOSED = 301
 
     @property
     def message(self) -> str:
@@ -302,6 +303,7 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.EPOCH_OUT_OF_ORDER: N_(
         "This recovery does not match the school's records. Restore the backup again."
     ),
+    Outcome.REGRADES_CLOSED: N_("Regrade requests are closed for this assignment. Contact your instructor."),
     Outcome.TOO_MANY_RECORDS: N_("The limit for items of this kind has been reached. Delete some first."),
     Outcome.UNKNOWN_ANNOUNCEMENT: N_("Announcement not found."),
     Outcome.UNKNOWN_ENTRY: N_("This entry has not synced yet. Try again in a moment."),

@@ -82,6 +82,7 @@ from lms_desktop.school.people import (
 )
 from lms_desktop.school.receipts import ReceiptClaim
 from lms_desktop.school.records import OwnRecordSave, RecordDelete, RecordSave, RecordShare, SharedKey
+from lms_desktop.school.regrade_requests import RegradeWindowSet
 from lms_desktop.school.rewrap import GroupRewrap, ItemWrappedKey, StudentRewrap
 from lms_desktop.school.schema import Command
 from lms_desktop.school.sections import (
@@ -175,6 +176,7 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     ClassAnswerWithdraw: STAFF,
     SubmissionWithdraw: STUDENT,
     RecordSave: STAFF_OF_THE_STUDENT,
+    RegradeWindowSet: STAFF,
     OwnRecordSave: STUDENT,
     RecordShare: STAFF_OF_THE_STUDENT,
     RecordDelete: STAFF_OF_THE_STUDENT,
@@ -321,6 +323,7 @@ def _build_scenario() -> Scenario:
         CommentSave(course, comment, fake_encrypted_item()),
         CommentDelete(comment),
         save_mark,
+        RegradeWindowSet(assignment, START + DAY),
         OwnRecordSave(Diary.TYPE, course, None, classroom.ann, 0, None, fake_encrypted_item(student=1)),
         RecordShare(course, (SharedKey(mark, classroom.ann, WrappedKey(1, b"student")),)),
         RecordDelete(course, (mark,)),

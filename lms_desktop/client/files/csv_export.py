@@ -48,6 +48,11 @@ def parse_exported_csv(text: str) -> list[list[str]]:
     return [[escape.sub("", cell.strip(" ")).strip(" ") for cell in row] for row in rows]
 
 
+def unescape_formula(cell: str) -> str:
+    """Remove the formula escapes from one cell of a file that was written with either delimiter."""
+    return re.sub(rf"(?:\A|(?<=[,;]))'{_FORMULA_START}", "", cell)
+
+
 async def save_csv(path: Path, headings: Sequence[str], rows: Iterable[Sequence[Cell]]) -> Path:
     """Write a CSV file atomically and return its path. Raises `FileWriteError` on an I/O error."""
     return await asyncio.to_thread(lambda: write_file(path, encode_csv(headings, rows)))

@@ -4,12 +4,13 @@ When two graders edit the same grade concurrently, both grades are kept until th
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Collection, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 
 from msgspec.structs import asdict, replace
 
+from lms_desktop.assessment.rubrics import Rubric, RubricAssessment
 from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses.course import get_assignment, get_course
 from lms_desktop.client.courses.file_requirements import find_missing_files
@@ -40,6 +41,14 @@ from lms_desktop.client.grading.local_drafts import (
     save_local_draft,
 )
 from lms_desktop.client.grading.points import check_points
+from lms_desktop.client.grading.regrade_requests import Regrades, load_regrades
+from lms_desktop.client.grading.rubric_scores import (
+    load_concurrent_scores,
+    load_rubric,
+    manual_part,
+    rescore_grade,
+)
+from lms_desktop.client.records import release_with_grades
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.decryption import DecryptedSubmission, decrypt_own_grade, load_file_list
 from lms_desktop.i18n import _, ngettext
@@ -68,13 +77,14 @@ class GradingRow(SubmissionStatusRow):
 
     Attributes:
         versions: The student's submissions, newest first.
-        saved_grade: The latest committed grade, draft or released.
+        saved_grade: The latest committed grade, draft or released, scored with the current rubric.
         decryption_error: Why `saved_grade` cannot be decrypted, or empty.
         other_grader_row: The row of `saved_grade`, if another grader wrote it.
         local_draft: A newer draft that exists only on this computer.
         released_grade: The grade that the student sees.
         has_signed_in: Until then the student has no key, so no grade can be released.
         missing_files: Required files that the submission lacks.
+        is_rescored: `saved_grade` differs from the stored grade until `save_rescored_drafts` has run.
     """
 
     versions: tuple[SubmissionRow, ...]
@@ -85,6 +95,8 @@ class GradingRow(SubmissionStatusRow):
     released_grade: GradeContent | None
     has_signed_in: bool
     missing_files: tuple[RequiredFile, ...]
+    is_rescored: bool = False
+    has_regrade_request: bool = False
 
     @property
     def current_version(self) -> SubmissionRow | None:
@@ -155,6 +167,8 @@ class GradingRoster:
     rows: tuple[GradingRow, ...]
     files: Mapping[int, tuple[FileEntry, ...]]
     generated: Mapping[int, Collection[str]] = field(default_factory=dict)
+    rubric: Rubric | None = None
+    regrades: Regrades = field(default_factory=Regrades)
 
 
 @dataclass(frozen=True, slots=True)
@@ -234,8 +248,11 @@ async def load_grading_roster(
     generated |= await asyncio.to_thread(
         lambda: {key: classify_paths(file.name for file in files[key]) for key in files if key in new}
     )
+    rubric = await load_rubric(session, course=row.course, assignment=assignment)
+    concurrent = await load_concurrent_scores(session, assignment) if rubric else {}
+    regrades = await load_regrades(session, course=row.course, assignment=assignment)
     for status in statuses:
-        grade, saved = grades.get(status.grade or 0), contents.get(status.grade or 0)
+        grade, stored = grades.get(status.grade or 0), contents.get(status.grade or 0)
         local = await load_draft_if_newer(
             session,
             assignment=assignment,
@@ -243,6 +260,8 @@ async def load_grading_roster(
             grade=status.grade,
             uncommitted=uncommitted,
         )
+        saved = stored and rescore_grade(stored, status.points, rubric, concurrent.get(status.student, ()))
+        local = local and rescore_grade(local, status.points, rubric, saved.scores if saved else ())
         student = GradingRow(
             **asdict(status),
             versions=tuple(versions.get(status.student, ())),
@@ -253,9 +272,11 @@ async def load_grading_roster(
             released_grade=contents.get(status.released or 0),
             has_signed_in=status.student in members,
             missing_files=missing_files.get(status.submission or 0, ()),
+            is_rescored=saved != stored and status.grade not in errors,
+            has_regrade_request=bool(regrades.open_threads(status.student)),
         )
         rows.append(student)
-    return GradingRoster(row, course, tuple(rows), files, generated)
+    return GradingRoster(row, course, tuple(rows), files, generated, rubric, regrades)
 
 
 async def load_file_lists(
@@ -304,12 +325,14 @@ async def save_grade_draft(
     points: int | None,
     feedback: str,
     returned: FeedbackFiles | None = None,
+    rubric: RubricAssessment | None = None,
 ) -> WriteResult | None:
     """Write a draft grade to the ledger, encrypted to the course staff.
 
     Args:
         points: The score in hundredths of a point, or None.
         returned: Files to return with the grade.
+        rubric: The rubric scores; by default those in `row`. Other points become an adjustment to them.
 
     Returns:
         The sent command, or None if the same grade is already saved for the same version.
@@ -317,9 +340,10 @@ async def save_grade_draft(
     Raises:
         InvalidInputError: The score is out of range or the feedback is too long.
     """
-    content = GradeContent(points, feedback, returned)
+    content = GradeContent(points, feedback, returned, rubric=rubric)
     async with _grade_lock(session, assignment, row) as local_draft:
         replaces = await _grade_to_replace(session, assignment, row)
+        content = await _keep_scores(session, row, content)
         is_same = (row.saved_grade or GradeContent()) == content and replaces == row.grade
         if not is_same or row.is_outdated or row.decryption_error:
             return await _send_draft(session, assignment, row, content, replaces, local_draft)
@@ -327,6 +351,39 @@ async def save_grade_draft(
         if local_draft is not None and local_draft.content == content:
             await discard_local_draft(session, assignment=assignment, student=row.student)
         return None
+
+
+async def _keep_scores(session: Session, row: GradingRow, content: GradeContent) -> GradeContent:
+    """Merge the stored rubric scores into a grade that is about to replace them."""
+    assessment = content.rubric or (row.latest_grade or content).rubric
+    if assessment is None:
+        return content
+    check_points(content.points, row.points)
+    history = await session.query(list_grade_history, row.assignment, row.student)
+    current = await _decrypt_grades(session, [grade for grade in history if not grade.conflicting][:1])
+    return rescore_grade(
+        replace(content, rubric=assessment), row.points, scores=current[0].scores if current else ()
+    )
+
+
+async def save_rescored_drafts(
+    session: Session, *, assignment: int, on_progress: Callable[[int, int], None] = lambda done, total: None
+) -> GradingRoster:
+    """Store the grades that a rubric edit or a merge has changed, as drafts, and return the new roster.
+
+    Safe to interrupt and to repeat, because rosters are rescored whenever they are loaded.
+    """
+    roster = await load_grading_roster(session, assignment=assignment)
+    rescored = [(row, row.saved_grade) for row in roster.rows if row.is_rescored and row.saved_grade]
+    if not rescored or not (await session.status()).quorum:
+        return roster
+    for done, (row, content) in enumerate(rescored):
+        on_progress(done, len(rescored))
+        async with session.grade_locks[assignment, row.student]:
+            if await _grade_to_replace(session, assignment, row) == row.grade:
+                graded = replace(row, submission=row.graded_submission)
+                await _send_draft(session, assignment, graded, content, row.grade, None)
+    return await load_grading_roster(session, assignment=assignment, previous=roster)
 
 
 @asynccontextmanager
@@ -374,9 +431,9 @@ async def _send_draft(
 
 
 async def preview_release(session: Session, *, assignment: int) -> ReleasePreview:
-    """Report which draft grades would be released now, and why the others would not."""
+    """Finish any rescoring, then report which drafts would be released now, and why the others would not."""
     lines = []
-    for row in (await load_grading_roster(session, assignment=assignment)).rows:
+    for row in (await save_rescored_drafts(session, assignment=assignment)).rows:
         reason = _withhold_reason(row)
         will_release = not reason
         if will_release and row.submission is None:
@@ -425,6 +482,10 @@ async def release_grades(session: Session, *, preview: ReleasePreview) -> tuple[
         label = ngettext("Release of {n} grade for “{title}”", "Release of {n} grades for “{title}”", count)
         label = label.format(n=count, title=assignment.content.title)
         sent.append(await session.send(command, label=label))
+        batch = {row.student for row in students[start : start + count]}
+        await release_with_grades(
+            session, course=assignment.course, assignment=preview.assignment, students=batch
+        )
     return tuple(sent)
 
 
@@ -436,20 +497,24 @@ async def regrade(
     points: int,
     feedback: str,
     returned: FeedbackFiles | None = None,
+    rubric: RubricAssessment | None = None,
 ) -> WriteResult:
     """Replace a released grade. The student sees it immediately, and the old grade stays in the history.
 
     Args:
         points: The score in hundredths of a point.
         returned: Files to return with the grade.
+        rubric: The rubric scores; by default those in `row`. Other points become an adjustment to them.
 
     Raises:
         InvalidInputError: There is no grade to replace, or the score or feedback is invalid.
     """
     async with _grade_lock(session, assignment, row) as local_draft:
-        return await _send_regrade(
-            session, assignment, row, GradeContent(points, feedback, returned), local_draft
+        sent = await _send_regrade(
+            session, assignment, row, GradeContent(points, feedback, returned, rubric=rubric), local_draft
         )
+    await release_with_grades(session, course=row.course, assignment=assignment, students={row.student})
+    return sent
 
 
 async def _send_regrade(
@@ -459,6 +524,7 @@ async def _send_regrade(
     content: GradeContent,
     local_draft: LocalGradeDraft | None,
 ) -> WriteResult:
+    content = await _keep_scores(session, row, content)
     course, staff = await _validate_grade(session, assignment, row, content)
     replaces = await _grade_to_replace(session, assignment, row)
     if replaces is None:
@@ -553,6 +619,8 @@ def _withhold_reason(row: GradingRow) -> str:
         return _("cannot be opened")
     if not row.has_unreleased_changes:
         return _("already released")
+    if reason := _rubric_withhold_reason(row, row.saved_grade):
+        return reason
     if row.saved_grade.points is None:
         return _("no points yet")
     if row.over_maximum:
@@ -562,6 +630,14 @@ def _withhold_reason(row: GradingRow) -> str:
     if not row.has_signed_in:
         return _("has not signed in yet")
     return ""
+
+
+def _rubric_withhold_reason(row: GradingRow, grade: GradeContent) -> str:
+    if grade.rubric is not None and grade.rubric.is_disputed:
+        return _("graders disagree")
+    if grade.points is None and any(score.selection for score in grade.scores):
+        return _("rubric incomplete")
+    return _("rescoring has not synced yet") if row.is_rescored else ""
 
 
 async def _members_with_keys(session: Session, course: int) -> list[MemberRow]:
@@ -595,12 +671,16 @@ async def load_grade_history(session: Session, *, assignment: int, student: int)
 
 @dataclass(frozen=True, slots=True)
 class GradeConflict:
-    """Concurrent edits of one grade. `theirs`, whose ID is `current`, applies until this is resolved."""
+    """Concurrent edits of one grade. `theirs`, whose ID is `current`, applies until this is resolved.
+
+    Both sides have the rubric scores of both. If `is_trivial`, keeping `mine` loses nothing.
+    """
 
     current: int
     other_grader: str
     theirs: GradeContent
     mine: GradeContent
+    is_trivial: bool = False
 
 
 async def find_grade_conflict(session: Session, *, assignment: int, student: int) -> GradeConflict | None:
@@ -614,6 +694,7 @@ async def find_grade_conflict(session: Session, *, assignment: int, student: int
         return None
     own = [grade for grade in history if grade.author == session.person.number]
     mine = await _superseded_local_draft(session, current, own)
+    base = None
     conflicting = own[:1] if own and own[0].conflicting else []
     # A colleague's later draft leaves the conflict open; a later release resolves it.
     if (
@@ -622,10 +703,30 @@ async def find_grade_conflict(session: Session, *, assignment: int, student: int
         and (conflicting[0].position > current.position or current.released is None)
     ):
         (mine,) = await _decrypt_grades(session, conflicting)
+        base = manual_part(await _load_base(session, history, conflicting[0]))
     (theirs,) = await _decrypt_grades(session, [current])
     if mine is None or mine == theirs:
         return None
-    return GradeConflict(current.grade, current.author_name, theirs, mine)
+    assessment = mine.rubric or theirs.rubric
+    if assessment is None:
+        return GradeConflict(current.grade, current.author_name, theirs, mine)
+    if base is not None and manual_part(mine) in (base, manual_part(theirs)):
+        return None  # only scores differ, and every roster merges those
+    maximum, is_trivial = (
+        (await get_assignment(session, assignment)).content.points,
+        manual_part(theirs) == base,
+    )
+    theirs = rescore_grade(theirs, maximum, assessment.rubric, mine.scores)
+    mine = rescore_grade(mine, maximum, assessment.rubric, theirs.scores)
+    return GradeConflict(current.grade, current.author_name, theirs, mine, is_trivial)
+
+
+async def _load_base(session: Session, history: Sequence[GradeRow], grade: GradeRow) -> GradeContent:
+    """Return the last current grade that the author of a conflicting one had seen."""
+    for earlier in history:
+        if grade.conflicting and earlier.grade == grade.replaces:
+            grade = earlier
+    return GradeContent() if grade.conflicting else (await _decrypt_grades(session, [grade]))[0]
 
 
 async def _superseded_local_draft(

@@ -24,6 +24,7 @@ from lms_desktop.school.announcements import AnnouncementRow
 from lms_desktop.school.outcomes import Changes, outcome_message
 from lms_desktop.school.overrides import Accommodations
 from lms_desktop.school.receipts import list_pending_claims
+from lms_desktop.school.regrade_requests import list_open_regrade_requests, list_regrade_replies
 from lms_desktop.school.revisions import list_edit_conflicts
 from lms_desktop.school.submission_status import (
     SubmissionStatusRow,
@@ -47,6 +48,7 @@ INBOX_CHANGES = (
 MAX_QUESTIONS = 20
 SYNC_NOTICE_DELAY_MS = 60_000  # Commands that sync within this time are not reported.
 OFFLINE_NOTICE_DELAY_MS = 7 * DAY_MS
+REPLY_NOTICE_TTL_MS = 7 * DAY_MS
 CONFLICT_NOTICE_TTL_MS = 7 * DAY_MS  # Unresolved conflicts stop being reported after this.
 
 
@@ -64,6 +66,7 @@ class InboxKind(StrEnum):
     CONFLICT = "conflict"
     QUESTION = "question"
     LATE = "late"
+    REGRADE = "regrade"
     CLAIM = "claim"
     BACKUP = "backup"
     MACHINE = "machine"
@@ -88,6 +91,7 @@ class InboxItem:
     timestamp_ms: int = 0
     number: int = 0
     course: int = 0
+    student: int | None = None
 
 
 async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
@@ -112,6 +116,7 @@ async def load_inbox(session: Session) -> tuple[InboxItem, ...]:
         announcements = await list_recent_announcements(session)
     if role == Role.ADMINISTRATOR:
         items += await _administrator_items(session)
+    items += await _regrade_items(session)
     items += _announcement_items(session, announcements)
     items += _outbox_items(await session.outbox())
     return _sort_items(items)
@@ -214,6 +219,30 @@ async def _submission_conflict_items(session: Session) -> list[InboxItem]:
                 )
             )
     return items
+
+
+async def _regrade_items(session: Session) -> list[InboxItem]:
+    """Return a grader's unanswered regrade requests, or a student's recent replies."""
+    person = session.person.number
+    if session.person.role is Role.STUDENT:
+        rows = await session.query(list_regrade_replies, person, await session.now_ms() - REPLY_NOTICE_TTL_MS)
+        kind, title = InboxKind.FEEDBACK, _("Your regrade request was answered: “{title}”")
+    else:
+        rows = await session.query(list_open_regrade_requests, person)
+        kind, title = InboxKind.REGRADE, _("Regrade request: “{title}”")
+    return [
+        InboxItem(
+            kind,
+            (kind, row.item),
+            title.format(title=row.title),
+            row.course_title,
+            row.timestamp,
+            row.assignment,
+            row.course,
+            row.student,
+        )
+        for row in rows
+    ]
 
 
 async def _question_items(session: Session) -> list[InboxItem]:

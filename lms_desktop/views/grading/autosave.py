@@ -124,6 +124,7 @@ class GradeAutosaver:
                 points=content.points,
                 feedback=content.feedback,
                 returned=content.returned,
+                rubric=content.rubric,
             )
             self._acknowledged[row.student] = content
         finally:
@@ -132,6 +133,13 @@ class GradeAutosaver:
         conflict = await find_grade_conflict(
             self._context.session, assignment=self._assignment, student=row.student
         )
+        if conflict is not None and conflict.is_trivial:
+            await api.resolve_grade_conflict(
+                self._context.session, assignment=self._assignment, row=row, conflict=conflict, keep_mine=True
+            )
+            conflict = await find_grade_conflict(
+                self._context.session, assignment=self._assignment, student=row.student
+            )
         was_shown = not self._closed and self._on_saved(row, conflict)
         if conflict is not None and not was_shown:
             notify_conflict(self._context.messages, conflict, row)

@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
+from textwrap import shorten
+
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QObject, QSize, Qt, Signal
 from PySide6.QtGui import QKeyEvent, QKeySequence, QResizeEvent
 from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QWidget
 
+from lms_desktop.assessment.rubrics import RubricAssessment, Scores
 from lms_desktop.client.courses.file_requirements import format_requirements
 from lms_desktop.client.encryption import FeedbackFiles, GradeContent
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.file_names import summarize_names
-from lms_desktop.client.grading.grades import GradeConflict, GradingRow
+from lms_desktop.client.grading.grades import GradeConflict, GradingRoster, GradingRow
 from lms_desktop.client.grading.points import format_points, parse_points
+from lms_desktop.client.grading.regrade_requests import Regrades, RegradeThread
+from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.i18n import _
 from lms_desktop.school.deadlines import DeadlineSource
+from lms_desktop.views.grading.rubric_panel import RubricPanel
+from lms_desktop.views.submissions.rubric_card import describe_adjustment
 from lms_desktop.views.widgets.common import (
     Banner,
     Card,
@@ -34,6 +41,7 @@ from lms_desktop.views.widgets.dialogs import form_field
 from lms_desktop.views.widgets.fields import DropDown
 from lms_desktop.views.widgets.formatting import format_datetime, format_submission_timeline, now_ms
 
+REQUEST_PREVIEW_LENGTH = 140
 RECENT_EDIT_MS = 10 * 60 * 1000
 
 
@@ -51,7 +59,7 @@ class GradingForm(QWidget):
     returned_files_requested = Signal()
     conflict_resolved = Signal(bool)  # True keeps the user's grade, False the colleague's.
 
-    def __init__(self, zone: str) -> None:
+    def __init__(self, zone: str, grader: int) -> None:
         super().__init__()
         self._zone = zone
         self._maximum = 0
@@ -104,14 +112,20 @@ class GradingForm(QWidget):
             _("&Update grade ..."), "grading.correct", kind="primary", on_click=self.regrade_requested.emit
         )
         self._history = button(
-            _("&History"), "grading.history", icon_name="history", on_click=self.history_requested.emit
+            _("&History"),
+            "grading.history",
+            kind="link",
+            icon_name="history",
+            on_click=self.history_requested.emit,
         )
-        points_line = wrap_layout(hbox(self.points, self._maximum_label, None))
+        self._create_rubric_widgets(grader)
+        points_line = wrap_layout(hbox(self.points, self._maximum_label, None, self.rubric_button))
         points_field = form_field(_("Points (&G)"), points_line)
         points_field.findChild(type(self._maximum_label)).setBuddy(self.points)
+        feedback_field = form_field(_("Feedback (&C)"), self.feedback)
         self.setLayout(
             vbox(
-                vbox(self._name, hbox(self._state, None), gap=6),
+                vbox(self._name, hbox(self._state, None, self._history), gap=6),
                 self._submission_label,
                 self._versions,
                 self._note,
@@ -121,25 +135,86 @@ class GradingForm(QWidget):
                 self._other_grader_banner,
                 self._conflict_banner,
                 self._conflict_buttons,
+                self._request_card,
+                self.rubric,
                 points_field,
+                self._adjustment,
                 self.error_banner,
-                form_field(_("Feedback (&C)"), self.feedback),
+                feedback_field,
                 hbox(self.return_edited, None),
                 hbox(self.attach_button, None),
                 hbox(self._open_returned, self._remove_returned, None),
                 self._save_status,
                 self.regrade_button,
-                hbox(self._history, None),
                 gap=10,
-                stretch=12,
             )
         )
+        self.layout().setStretchFactor(self.rubric, 4)
+        self.layout().setStretchFactor(feedback_field, 1)
         self.points.textEdited.connect(self._on_edit)
         self.feedback.textChanged.connect(self._on_text)
         self.points.returnPressed.connect(self.feedback.setFocus)
         self._filling = False
         for edit in (self.points, self.feedback):
             edit.installEventFilter(self)
+
+    def _create_rubric_widgets(self, grader: int) -> None:
+        self._assessment: RubricAssessment | None = None
+        self.rubric = RubricPanel(grader)
+        self.rubric.scored.connect(self._on_scored)
+        self.rubric_button = button(_("Add rubric"), "grading.rubric", kind="link")
+        self._adjustment = label("", "small")
+        self._adjustment.hide()
+        self._regrades = Regrades()
+        self._request_text = label("", wrap=True, selectable=True)
+        self.reply_button = button(_("Reply ..."), "grading.reply", kind="link")
+        heading = hbox(label(_("REGRADE REQUEST"), "eyebrow"), None, self.reply_button)
+        self._request_card = Card(heading, self._request_text, role="inset", gap=2, padding=8)
+        self._request_card.hide()
+
+    @property
+    def row(self) -> GradingRow | None:
+        """The student being graded."""
+        return self._row
+
+    @property
+    def open_request(self) -> RegradeThread | None:
+        """The student's oldest unanswered regrade request."""
+        return next(iter(self._regrades.open_threads(self._row.student)), None) if self._row else None
+
+    def set_roster(self, roster: GradingRoster) -> None:
+        """Set the assignment's rubric and regrade requests."""
+        self._regrades = roster.regrades
+        self.rubric_button.setVisible(roster.course.is_staff)
+        if roster.rubric != self.rubric.rubric:
+            self.rubric.set_rubric(roster.rubric)
+            relabel(self.rubric_button, _("Edit rubric") if roster.rubric else _("Add rubric"))
+
+    def focus_score(self) -> None:
+        """Move the focus to the rubric, or to the points if there is none."""
+        if self.rubric.rubric is None:
+            self.points.setFocus()
+        else:
+            self.rubric.focus_criterion()
+
+    def _on_scored(self, scores: Scores) -> None:
+        self._merge_scores(scores)
+        self._on_edit()
+
+    def _merge_scores(self, scores: Scores) -> None:
+        before = self.value()
+        grade = rescore_grade(before, self._maximum, self.rubric.rubric, scores)
+        if grade.points != before.points:
+            self.points.setText("" if grade.points is None else format_points(grade.points))
+        self._assessment = grade.rubric
+        self.rubric.show_scores(grade.scores)
+
+    def _show_request(self) -> None:
+        thread = self.open_request
+        self._request_card.setVisible(thread is not None)
+        if thread is not None:
+            text = f"{thread.title}: {thread.request.content.text}"
+            self._request_text.setText(shorten(text, REQUEST_PREVIEW_LENGTH, placeholder="…"))
 
     def minimumSizeHint(self) -> QSize:
         # Include wrapped lines at the current width, so that the page scrolls if it is too short.
@@ -159,10 +234,15 @@ class GradingForm(QWidget):
         self.error_banner.set_message("")
         self._note.hide()
         self.show_conflict(None)
+        is_new_student = self._row is None or self._row.student != student.student
         self.update_row(student)
+        if is_new_student:
+            self.rubric.start_student(
+                self.open_request.request.content.criterion if self.open_request else None
+            )
 
     def update_row(self, student: GradingRow) -> None:
-        """Update the student's status without changing the input fields."""
+        """Update the student's status and merge colleagues' rubric scores, keeping what was typed."""
         self._row, self._maximum = student, student.points
         self._name.setText(student.name)
         self._maximum_label.setText(_("of {points}").format(points=format_points(student.points)))
@@ -179,6 +259,8 @@ class GradingForm(QWidget):
         self._state.setText(text)
         restyle(self._state, tone=tone)
         self._submission_label.setText(self._submission_text(student))
+        self._merge_scores(student.saved_grade.scores if student.saved_grade else ())
+        self._show_request()
         self._show_versions(student)
         self._unreadable.set_message(student.decryption_error, "danger")
         self._show_outdated(student)
@@ -248,7 +330,10 @@ class GradingForm(QWidget):
             points = parse_points(self.points.text(), maximum=self._maximum)
         except InvalidInputError:
             points = None
-        return GradeContent(points, self.feedback.toPlainText().strip(), self.returned)
+        grade = GradeContent(
+            points, self.feedback.toPlainText().strip(), self.returned, rubric=self._assessment
+        )
+        return rescore_grade(grade, self._maximum)
 
     def mark_clean(self) -> None:
         """Clear the dirty flag once the draft has been queued for saving."""
@@ -257,14 +342,16 @@ class GradingForm(QWidget):
 
     def fill(self, content: GradeContent) -> None:
         """Replace the form's contents and treat that as a user edit."""
+        scores = self.rubric.reverted_to(content.scores)
         self._set_fields(content)
+        self._merge_scores(scores)
         self._on_edit()
 
     def _set_fields(self, value: GradeContent) -> None:
         self._filling = True
         self.points.setText("" if value.points is None else format_points(value.points))
         self.feedback.setPlainText(value.feedback)
-        self.returned = value.returned
+        self.returned, self._assessment = value.returned, value.rubric
         self._filling = False
         self._show_returned()
 
@@ -343,6 +430,9 @@ class GradingForm(QWidget):
         else:
             text = _("Hidden from the student until released.")
         self._save_status.setText(text)
+        adjustment = assessment.adjustment if (assessment := self.value().rubric) else 0
+        self._adjustment.setText(describe_adjustment(adjustment))
+        self._adjustment.setVisible(adjustment != 0)
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
         """Turn Esc, Ctrl+Enter and Undo (when there is no typing to undo) into signals."""

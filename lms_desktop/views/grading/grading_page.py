@@ -13,8 +13,10 @@ from contextlib import suppress
 from pathlib import Path, PurePosixPath
 
 from msgspec.structs import replace
+from PySide6.QtGui import QAction
 from PySide6.QtWidgets import QWidget
 
+from lms_desktop.assessment.rubrics import Criterion
 from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files import preflight
@@ -42,6 +44,7 @@ from lms_desktop.views.grading.grade_import import GradeImportDialog
 from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.grading.release_dialogs import GradeHistoryDialog, RegradeDialog, ReleaseDialog
 from lms_desktop.views.grading.return_dialog import ReturnFilesDialog
+from lms_desktop.views.grading.rubric_actions import RubricActions
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_pages import FileChooser, default_file
@@ -65,6 +68,8 @@ PREFETCH_COUNT = 3
 
 def grading_badge(student: GradingRow) -> tuple[str, str]:
     """Return the label and colour tone for a student's grading status."""
+    if student.has_regrade_request:
+        return _("Regrade request"), "accent"
     if student.is_outdated:
         return _("Resubmitted"), "accent"
     points = format_points(student.latest_grade.points) if student.latest_grade else ""
@@ -87,9 +92,11 @@ def grading_badge(student: GradingRow) -> tuple[str, str]:
     return (_("Incomplete") if student.missing_files else _("To grade")), "accent"
 
 
-def needs_grading(student: GradingRow) -> bool:
-    """Return whether a non-exempt student's current submission has no score yet."""
+def needs_grading(student: GradingRow, criterion: Criterion | None = None) -> bool:
+    """Return whether a non-exempt student's submission has no score yet, overall or for a criterion."""
     ungraded = student.latest_grade is None or student.latest_grade.points is None or student.is_outdated
+    if criterion is not None and student.latest_grade and student.latest_grade.rubric:
+        ungraded = student.latest_grade.rubric.score(criterion) is None or student.is_outdated
     return student.current_version is not None and ungraded and not student.exempt
 
 
@@ -100,6 +107,8 @@ class GradingPage(Page):
     shortcut_help = (
         (N_("J / K"), N_("Next or previous student")),
         ("Z", N_("Next ungraded")),
+        ("1 – 9", N_("Apply a rubric item (0: none)")),
+        ("[ / ]", N_("Previous or next criterion")),
         ("G", N_("Points")),
         ("C", N_("Feedback")),
         ("Ctrl+Enter", N_("Save and go to the next student")),
@@ -166,8 +175,8 @@ class GradingPage(Page):
             on_open_externally=lambda: files.open(self.file.export_name, self.file.data),
         )
         self.reader = self.file.reader
-        self.form = GradingForm(context.zone)
-        self.list.row_activated.connect(lambda _row: self.form.points.setFocus())
+        self.form = GradingForm(context.zone, self.session.person.number)
+        self.list.row_activated.connect(lambda _row: self.form.focus_score())
         self._connect_form()
         panes = (self.list, wrap_layout(vbox(self.chooser, self.file, stretch=1)), self.form)
         for pane, min_width in zip(panes, (230, 300, 250), strict=True):
@@ -209,6 +218,8 @@ class GradingPage(Page):
             shortcut(self, key, action)
 
     def _connect_form(self) -> None:
+        self._rubric_actions = RubricActions(self, self.form, self.menu.button.menu())
+        self.form.rubric.scope_changed.connect(self.refresh)
         self.form.edited.connect(self._on_edit)
         self.form.next_requested.connect(self.save_and_next)
         self.form.escape_pressed.connect(self.list.setFocus)
@@ -227,6 +238,8 @@ class GradingPage(Page):
         roster = await api.load_grading_roster(
             self.session, assignment=self._assignment, previous=self._roster
         )
+        self.menu.set_roster(roster)
+        roster = await self._rubric_actions.prepare(roster)
         self.show_roster(roster, is_stale=saves_before != self.autosaver.completed_saves)
         self._duplicates_banner.set_roster(roster, self._row)
         claims = await claims_api.list_claims(self.session, assignment=self._assignment)
@@ -238,10 +251,10 @@ class GradingPage(Page):
         """Update the page. A stale roster, which predates the latest save, leaves the form unchanged."""
         is_first_load = self._roster is None
         self._roster = roster
-        self.menu.set_roster(roster)
+        self.form.set_roster(roster)
         self._title.setText(roster.row.content.title)
         submitted = sum(bool(student.versions) for student in roster.rows)
-        ungraded = sum(needs_grading(student) for student in roster.rows)
+        ungraded = sum(needs_grading(student, self.form.rubric.pinned_criterion) for student in roster.rows)
         drafts = sum(student.has_unreleased_changes or student.has_local_draft for student in roster.rows)
         self._subtitle.setText(
             _(
@@ -308,7 +321,7 @@ class GradingPage(Page):
         if self._row is before:
             self._save_form()
             self.messages.info(_("You have reached the last student"))
-        self.form.points.setFocus()
+        self.form.focus_score()
 
     def next_ungraded(self) -> None:
         """Select the next student who needs grading, wrapping around at the end."""
@@ -317,9 +330,11 @@ class GradingPage(Page):
             (n for n, item in enumerate(rows) if self._row and item.student == self._row.student), -1
         )
         for item in (*rows[index + 1 :], *rows[: index + 1]):
-            if needs_grading(item) and (self._row is None or item.student != self._row.student):
+            if needs_grading(item, self.form.rubric.pinned_criterion) and (
+                self._row is None or item.student != self._row.student
+            ):
                 self.list.select(item.student)
-                self.form.points.setFocus()
+                self.form.focus_score()
                 return
         self.messages.info(_("No more submissions to grade"))
 
@@ -659,7 +674,7 @@ class GradingMenu:
     def set_roster(self, roster: GradingRoster) -> None:
         """Set the assignment, and hide the actions that the grader is not allowed to use."""
         self.roster = roster
-        *_others, bank = self.button.menu().actions()
+        bank = self.button.findChild(QAction, "grading.more.bank")
         bank.setVisible(roster.course.is_staff)
 
     def download(self) -> None:

@@ -163,6 +163,7 @@ class RegradeDialog(Dialog):
             points=content.points or 0,
             feedback=content.feedback,
             returned=content.returned,
+            rubric=content.rubric,
         )
         if sent.is_pending:
             self.messages.info(

@@ -37,6 +37,7 @@ KIND_LABELS = {
     InboxKind.PENDING_REWRAP: (N_("Locked"), ""),
     InboxKind.CONFLICT: (N_("Conflict"), "warning"),
     InboxKind.QUESTION: (N_("Question"), "accent"),
+    InboxKind.REGRADE: (N_("Regrade"), "accent"),
     InboxKind.LATE: (N_("Late"), "warning"),
     InboxKind.CLAIM: (N_("Lost work"), "warning"),
     InboxKind.BACKUP: (N_("Backup"), "danger"),
@@ -59,8 +60,8 @@ def route_for_item(item: InboxItem, role: Role) -> Route | None:
             return Route("material", item.number, item.subtitle, item.course)
         case InboxKind.QUESTION:
             return Route("staff_questions", 0, _("Discussions"), item.number)
-        case InboxKind.LATE | InboxKind.CLAIM:
-            return Route("grading", item.number, item.subtitle)
+        case InboxKind.LATE | InboxKind.CLAIM | InboxKind.REGRADE:
+            return Route("grading", item.number, item.subtitle, item.student)
         case InboxKind.ANNOUNCEMENT if item.course:
             return Route("course", item.course, item.subtitle, "announcements")
         case InboxKind.CONFLICT if item.number:

@@ -26,6 +26,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions import SubmissionRow
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.submissions.rubric_card import load_rubric_cards
 from lms_desktop.views.submissions.submit_panel import SubmitPanel
 from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
 from lms_desktop.views.viewer.file_actions import FileActions, show_folder
@@ -109,6 +110,7 @@ class AssignmentPage(Page):
         self._grade, self._versions = QWidget(), QWidget()
         for box in (self._grade, self._versions):
             box.setLayout(vbox())
+        self._rubric = wrap_layout(vbox(gap=16))
         self.submit_panel = SubmitPanel(context, self.tasks, self._assignment, self.refresh)
         self.submit_panel.selection_shown.connect(self._on_selection_shown)
         panel = QWidget()
@@ -123,7 +125,9 @@ class AssignmentPage(Page):
             self._extension_banner,
             self._late_policy_banner,
         )
-        cards = MasonryLayout(self._grade, self._instructions, self._versions, min_width=MIN_CARD_WIDTH)
+        cards = MasonryLayout(
+            self._grade, self._instructions, self._rubric, self._versions, min_width=MIN_CARD_WIDTH
+        )
         left = vbox(vbox(*banners, gap=8), cards, None, gap=16)
         columns = hbox(left, panel, gap=24)
         columns.setStretch(0, 3)
@@ -143,7 +147,12 @@ class AssignmentPage(Page):
         details = await load_assignment_details(self.session, assignment=self._assignment)
         if details.row.content.files is not None:
             self._text.set_attachments(get_stored_files(self.session, details.row.content))
+        cards = await load_rubric_cards(self, details)
         self.show_assignment(details)
+        clear_layout(self._rubric.layout())
+        for card in cards:
+            self._rubric.layout().addWidget(card)
+        self._rubric.setVisible(bool(cards))
         self.refresh_after([details.deadline.status.due])
         self._claim_button.setVisible(await claims_api.had_disaster_recovery(self.session))
         claims = await claims_api.list_own_claims(self.session, assignment=self._assignment)

@@ -21,6 +21,7 @@ from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submission_status import ProgressRow
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.submissions.assignment_page import grade_card
+from lms_desktop.views.submissions.rubric_card import rubric_card
 from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.rich_text_label import RichTextLabel
@@ -168,6 +169,8 @@ class GradesPage(Page):
         self._detail.addWidget(label(details.row.content.title, "section", wrap=True))
         if details.grade is not None:
             self._detail.addWidget(grade_card(details.grade, self.context, self._files))
+            if details.grade.content.rubric is not None:
+                self._detail.addWidget(rubric_card(details.grade.content.rubric))
         else:
             text = (
                 _("Submitted, not graded yet.")

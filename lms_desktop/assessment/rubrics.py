@@ -1,0 +1,226 @@
+"""Rubrics and their scoring. Points are integer hundredths, so all arithmetic is exact.
+
+The score of each criterion is a multi-value register (Shapiro et al., 2011, "A comprehensive study of
+Convergent and Commutative Replicated Data Types"). Graders' copies therefore merge in any order, and
+concurrent choices on one criterion are all kept until somebody chooses again.
+"""
+
+from collections.abc import Iterable
+from enum import IntEnum
+from typing import Annotated
+
+from msgspec import Meta
+
+from lms_desktop.trust.wire import Record, encode
+
+MAX_CRITERIA = 30
+MAX_ITEMS = 20
+"""Per criterion."""
+MAX_TEXT_LENGTH = 500
+MAX_RUBRIC_BYTES = 16_000
+"""Every grade embeds its rubric, and must leave room for feedback."""
+MAX_ID = (1 << 32) - 1
+_SCORE_BYTES = 40 + 5 * MAX_ITEMS
+_CLOCK_ENTRY_BYTES = 16
+_TOTALS_BYTES = 32
+
+RubricId = Annotated[int, Meta(ge=1, le=MAX_ID)]
+RubricText = Annotated[str, Meta(max_length=MAX_TEXT_LENGTH)]
+
+
+class CriterionKind(IntEnum):
+    """How a criterion is scored."""
+
+    LEVELS = 0
+    """Exactly one item applies."""
+    DEDUCTIONS = 1
+    """Any items apply, starting from full points."""
+    ADDITIONS = 2
+    """Any items apply, starting from 0."""
+    POINTS = 3
+    """A number is entered."""
+
+
+class RubricItem(Record):
+    """A level, addition or deduction (negative ``points``). Its ID survives edits."""
+
+    id: RubricId
+    text: RubricText
+    points: int
+
+
+class Criterion(Record):
+    """One aspect of the work, worth at most ``points``. Its ID survives edits."""
+
+    id: RubricId
+    title: RubricText
+    kind: CriterionKind
+    points: Annotated[int, Meta(ge=0)]
+    items: Annotated[tuple[RubricItem, ...], Meta(max_length=MAX_ITEMS)] = ()
+
+
+class Rubric(Record):
+    """The criteria of an assignment."""
+
+    criteria: Annotated[tuple[Criterion, ...], Meta(max_length=MAX_CRITERIA)] = ()
+
+    @property
+    def points(self) -> int:
+        """The highest possible total."""
+        return sum(criterion.points for criterion in self.criteria)
+
+    def preserves_scores_of(self, earlier: "Rubric") -> bool:
+        """Return whether every choice in `earlier` is worth the same, as after rewording or adding items."""
+
+        def criteria(rubric: Rubric) -> set[tuple[int, int, int]]:
+            return {(criterion.id, criterion.kind, criterion.points) for criterion in rubric.criteria}
+
+        def items(rubric: Rubric) -> set[tuple[int, int, int]]:
+            return {(owner.id, item.id, item.points) for owner in rubric.criteria for item in owner.items}
+
+        return criteria(self) == criteria(earlier) and items(self) >= items(earlier)
+
+
+class Selection(Record):
+    """What a grader chose for a criterion. ``points``, if set, takes precedence over the items."""
+
+    items: Annotated[tuple[RubricId, ...], Meta(max_length=MAX_ITEMS)] = ()
+    points: int | None = None
+    comment: RubricText = ""
+
+    def chosen_items(self, criterion: Criterion) -> list[RubricItem]:
+        """Return the chosen items that still exist."""
+        return [item for item in criterion.items if item.id in self.items]
+
+    def score(self, criterion: Criterion) -> int | None:
+        """Return the points, from 0 to the criterion's maximum, or None if it must be graded (again)."""
+        chosen = [item.points for item in self.chosen_items(criterion)]
+        if self.points is not None:
+            return _clamp(self.points, criterion.points)
+        if criterion.kind is CriterionKind.POINTS or (
+            criterion.kind is CriterionKind.LEVELS and len(chosen) != 1
+        ):
+            return None
+        start = criterion.points if criterion.kind is CriterionKind.DEDUCTIONS else 0
+        return _clamp(start + sum(chosen), criterion.points)
+
+
+def toggle_item(criterion: Criterion, selection: Selection | None, item: int) -> Selection | None:
+    """Apply an item, or remove it if it was applied. Removing a level leaves the criterion ungraded."""
+    chosen = {applied.id for applied in selection.chosen_items(criterion)} if selection else set()
+    if criterion.kind is CriterionKind.LEVELS:
+        return None if chosen == {item} else Selection((item,))
+    return Selection(tuple(sorted(chosen ^ {item})))
+
+
+class CriterionScore(Record):
+    """A grader's selection, or None if they cleared it. ``clock`` is a version vector: (grader, edits)."""
+
+    criterion: RubricId
+    grader: int
+    selection: Selection | None
+    clock: Annotated[tuple[tuple[int, int], ...], Meta(max_length=256)]
+
+    def supersedes(self, other: "CriterionScore") -> bool:
+        """Return whether this score was chosen by someone who had seen `other`."""
+        if self.criterion != other.criterion or self.clock == other.clock:
+            return False
+        seen = dict(self.clock)
+        return all(seen.get(grader, 0) >= edits for grader, edits in other.clock)
+
+
+Scores = Annotated[tuple[CriterionScore, ...], Meta(max_length=1_000)]
+
+
+def merge_scores(scores: Iterable[CriterionScore]) -> Scores:
+    """Drop superseded scores. The result does not depend on order, grouping or repetition."""
+    distinct = set(scores)
+    latest = (score for score in distinct if not any(other.supersedes(score) for other in distinct))
+    return tuple(sorted(latest, key=encode))
+
+
+def set_score(scores: Scores, criterion: int, grader: int, selection: Selection | None) -> Scores:
+    """Return `scores` with a selection that supersedes all of those for the criterion."""
+    clock = dict(sorted(entry for score in scores if score.criterion == criterion for entry in score.clock))
+    clock[grader] = clock.get(grader, 0) + 1
+    return merge_scores((*scores, CriterionScore(criterion, grader, selection, tuple(sorted(clock.items())))))
+
+
+class RubricAssessment(Record):
+    """One student's scores, with the rubric as it was when they were totalled.
+
+    Attributes:
+        adjustment: Points that a grader added to the total by hand. It survives rescoring.
+        points: The adjusted total, or None while a criterion is ungraded.
+    """
+
+    rubric: Rubric
+    scores: Scores = ()
+    adjustment: int = 0
+    points: int | None = None
+
+    def selections(self, criterion: Criterion) -> list[Selection]:
+        """Return the distinct selections for a criterion. There are several if graders disagree."""
+        chosen = (score.selection for score in self.scores if score.criterion == criterion.id)
+        return list(dict.fromkeys(filter(None, chosen)))
+
+    def selection(self, criterion: Criterion) -> Selection | None:
+        """Return the undisputed selection for a criterion, if there is one."""
+        selections = self.selections(criterion)
+        return selections[0] if len(selections) == 1 else None
+
+    def score(self, criterion: Criterion) -> int | None:
+        """Return a criterion's points, or None if it is ungraded or disputed."""
+        selection = self.selection(criterion)
+        return None if selection is None else selection.score(criterion)
+
+    @property
+    def total(self) -> int | None:
+        """The sum over the criteria, or None unless all have points."""
+        points = [self.score(criterion) for criterion in self.rubric.criteria]
+        return None if None in points else sum(filter(None, points))
+
+    @property
+    def is_disputed(self) -> bool:
+        """Whether two graders made different selections for a criterion at the same time."""
+        return any(len(self.selections(criterion)) > 1 for criterion in self.rubric.criteria)
+
+    @property
+    def padding_size(self) -> int:
+        """An upper bound on the encoded size, in bytes, that does not depend on the items or points."""
+        comments = sum(len(score.selection.comment.encode()) for score in self.scores if score.selection)
+        scores = sum(_SCORE_BYTES + _CLOCK_ENTRY_BYTES * len(score.clock) for score in self.scores)
+        return len(encode(self.rubric)) + _TOTALS_BYTES + scores + comments
+
+
+def rescore(
+    before: RubricAssessment, points: int | None, rubric: Rubric, scores: Scores, maximum: int
+) -> tuple[RubricAssessment, int | None]:
+    """Bring a grade up to date with a rubric and with further scores. Idempotent.
+
+    Whether a rubric edit changes an assessment never depends on its selections, so the set of grades that are
+    saved again does not reveal who had the edited item.
+
+    Args:
+        points: The grade's points. A difference from `before.points` was entered by hand.
+        maximum: The assignment's points, at which the result is capped.
+
+    Returns:
+        The new assessment and the grade's new points. Points that were entered by hand while the rubric was
+        incomplete stay until it is complete.
+    """
+    adjustment = before.adjustment
+    if points != before.points and (total := before.total) is not None:
+        adjustment = 0 if points is None else points - total
+    scores = merge_scores((*before.scores, *scores)) if scores else before.scores
+    if scores == before.scores and rubric.preserves_scores_of(before.rubric):
+        rubric = before.rubric
+    total = RubricAssessment(rubric, scores).total
+    if total is None:
+        return RubricAssessment(rubric, scores, adjustment), points if before.points is None else None
+    points = _clamp(total + adjustment, maximum)
+    return RubricAssessment(rubric, scores, adjustment, points), points
+
+
+def _clamp(points: int, maximum: int) -> int:
+    return min(max(points, 0), maximum)

@@ -1,0 +1,47 @@
+"""Keeps the points of a grade consistent with its rubric scores."""
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.rubrics import Rubric, RubricAssessment, Scores, rescore
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.records import load_records
+from lms_desktop.client.session import Session
+from lms_desktop.school.grades import list_conflicting_grades
+from lms_desktop.school.rubrics import AssignmentRubric
+
+
+async def load_rubric(session: Session, *, course: int, assignment: int) -> Rubric | None:
+    """Return an assignment's rubric, or None if it has none."""
+    records = await load_records(session, AssignmentRubric, course=course, assignment=assignment)
+    return next((record.content.rubric for record in records if record.content.rubric.criteria), None)
+
+
+async def load_concurrent_scores(session: Session, assignment: int) -> dict[int, Scores]:
+    """Return, by student, the scores in grades that lost a race with another grader's. They still count."""
+    rows = await session.query(list_conflicting_grades, assignment)
+    scores: dict[int, Scores] = {}
+    for row, grade in zip(
+        rows, await session.decryptor.decrypt_all_as_staff(rows, GradeContent), strict=True
+    ):
+        if isinstance(grade, GradeContent):
+            scores[row.student] = scores.get(row.student, ()) + grade.scores
+    return scores
+
+
+def rescore_grade(
+    grade: GradeContent, maximum: int, rubric: Rubric | None = None, scores: Scores = ()
+) -> GradeContent:
+    """Apply `rescore` to a grade, by default with its own rubric. One without scores is unchanged."""
+    before = grade.rubric or (RubricAssessment(rubric) if rubric and scores else None)
+    if before is None:
+        return grade
+    assessment, points = rescore(before, grade.points, rubric or before.rubric, scores, maximum)
+    return replace(grade, points=points, rubric=assessment)
+
+
+def manual_part(grade: GradeContent) -> tuple[GradeContent, int]:
+    """Return what cannot be merged: the grade without what its rubric determines, and its adjustment."""
+    if grade.rubric is None:
+        return grade, 0
+    points = grade.points if grade.rubric.points is None else None
+    return replace(grade, points=points, rubric=None), grade.rubric.adjustment

@@ -1,0 +1,125 @@
+"""Editing an assignment's rubric, scoring criteria automatically and grading without names."""
+
+import hashlib
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from dataclasses import replace as replace_fields
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.rubrics import (
+    MAX_CRITERIA,
+    MAX_ITEMS,
+    MAX_RUBRIC_BYTES,
+    MAX_TEXT_LENGTH,
+    Criterion,
+    Rubric,
+    Selection,
+    set_score,
+)
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.grades import GradingRoster, GradingRow, save_grade_draft
+from lms_desktop.client.grading.rubric_scores import load_rubric, rescore_grade
+from lms_desktop.client.records import save_record
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.i18n import _
+from lms_desktop.school.rubrics import AssignmentRubric
+from lms_desktop.trust.wire import WireError, decode, encode
+
+
+def check_rubric(rubric: Rubric) -> None:
+    """Raise `InvalidInputError` if a rubric exceeds a limit."""
+    try:
+        decode(Rubric, encode(rubric), limit=MAX_RUBRIC_BYTES)
+    except WireError as error:
+        hint = _("Use at most {criteria} criteria with {items} items each, and shorten long descriptions.")
+        raise InvalidInputError(
+            _("The rubric is too large."), hint=hint.format(criteria=MAX_CRITERIA, items=MAX_ITEMS)
+        ) from error
+
+
+async def save_rubric(session: Session, *, course: int, assignment: int, rubric: Rubric) -> WriteResult:
+    """Set an assignment's rubric, or remove it if it has no criteria. Follow it with `save_rescored_drafts`.
+
+    Raises:
+        InvalidInputError: The rubric is too large.
+        CommandRejectedError: The user is not an instructor of the course.
+    """
+    check_rubric(rubric)
+    return await save_record(session, AssignmentRubric(rubric), course=course, assignment=assignment)
+
+
+@dataclass(frozen=True, slots=True)
+class RescoreLine:
+    """A student's points before and after a rubric edit. None means that grading is incomplete."""
+
+    row: GradingRow
+    before: int | None
+    after: int | None
+
+
+def preview_rescore(roster: GradingRoster, rubric: Rubric) -> list[RescoreLine]:
+    """Return the grades whose points a new rubric would change, released ones first."""
+    lines = []
+    for row in roster.rows:
+        if row.latest_grade is not None and rubric.criteria:
+            after = rescore_grade(row.latest_grade, row.points, rubric).points
+            if after != row.latest_grade.points:
+                lines.append(RescoreLine(row, (row.released_grade or row.latest_grade).points, after))
+    return sorted(lines, key=lambda line: line.row.released is None)
+
+
+async def ensure_criteria(session: Session, *, assignment: int, criteria: Sequence[Criterion]) -> Rubric:
+    """Add criteria to an assignment's rubric, or replace those with the same IDs, and return the rubric.
+
+    It is saved only if that changes it, with the errors of `save_rubric`.
+    """
+    course = (await get_assignment(session, assignment)).course
+    current = await load_rubric(session, course=course, assignment=assignment) or Rubric()
+    rubric = Rubric(tuple({criterion.id: criterion for criterion in (*current.criteria, *criteria)}.values()))
+    if rubric != current:
+        await save_rubric(session, course=course, assignment=assignment, rubric=rubric)
+    return rubric
+
+
+async def save_criterion_scores(
+    session: Session,
+    *,
+    assignment: int,
+    row: GradingRow,
+    rubric: Rubric,
+    scores: Mapping[int, tuple[int | None, str]],
+) -> WriteResult | None:
+    """Fill criteria in a student's draft, keeping the rest of the grade. Returns None if nothing changed.
+
+    Args:
+        scores: (points in hundredths, comment) by criterion ID. None leaves a `POINTS` criterion to a grader.
+            Comments are truncated. Their length is visible to nodes, within the padding.
+    """
+    grade = row.latest_grade or GradeContent()
+    merged = grade.scores
+    for criterion, (points, comment) in scores.items():
+        selection = Selection((), points, comment[:MAX_TEXT_LENGTH])
+        if {score.selection for score in merged if score.criterion == criterion} != {selection}:
+            merged = set_score(merged, criterion, session.person.number, selection)
+    grade = rescore_grade(grade, row.points, rubric, merged)
+    return await save_grade_draft(
+        session,
+        assignment=assignment,
+        row=row,
+        points=grade.points,
+        feedback=grade.feedback,
+        returned=grade.returned,
+        rubric=grade.rubric,
+    )
+
+
+def hide_names(roster: GradingRoster) -> GradingRoster:
+    """Number the students in an order that is fixed for the assignment but unrelated to their names."""
+    rows = sorted(roster.rows, key=lambda row: hashlib.sha256(encode((row.assignment, row.student))).digest())
+    numbered = (
+        replace(row, name=_("Student {number}").format(number=number)) for number, row in enumerate(rows, 1)
+    )
+    return replace_fields(roster, rows=tuple(numbered))

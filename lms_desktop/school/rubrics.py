@@ -1,0 +1,15 @@
+"""The rubric of an assignment. Students' scores are inside their encrypted grades."""
+
+from lms_desktop.assessment.rubrics import Rubric
+from lms_desktop.i18n import N_
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.records import Readers, RecordContent, RecordPolicy
+
+
+class AssignmentRubric(RecordContent):
+    """An assignment's rubric. Without criteria, it has none."""
+
+    TYPE = "rubric"
+    POLICY = RecordPolicy(N_("Rubric"), Changes.GRADES, readers=Readers.EVERYONE, max_slots=1, copied=True)
+
+    rubric: Rubric

@@ -1,0 +1,111 @@
+"""The staff's dialogs for allowing and answering regrade requests."""
+
+from __future__ import annotations
+
+from PySide6.QtWidgets import QCheckBox, QWidget
+
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.regrade_requests import (
+    RegradeThread,
+    allow_regrade_requests,
+    clean_message,
+    reply_to_request,
+)
+from lms_desktop.i18n import _
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.submissions.rubric_card import thread_card
+from lms_desktop.views.widgets.common import Banner, label, named
+from lms_desktop.views.widgets.dialogs import Dialog, form_field, text_edit
+from lms_desktop.views.widgets.due_date_edit import DueDateEdit, zone_hint
+
+
+class RegradeSettingsDialog(Dialog):
+    """Sets the deadline for an assignment's regrade requests, and lists those received."""
+
+    def __init__(self, parent: QWidget, context: PageContext, roster: grades.GradingRoster) -> None:
+        super().__init__(parent, "regrades", _("Regrade requests"), _("&Save"), context.messages)
+        self._session = context.session
+        self._assignment = roster.row.assignment
+        text, until = _("&Allow regrade requests"), roster.regrades.until
+        self._allowed = named(QCheckBox(text), "regrades.allowed", text)
+        self._until = DueDateEdit("regrades.until", _("Until"), context.zone, until)
+        self._until.setEnabled(False)
+        self._allowed.toggled.connect(self._until.setEnabled)
+        self._allowed.setChecked(until is not None)
+        self.add(self._allowed, form_field(_("Until"), self._until, zone_hint(context.zone)))
+        names = {row.student: row.name for row in roster.rows}
+        for thread in roster.regrades.threads:
+            if thread.request.row.student in names:
+                self.add(label(names[thread.request.row.student], "small"), thread_card(thread))
+        self.on_submit = self._save
+        FormAutosave(self, context, str(self._assignment))
+
+    async def _save(self) -> None:
+        until = self._until.validated_timestamp() if self._allowed.isChecked() else None
+        await allow_regrade_requests(self._session, assignment=self._assignment, until=until)
+        self.messages.success(_("Regrade requests allowed") if until else _("Regrade requests turned off"))
+
+
+class RegradeReplyDialog(Dialog):
+    """Answers a request and, if `grade` differs from the released one, releases it too."""
+
+    def __init__(
+        self,
+        parent: QWidget,
+        context: PageContext,
+        thread: RegradeThread,
+        row: grades.GradingRow,
+        grade: GradeContent,
+    ) -> None:
+        title = _("Regrade request from {name}").format(name=row.name)
+        super().__init__(parent, "regrade_reply", title, _("&Send reply"), context.messages, risk="visible")
+        self._session = context.session
+        self._thread = thread
+        self._row = row
+        self._new_grade = None if grade == row.released_grade else grade
+        effect = _("The grade stays at {before}. To change it, edit it before you reply.")
+        if self._new_grade is not None:
+            effect = _("Replying also releases the updated grade: {after} instead of {before}.")
+        before = format_points((row.released_grade or grade).points)
+        self._text = text_edit("regrade_reply.text", _("Reply"), "", 100)
+        self.add(
+            thread_card(thread),
+            form_field(_("Reply"), self._text),
+            Banner(effect.format(before=before, after=format_points(grade.points))),
+        )
+        self.on_submit = self._send
+        FormAutosave(self, context, str(thread.request.row.item))
+
+    async def _send(self) -> None:
+        text, row = clean_message(self._text.toPlainText()), self._row
+        if (grade := self._new_grade) is not None:
+            if grade.points is None:
+                raise InvalidInputError(_("Enter a grade first."))
+            await grades.regrade(
+                self._session,
+                assignment=row.assignment,
+                row=row,
+                points=grade.points,
+                feedback=grade.feedback,
+                returned=grade.returned,
+                rubric=grade.rubric,
+            )
+            history = await grades.load_grade_history(
+                self._session, assignment=row.assignment, student=row.student
+            )
+            if history[0].row.conflicting and history[0].value == grade:
+                raise InvalidInputError(
+                    _("Someone else changed this grade at the same time."),
+                    hint=_("Check the grade, then reply again."),
+                )
+            self._new_grade = None
+        if (await reply_to_request(self._session, self._thread, text)).is_pending:
+            self.messages.info(
+                _("Saved on this computer. It will sync when the school network is available.")
+            )
+        else:
+            self.messages.success(_("Reply sent"))

@@ -1,0 +1,81 @@
+"""The grading page's actions for the rubric, regrade requests and hidden names."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from PySide6.QtWidgets import QMenu
+
+from lms_desktop.client.drafts import TextDraft, run_draft_io
+from lms_desktop.client.grading.grades import GradingRoster
+from lms_desktop.client.grading.rubrics import hide_names
+from lms_desktop.i18n import _
+from lms_desktop.views.grading.grading_form import GradingForm
+from lms_desktop.views.grading.regrade_requests import RegradeReplyDialog, RegradeSettingsDialog
+from lms_desktop.views.grading.rubric_editor import RubricDialog
+from lms_desktop.views.grading.rubric_panel import MAX_KEY
+from lms_desktop.views.screen.page import Page
+from lms_desktop.views.widgets.common import shortcut
+from lms_desktop.views.widgets.icons import icon
+
+
+class RubricActions:
+    """Adds its entries to the page's menu and binds the rubric's keys."""
+
+    def __init__(self, page: Page, form: GradingForm, menu: QMenu) -> None:
+        self._page = page
+        self._form = form
+        self._roster: GradingRoster | None = None
+        self._setting = f"hide-names/{page.assignment_id}"
+        self._edit = menu.addAction(icon("grading"), _("R&ubric ..."), self._edit_rubric)
+        self._regrades = menu.addAction(icon("question"), _("Re&grade requests ..."), self._edit_regrades)
+        self._hide = menu.addAction(_("&Hide student names"))
+        self._hide.setCheckable(True)
+        self._hide.triggered.connect(lambda: page.tasks.start(self._toggle_names()))
+        for name, action in {
+            "rubric": self._edit,
+            "regrades": self._regrades,
+            "hide_names": self._hide,
+        }.items():
+            action.setObjectName(f"grading.more.{name}")
+        form.rubric_button.clicked.connect(self._edit_rubric)
+        form.reply_button.clicked.connect(self._reply)
+        for number in range(MAX_KEY + 1):
+            shortcut(page, str(number), partial(form.rubric.press, number))
+        shortcut(page, "[", partial(form.rubric.step, -1))
+        shortcut(page, "]", partial(form.rubric.step, 1))
+
+    async def prepare(self, roster: GradingRoster) -> GradingRoster:
+        """Return the roster to display: without names, if the grader hid them on this computer."""
+        if self._roster is None:
+            stored = await run_draft_io(self._page.session.drafts.load, self._setting, TextDraft)
+            self._hide.setChecked(stored is not None)
+        for action in (self._edit, self._regrades):
+            action.setVisible(roster.course.is_staff)
+        self._roster = hide_names(roster) if self._hide.isChecked() else roster
+        return self._roster
+
+    async def _toggle_names(self) -> None:
+        self._page.refresh()
+        if self._hide.isChecked():
+            await run_draft_io(self._page.session.drafts.save, self._setting, TextDraft(""))
+        else:
+            await run_draft_io(self._page.session.drafts.delete, self._setting)
+
+    def _edit_rubric(self) -> None:
+        if self._roster is not None:
+            RubricDialog(self._page, self._page.context, self._roster).open()
+
+    def _edit_regrades(self) -> None:
+        if self._roster is not None:
+            RegradeSettingsDialog(self._page, self._page.context, self._roster).open()
+
+    def _reply(self) -> None:
+        form = self._form
+        if form.row is not None and form.open_request is not None and not form.error_banner.text():
+            dialog = RegradeReplyDialog(
+                self._page, self._page.context, form.open_request, form.row, form.value()
+            )
+            dialog.accepted.connect(form.mark_clean)
+            dialog.accepted.connect(self._page.refresh)
+            dialog.open()

@@ -1,0 +1,288 @@
+"""The dialog that edits, imports and exports a rubric, and previews its effect on existing grades."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import msgspec
+from PySide6.QtCore import QTimer, Signal
+from PySide6.QtWidgets import QLineEdit, QProgressBar, QWidget
+
+from lms_desktop.assessment.rubrics import MAX_CRITERIA, MAX_ITEMS, MAX_TEXT_LENGTH, CriterionKind, Rubric
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.grades import GradingRoster, save_rescored_drafts
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.grading.rubric_text import (
+    CriterionText,
+    RubricItemText,
+    export_rubric,
+    format_rubric,
+    import_rubric,
+    parse_rubric,
+)
+from lms_desktop.client.grading.rubrics import RescoreLine, preview_rescore, save_rubric
+from lms_desktop.i18n import N_, _, ngettext
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    button,
+    clear_layout,
+    hbox,
+    icon_button,
+    label,
+    named,
+    scroll_into_view,
+    vbox,
+)
+from lms_desktop.views.widgets.dialogs import Dialog, choose_file, choose_save_path, line_edit
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.tables import Column, Table
+
+KIND_LABELS = (N_("Levels"), N_("Deductions"), N_("Additions"), N_("Typed points"))
+"""In the order of `CriterionKind`."""
+
+
+class CriteriaEditor(QWidget):
+    """One card of fields per criterion. `criteria` holds what has been typed."""
+
+    draft_changed = Signal()
+
+    def __init__(self, criteria: list[CriterionText]) -> None:
+        super().__init__()
+        named(self, "rubric.criteria", _("Criteria"))
+        self._cards = vbox(gap=10)
+        self.setLayout(self._cards)
+        self.set_criteria(criteria)
+
+    def draft_text(self) -> str:
+        """Serialise the input for `FormAutosave`."""
+        return msgspec.json.encode(self.criteria).decode()
+
+    def restore_draft(self, text: str) -> None:
+        """Restore the result of `draft_text`."""
+        self.set_criteria(msgspec.json.decode(text, type=list[CriterionText]))
+
+    def set_criteria(self, criteria: list[CriterionText]) -> None:
+        """Replace the input."""
+        self.criteria = criteria
+        self._rebuild()
+
+    def _rebuild(self, focus: str = "") -> None:
+        clear_layout(self._cards)
+        for index, criterion in enumerate(self.criteria):
+            self._cards.addWidget(self._card(index, criterion))
+        add = button(_("&Add criterion"), "rubric.add", icon_name="plus", on_click=self._add_criterion)
+        add.setEnabled(len(self.criteria) < MAX_CRITERIA)
+        self._cards.addLayout(hbox(add, None))
+        if focus and (field := self.findChild(QWidget, focus)) is not None:
+            QTimer.singleShot(0, field, partial(self._focus, field))  # once it is laid out
+        self.draft_changed.emit()
+
+    def _focus(self, field: QWidget) -> None:
+        field.setFocus()
+        scroll_into_view(self.window(), field)
+
+    def _field(
+        self, name: str, title: str, typed: CriterionText | RubricItemText, attribute: str
+    ) -> QLineEdit:
+        field = line_edit(f"{name}.{attribute}", title, getattr(typed, attribute), MAX_TEXT_LENGTH)
+        field.setPlaceholderText(title)
+        field.setCursorPosition(0)
+        if attribute == "points":
+            field.setFixedWidth(field.fontMetrics().averageCharWidth() * 14)
+
+        def on_edit(text: str) -> None:
+            setattr(typed, attribute, text)
+            self.draft_changed.emit()
+
+        field.textChanged.connect(on_edit)
+        return field
+
+    def _card(self, index: int, criterion: CriterionText) -> Card:
+        name = f"rubric.{index + 1}"
+        kind = DropDown(f"{name}.kind", _("Type"))
+        kind.addItems([_(text) for text in KIND_LABELS])
+        kind.setCurrentIndex(criterion.kind)
+        kind.activated.connect(partial(self._set_kind, name, criterion))
+        has_levels = criterion.kind is CriterionKind.LEVELS
+        maximum = (
+            []
+            if has_levels
+            else [label(_("out of"), "muted"), self._field(name, _("Maximum"), criterion, "points")]
+        )
+        remove = icon_button(
+            "close", f"{name}.remove", _("Delete criterion"), partial(self._remove, self.criteria, index)
+        )
+        title = self._field(name, _("Criterion"), criterion, "title")
+        card = Card(hbox(title, kind, *maximum, remove, stretch=0), gap=4, padding=10)
+        if criterion.kind is CriterionKind.POINTS:
+            return card
+        for number, item in enumerate(criterion.items, 1):
+            row = f"{name}.{number}"
+            text, points = (
+                self._field(row, _("Description"), item, "text"),
+                self._field(row, _("Points"), item, "points"),
+            )
+            remove = icon_button(
+                "minus", f"{row}.remove", _("Delete item"), partial(self._remove, criterion.items, number - 1)
+            )
+            card.body.addLayout(hbox(12, label(str(number), "muted"), text, points, remove, stretch=2))
+        add = button(
+            _("Add level") if has_levels else _("Add item"),
+            f"{name}.add",
+            kind="link",
+            icon_name="plus",
+            on_click=partial(self._add_item, name, criterion),
+        )
+        add.setEnabled(len(criterion.items) < MAX_ITEMS)
+        card.body.addLayout(hbox(24, add, None))
+        return card
+
+    def _set_kind(self, name: str, criterion: CriterionText, kind: int) -> None:
+        criterion.kind = CriterionKind(kind)
+        self._rebuild(f"{name}.kind")
+
+    def _add_criterion(self) -> None:
+        self.criteria.append(_blank_criterion())
+        self._rebuild(f"rubric.{len(self.criteria)}.title")
+
+    def _add_item(self, name: str, criterion: CriterionText) -> None:
+        criterion.items.append(RubricItemText())
+        self._rebuild(f"{name}.{len(criterion.items)}.text")
+
+    def _remove(self, entries: list[Any], index: int) -> None:
+        del entries[index]
+        self._rebuild()
+
+
+def _blank_criterion() -> CriterionText:
+    return CriterionText(items=[RubricItemText() for _level in range(3)])
+
+
+class RubricDialog(Dialog):
+    """Edits the rubric of the roster's assignment, and rescores its drafts."""
+
+    def __init__(self, parent: QWidget, context: PageContext, roster: GradingRoster) -> None:
+        super().__init__(
+            parent, "rubric", _("Rubric"), _("&Save rubric"), context.messages, risk="visible", width=780
+        )
+        self._session = context.session
+        self._roster = roster
+        self._base = roster.rubric
+        self.editor = CriteriaEditor(format_rubric(roster.rubric) if roster.rubric else [_blank_criterion()])
+        self._summary = Banner()
+        self._effects: Table[RescoreLine] = Table(
+            "rubric.effects",
+            _("Grades that change"),
+            [
+                Column(_("Student"), lambda line: line.row.name, strong=True),
+                Column(_("Status"), lambda line: _("Released") if line.row.released else _("Draft"), 120),
+                Column(_("Before"), lambda line: format_points(line.before), 90, right=True),
+                Column(
+                    _("After"),
+                    lambda line: _("To grade") if line.after is None else format_points(line.after),
+                    110,
+                    right=True,
+                ),
+            ],
+            identity=lambda line: line.row.student,
+        )
+        self._progress = named(QProgressBar(), "rubric.progress", _("Rescoring"))
+        self.add(
+            label(_("Students can see the rubric as soon as you save it."), "muted", wrap=True),
+            self.editor,
+            None,
+        )
+        for status in (self._summary, self._effects, self._progress):
+            self.add_status(status)
+            status.hide()
+        self.footer.insertWidget(0, button(_("&Import ..."), "rubric.import", on_click=self._choose_import))
+        self.footer.insertWidget(1, button(_("E&xport ..."), "rubric.export", on_click=self._choose_export))
+        self.editor.draft_changed.connect(self._preview)
+        self._preview()
+        self.on_submit = self._save
+        FormAutosave(self, context, str(roster.row.assignment))
+
+    def _preview(self) -> None:
+        try:
+            rubric = parse_rubric(self.editor.criteria)
+        except InvalidInputError:
+            return  # still being typed; saving reports it
+        lines, maximum = preview_rescore(self._roster, rubric), self._roster.row.content.points
+        text = _("Total: {total} points.")
+        if not rubric.criteria:
+            text = _("Saving removes the rubric. Existing grades keep their points.")
+        elif rubric.points != maximum:
+            text = _("The rubric adds up to {total} points, but the assignment is worth {maximum}.")
+        sentences = [text.format(total=format_points(rubric.points), maximum=format_points(maximum))]
+        released = sum(line.row.released is not None for line in lines)
+        if drafts := len(lines) - released:
+            sentences.append(ngettext("{n} draft changes.", "{n} drafts change.", drafts).format(n=drafts))
+        if released:
+            text = ngettext(
+                "{n} released grade changes when you release it again.",
+                "{n} released grades change when you release them again.",
+                released,
+            )
+            sentences.append(text.format(n=released))
+        self._summary.set_message(
+            " ".join(sentences), "warning" if released or rubric.points != maximum else "accent"
+        )
+        self._effects.set_rows(lines)
+        self._effects.fit_to_rows(3)
+        self._effects.setVisible(bool(lines))
+
+    def _choose_import(self) -> None:
+        choose_file(
+            self,
+            _("Import rubric"),
+            _("CSV files (*.csv)"),
+            lambda path: self.tasks.start(self._import(path), on_error=self.show_error),
+        )
+
+    async def _import(self, path: Path) -> None:
+        rubric = await asyncio.to_thread(import_rubric, path, format_rubric(self._base or Rubric()))
+        self.editor.set_criteria(format_rubric(rubric))
+
+    def _choose_export(self) -> None:
+        choose_save_path(
+            self,
+            _("Export rubric"),
+            _("Rubric") + ".csv",
+            lambda path: self.tasks.start(self._export(path), on_error=self.show_error),
+        )
+
+    async def _export(self, path: Path) -> None:
+        written = await export_rubric(parse_rubric(self.editor.criteria), path)
+        self.messages.success(_("Exported {name}").format(name=written.name), hint=str(written.parent))
+
+    async def _save(self) -> None:
+        rubric, row = parse_rubric(self.editor.criteria), self._roster.row
+        seen, self._base = (
+            self._base,
+            await load_rubric(self._session, course=row.course, assignment=row.assignment),
+        )
+        if self._base not in (seen, rubric):
+            raise InvalidInputError(
+                _("Someone else changed this rubric while you were editing."),
+                hint=_("Save again to replace their version, or discard your changes to keep it."),
+            )
+        sent = await save_rubric(self._session, course=row.course, assignment=row.assignment, rubric=rubric)
+        if sent.is_pending:
+            self.messages.info(
+                _("Saved on this computer. It will sync when the school network is available.")
+            )
+            return
+        await save_rescored_drafts(self._session, assignment=row.assignment, on_progress=self._show_progress)
+        self.messages.success(_("Rubric saved"))
+
+    def _show_progress(self, done: int, total: int) -> None:
+        self._progress.setRange(0, total)
+        self._progress.setValue(done)
+        self._progress.show()

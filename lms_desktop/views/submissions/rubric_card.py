@@ -1,0 +1,138 @@
+"""The student's view of a rubric, before and after grading, and of their regrade requests."""
+
+from __future__ import annotations
+
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.assessment.rubrics import RubricAssessment
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.client.grading.regrade_requests import (
+    Regrades,
+    RegradeThread,
+    load_regrades,
+    request_regrade,
+)
+from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.grading.rubric_text import format_item_points
+from lms_desktop.client.submissions.student_assignment import AssignmentDetails, ReleasedGrade
+from lms_desktop.i18n import _
+from lms_desktop.school.deadlines import has_passed
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import Page, PageContext
+from lms_desktop.views.widgets.common import Card, button, divider, hbox, label, pill, vbox
+from lms_desktop.views.widgets.dialogs import Dialog, form_field, text_edit
+from lms_desktop.views.widgets.fields import DropDown
+from lms_desktop.views.widgets.formatting import format_datetime, now_ms
+
+
+async def load_rubric_cards(page: Page, details: AssignmentDetails) -> list[Card]:
+    """Build the cards for an assignment's rubric and regrade requests, as far as it has them."""
+    key, grade = {"course": details.row.course, "assignment": details.row.assignment}, details.grade
+    assessment = grade.content.rubric if grade else None
+    if assessment is None and (rubric := await load_rubric(page.session, **key)):
+        assessment = RubricAssessment(rubric)
+    regrades = await load_regrades(page.session, **key) if grade else Regrades()
+    cards = [rubric_card(assessment)] if assessment else []
+    if grade is not None and regrades != Regrades():
+        cards.append(_regrades_card(page, grade, regrades))
+    return cards
+
+
+def rubric_card(assessment: RubricAssessment) -> Card:
+    """Build a card with every criterion and item, in which the applied items are ticked."""
+    card = Card(label(_("Rubric"), "section"), gap=6)
+    for criterion in assessment.rubric.criteria:
+        selection, maximum = assessment.selection(criterion), format_points(criterion.points)
+        score = _("{points} points").format(points=maximum)
+        if assessment.scores:
+            score = f"{format_points(assessment.score(criterion))} / {maximum}"
+        card.body.addWidget(divider())
+        card.body.addLayout(
+            hbox(label(criterion.title, "strong", wrap=True), label(score, "strong"), stretch=0)
+        )
+        for item in criterion.items:
+            is_applied = selection is not None and item.id in selection.items
+            role = "muted" if assessment.scores and not is_applied else ""
+            mark = [pill(_("Applied"), "accent")] if is_applied else []
+            points = label(format_item_points(criterion, item), role)
+            card.body.addLayout(hbox(12, label(item.text, role, wrap=True), *mark, points, stretch=1))
+        if selection is not None and selection.comment:
+            card.body.addLayout(hbox(12, label(selection.comment, wrap=True, selectable=True)))
+    if assessment.adjustment and assessment.points is not None:
+        card.body.addWidget(divider())
+        card.body.addWidget(label(describe_adjustment(assessment.adjustment), "strong", wrap=True))
+    return card
+
+
+def describe_adjustment(points: int) -> str:
+    """Describe the points, in hundredths, that a grader added to a rubric's total."""
+    return _("Adjustment: {points}").format(points=("+" if points > 0 else "") + format_points(points))
+
+
+def thread_card(thread: RegradeThread) -> Card:
+    """Build a card with a regrade request and its replies."""
+    state = pill(_("Answered"), "success") if thread.replies else pill(_("Waiting"), "warning")
+    heading = hbox(label(thread.title, "strong", wrap=True), state, stretch=0)
+    card = Card(
+        heading, label(thread.request.content.text, wrap=True, selectable=True), role="inset", padding=10
+    )
+    for reply in thread.replies:
+        text = label(reply.content.text, wrap=True, selectable=True)
+        card.body.addLayout(vbox(divider(), label(reply.row.author_name, "small"), text, gap=4))
+    return card
+
+
+def _regrades_card(page: Page, grade: ReleasedGrade, regrades: Regrades) -> Card:
+    card = Card(label(_("Regrade requests"), "section"), *map(thread_card, regrades.threads))
+    if regrades.until is None or has_passed(regrades.until, now_ms()):
+        card.body.addWidget(label(_("Regrade requests are closed."), "muted", wrap=True))
+        return card
+    deadline = _("Open until {when}.").format(
+        when=format_datetime(regrades.until, page.context.zone, now_ms())
+    )
+    request = button(
+        _("Request regrade ..."),
+        "grade.request_regrade",
+        on_click=lambda: RegradeRequestDialog(page, page.context, grade).open(),
+    )
+    card.body.addLayout(vbox(label(deadline, "muted", wrap=True), hbox(request, None)))
+    return card
+
+
+class RegradeRequestDialog(Dialog):
+    """Lets a student choose a criterion and explain why it should be reviewed."""
+
+    def __init__(self, parent: QWidget, context: PageContext, grade: ReleasedGrade) -> None:
+        super().__init__(
+            parent,
+            "regrade_request",
+            _("Request a regrade"),
+            _("&Send request"),
+            context.messages,
+            risk="visible",
+        )
+        self._session = context.session
+        self._row = grade.row
+        self._criteria = (*(grade.content.rubric.rubric.criteria if grade.content.rubric else ()), None)
+        self._criterion = DropDown("regrade_request.criterion", _("Criterion"))
+        self._criterion.addItems([choice.title if choice else _("Whole grade") for choice in self._criteria])
+        self._text = text_edit("regrade_request.text", _("Reason"), "", 120)
+        hint = _("Say what you think was missed. Your grade can go up or down.")
+        self.add(form_field(_("Criterion"), self._criterion), form_field(_("Reason"), self._text, hint))
+        self.on_submit = self._send
+        FormAutosave(self, context, str(grade.row.assignment))
+
+    async def _send(self) -> None:
+        sent = await request_regrade(
+            self._session,
+            course=self._row.course,
+            assignment=self._row.assignment,
+            criterion=self._criteria[self._criterion.currentIndex()],
+            text=self._text.toPlainText(),
+        )
+        if sent.is_pending:
+            self.messages.info(
+                _("Saved on this computer. It will sync when the school network is available.")
+            )
+        else:
+            self.messages.success(_("Regrade request sent"))

@@ -1,0 +1,45 @@
+"""Importing and exporting rubrics."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem
+from lms_desktop.client.errors import ClientError
+from lms_desktop.client.grading.rubric_text import export_rubric, format_rubric, import_rubric
+from tests.support.rubrics import ARGUMENT, STYLE
+
+HEADER = "criterion,type,maximum,item,points\n"
+
+
+def test_export_then_import_keeps_everything_including_ids(tmp_path: Path) -> None:
+    style = replace(STYLE, items=(*STYLE.items, RubricItem(9, '= "é", well put', 25)))
+    rubric = Rubric((ARGUMENT, style, Criterion(7, "Tests", CriterionKind.POINTS, 550)))
+    path = asyncio.run(export_rubric(rubric, tmp_path / "rubric.csv"))
+    assert import_rubric(path, format_rubric(rubric)) == rubric
+
+
+def test_handwritten_file_may_use_decimal_commas_and_unsigned_deductions(tmp_path: Path) -> None:
+    path = tmp_path / "rubric.csv"
+    path.write_text("Criterion;Type;Maximum;Item;Points\nStyle;Deductions;7,5;Typos;0,5\n;;;Messy;2\n")
+    (criterion,) = import_rubric(path).criteria
+    assert (criterion.points, [item.points for item in criterion.items]) == (750, [-50, -200])
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("", "no criteria"),
+        (HEADER + "A,stars,1,x,1", "type must be"),
+        (HEADER + "A,levels,,x,many", "not a valid number"),
+        (HEADER + "A,levels,,x,7,5", "more columns"),
+        (HEADER + "A,additions,,x,1", "maximum points"),
+        (HEADER + "A,levels,,x,1\n" * 21, "too large"),
+    ],
+)
+def test_invalid_file_is_explained(tmp_path: Path, text: str, message: str) -> None:
+    (tmp_path / "rubric.csv").write_text(text)
+    with pytest.raises(ClientError, match=message):
+        import_rubric(tmp_path / "rubric.csv")

@@ -1,0 +1,187 @@
+"""Rubrics and regrade requests on a real node: two graders, rescoring, key resets, copies and recovery."""
+
+import asyncio
+
+import pytest
+
+from lms_desktop.assessment.rubrics import Criterion, CriterionKind
+from lms_desktop.client.courses import copy, staff
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading import grades, regrade_requests, rubrics
+from lms_desktop.client.grading.rewrap import Rewrapper
+from lms_desktop.client.grading.rubric_scores import load_rubric
+from lms_desktop.client.people import erasure, people
+from lms_desktop.client.recovery import changes, restorer
+from lms_desktop.client.session import Role, Session
+from lms_desktop.school.assignments import list_assignments
+from lms_desktop.school.courses import Course
+from tests.e2e.lab import DAY_MS, Classroom, eventually
+from tests.support.orphans import abandoned_history, session_at
+from tests.support.rubrics import LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, STYLE, WEAK, apply_items
+
+
+def key(room: Classroom) -> dict[str, int]:
+    return {"course": room.course, "assignment": room.assignment}
+
+
+async def rows(room: Classroom) -> tuple[grades.GradingRow, ...]:
+    return (await grades.load_grading_roster(room.instructor, assignment=room.assignment)).rows
+
+
+async def release(room: Classroom) -> None:
+    preview = await grades.preview_release(room.instructor, assignment=room.assignment)
+    await grades.release_grades(room.instructor, preview=preview)
+
+
+async def released_points(room: Classroom, student: Session) -> int | None:
+    history = await grades.load_grade_history(
+        student, assignment=room.assignment, student=student.person.number
+    )
+    return history[0].value.points
+
+
+async def grade_everyone(room: Classroom) -> None:
+    await rubrics.save_rubric(room.instructor, rubric=RUBRIC, **key(room))
+    for row in await rows(room):
+        await apply_items(room.instructor, row, WEAK, SPELLING)
+    await release(room)
+
+
+async def request_and_reply(room: Classroom) -> None:
+    until = await room.instructor.now_ms() + DAY_MS
+    await regrade_requests.allow_regrade_requests(room.instructor, assignment=room.assignment, until=until)
+    await regrade_requests.request_regrade(room.students[0], criterion=STYLE, text="Why?", **key(room))
+    with pytest.raises(InvalidInputError, match="already requested"):
+        await regrade_requests.request_regrade(room.students[0], criterion=STYLE, text="Well?", **key(room))
+    (thread,) = (await regrade_requests.load_regrades(room.instructor, **key(room))).threads
+    await regrade_requests.reply_to_request(room.instructor, thread, "Page 2.")
+
+
+async def conversation(room: Classroom, reader: Session) -> list[str]:
+    texts = []
+    for thread in (await regrade_requests.load_regrades(reader, **key(room))).threads:
+        texts += [thread.request.content.text, *(reply.content.text for reply in thread.replies)]
+    return texts
+
+
+def test_two_graders_merge_different_criteria_and_must_settle_the_same_one(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        instructor, assignment = classroom.instructor, classroom.assignment
+        invitation = await people.add_person(
+            classroom.admin, person=people.NewPerson("tom", "Tom", Role.INSTRUCTOR)
+        )
+        tom = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+        first, second = await rows(classroom)
+        await staff.save_group(
+            instructor,
+            course=classroom.course,
+            group=None,
+            title="A",
+            students=[first.student, second.student],
+            assistants=[tom.person.number],
+        )
+        await rubrics.save_rubric(instructor, rubric=RUBRIC, **key(classroom))
+        await apply_items(instructor, first, STRONG, feedback="Good.")
+        await apply_items(tom, first, SPELLING)
+        assert await grades.find_grade_conflict(tom, assignment=assignment, student=first.student) is None
+        await apply_items(instructor, second, STRONG, SOURCES)
+        await apply_items(tom, second, WEAK)
+        merged, disputed = (await grades.preview_release(instructor, assignment=assignment)).lines
+        assert merged.row.saved_grade is not None
+        assert merged.row.saved_grade.feedback == "Good."
+        assert (disputed.will_release, disputed.reason) == (False, "graders disagree")
+        await apply_items(tom, disputed.row, WEAK)
+        await release(classroom)
+        assert [await released_points(classroom, student) for student in classroom.students] == [1850, 1100]
+
+    asyncio.run(scenario())
+
+
+def test_interrupted_rescoring_is_finished_by_the_next_release(classroom: Classroom) -> None:
+    def interrupt(done: int, _total: int) -> None:
+        if done:
+            raise InterruptedError
+
+    async def scenario() -> None:
+        await grade_everyone(classroom)
+        await rubrics.save_rubric(classroom.instructor, rubric=LENIENT, **key(classroom))
+        with pytest.raises(InterruptedError):
+            await grades.save_rescored_drafts(
+                classroom.instructor, assignment=classroom.assignment, on_progress=interrupt
+            )
+        assert [row.is_rescored for row in await rows(classroom)] == [False, True]
+        assert [await released_points(classroom, student) for student in classroom.students] == [1250, 1250]
+        await release(classroom)
+        assert [await released_points(classroom, student) for student in classroom.students] == [1350, 1350]
+
+    asyncio.run(scenario())
+
+
+def test_automatic_scores_and_plain_saves_keep_the_other_criteria(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        session, assignment = classroom.instructor, classroom.assignment
+        await grade_everyone(classroom)
+        await grades.save_grade_draft(
+            session, assignment=assignment, row=(await rows(classroom))[0], points=1300, feedback=""
+        )
+        tests = Criterion(9, "Tests", CriterionKind.POINTS, 500)
+        rubric = await rubrics.ensure_criteria(session, assignment=assignment, criteria=[tests])
+        for is_repeat in (False, True):
+            sent = await rubrics.save_criterion_scores(
+                session,
+                assignment=assignment,
+                row=(await rows(classroom))[0],
+                rubric=rubric,
+                scores={9: (400, "4 of 5")},
+            )
+            assert (sent is None) == is_repeat
+        await release(classroom)
+        assert [await released_points(classroom, student) for student in classroom.students] == [1700, 1250]
+
+    asyncio.run(scenario())
+
+
+def test_records_follow_a_key_reset_a_course_copy_and_an_erasure(classroom: Classroom) -> None:
+    async def scenario() -> None:
+        instructor, number = classroom.instructor, classroom.students[0].person.number
+        await grade_everyone(classroom)
+        await request_and_reply(classroom)
+        assert await conversation(classroom, classroom.students[1]) == []
+        invitation = await people.reinvite(instructor, person=number)
+        student = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
+        assert await conversation(classroom, student) == []
+        await Rewrapper(instructor).run()
+        assert await conversation(classroom, student) == ["Why?", "Page 2."]
+
+        plan = await copy.preview_copy(instructor, course=classroom.course, days=365)
+        course, _result = await copy.copy_course(instructor, plan=plan, content=Course("Next", "N", ""))
+        (copied,) = await instructor.query(list_assignments, course)
+        assert await load_rubric(instructor, course=course, assignment=copied.assignment) == RUBRIC
+
+        content = await erasure.find_personal_content(classroom.admin, person=number)
+        assert "2 other course records" in content.summary
+        await erasure.erase(classroom.admin, entries=content.own, reason="Left")
+        assert await conversation(classroom, instructor) == []
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.slow
+def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) -> None:
+    async def restore(username: str) -> Session:
+        session = await session_at(classroom.school, classroom.school.nodes[0], username)
+        await eventually(lambda: changes.count_lost_changes(session))
+        assert await restorer.restore_changes(session, (await changes.load_lost_changes(session)).own) == {}
+        return session
+
+    async def scenario() -> None:
+        async with abandoned_history(classroom):
+            await grade_everyone(classroom)
+            await request_and_reply(classroom)
+        await restore(classroom.instructor.person.username)
+        student = await restore(classroom.students[0].person.username)
+        assert await load_rubric(student, **key(classroom)) == RUBRIC
+        assert await released_points(classroom, student) == 1250
+        assert await conversation(classroom, student) == ["Why?", "Page 2."]
+
+    asyncio.run(scenario())
