@@ -273,6 +273,10 @@ class GetStatus(Request[NodeStatus]):
     """Get the node's current status."""
 
 
+class GetClusterTime(Request[int | None]):
+    """Get the time by the leader's clock, or nil if there is no leader or its time is not known yet."""
+
+
 class GetIdentity(Request[FirstMachine]):
     """Get the machine's public keys and address, in the form that `trust.genesis` needs."""
 

@@ -1,9 +1,11 @@
 """Assignments: publishing, editing, closing and archiving."""
 
+from collections.abc import Sequence
 from typing import Annotated, NamedTuple
 
 from msgspec import Meta
 
+from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.i18n import N_
 from lms_desktop.school import limits
 from lms_desktop.school.courses import (
@@ -21,6 +23,7 @@ from lms_desktop.school.rules import (
     CommandContext,
     Effects,
     RuleResult,
+    column_eraser,
     insert,
     register_tables,
     require,
@@ -28,10 +31,13 @@ from lms_desktop.school.rules import (
     rule,
 )
 from lms_desktop.school.schema import (
+    ERASED_HASH,
     AttachedBlob,
     Command,
+    ContentHash,
     Database,
     Erasable,
+    FileSize,
     Number,
     Points,
     Text,
@@ -43,7 +49,7 @@ from lms_desktop.school.schema import (
     single_line,
 )
 from lms_desktop.trust.receipts import MAX_FILES
-from lms_desktop.trust.wire import Record
+from lms_desktop.trust.wire import Record, encode
 
 FileNames = Annotated[
     tuple[Annotated[str, single_line(limits.MAX_NAME_LENGTH)], ...], length_range(1, limits.MAX_FILE_PATTERNS)
@@ -85,6 +91,20 @@ class Assignment(Record):
     max_bytes: Annotated[int, Meta(ge=1, le=limits.MAX_SUBMISSION_BYTES)] = limits.DEFAULT_SUBMISSION_BYTES
 
 
+class QuizDefinition(Record):
+    """Makes an assignment a quiz.
+
+    Attributes:
+        manifest: Of the encrypted questions, ``size`` bytes that computers download like course files.
+        key: Their key, or None for an exam, whose key is released to each sitting.
+    """
+
+    settings: QuizSettings
+    manifest: ContentHash
+    size: FileSize
+    key: ContentHash | None
+
+
 class AssignmentPublish(Command):
     """Publish an assignment (course staff)."""
 
@@ -93,9 +113,10 @@ class AssignmentPublish(Command):
     course: Number
     content: Assignment
     draft: DraftReference | None = None
+    quiz: QuizDefinition | None = None
 
     def attached_blob(self) -> AttachedBlob | None:
-        files = self.content.files
+        files = self.quiz or self.content.files
         return None if files is None else AttachedBlob(files.manifest, files.size)
 
 
@@ -143,6 +164,9 @@ CREATE TABLE IF NOT EXISTS school_assignments (
     closed INTEGER NOT NULL,
     timestamp INTEGER NOT NULL,
     position INTEGER NOT NULL,
+    quiz BLOB,
+    quiz_manifest BLOB,
+    quiz_key BLOB,
     stable_id INTEGER NOT NULL
 );
 CREATE INDEX IF NOT EXISTS school_assignments_course ON school_assignments (course);
@@ -230,6 +254,11 @@ def require_course_assignment(db: Database, course: int, assignment: int | None)
     return info
 
 
+def _erase_publication(db: Database, positions: Sequence[int]) -> None:
+    revision_eraser(Assignment)(db, positions)
+    column_eraser("school_assignments", quiz_manifest=ERASED_HASH, quiz_key=ERASED_HASH)(db, positions)
+
+
 @rule(
     AssignmentPublish,
     80,
@@ -237,9 +266,11 @@ def require_course_assignment(db: Database, course: int, assignment: int | None)
     N_("{who} published the assignment “{subject}” in “{course}”."),
     N_("{who} published the assignment “{subject}” in “{course}”, as scheduled by {person}."),
     signers=PUBLISHERS,
-    erase=revision_eraser(Assignment),
+    erase=_erase_publication,
 )
 def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: CommandContext) -> RuleResult:
+    quiz = command.quiz
+    require(quiz is None or command.draft is None, Outcome.INVALID)  # A schedule does not commit to a quiz.
     assignment, scheduled_by, stable_id, _ = publish_to_course(db, command, command.course, ctx)
     insert(
         db,
@@ -248,6 +279,9 @@ def _apply_assignment_publish(db: Database, command: AssignmentPublish, ctx: Com
         course=command.course,
         revision=assignment,
         stable_id=stable_id,
+        quiz=None if quiz is None else encode(quiz.settings),
+        quiz_manifest=None if quiz is None else quiz.manifest,
+        quiz_key=None if quiz is None else quiz.key,
         archived=False,
         closed=False,
         timestamp=ctx.timestamp,
@@ -325,6 +359,7 @@ class AssignmentRow(Row):
         published: When it was published.
         timestamp: When the current revision was saved.
         stable_id: Constant from the first draft on, even if it is unpublished and published again.
+        quiz: None unless it is a quiz.
     """
 
     course: int
@@ -336,6 +371,7 @@ class AssignmentRow(Row):
     published: int
     timestamp: int
     stable_id: int
+    quiz: QuizSettings | None = None
 
 
 _ASSIGNMENTS = """

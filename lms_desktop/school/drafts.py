@@ -246,6 +246,8 @@ def _find_unpublishable(db: Database, item: int | None, course: int) -> tuple[st
             WHERE t.{item_type} = :id AND t.course = :course"""
         row = db.execute(sql, {"id": item, "course": course}).fetchone()
         if row is not None:
+            quiz_sql = "SELECT 1 FROM school_assignments WHERE assignment = ? AND quiz IS NOT NULL"
+            require_no_row(db, Outcome.QUIZ_PUBLISHED, quiz_sql, (item,))
             require_no_row(db, Outcome.HAS_STUDENT_ACTIVITY, activity_sql, {"id": item, "course": course})
             return item_type, *row
     return "", "", None

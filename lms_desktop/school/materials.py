@@ -405,7 +405,9 @@ def material_manifests(db: Database) -> list[bytes]:
     opened.
     """
     cursor = db.execute(
-        "SELECT manifest FROM school_revisions WHERE manifest NOT NULL "
+        "SELECT manifest FROM (SELECT manifest, position FROM school_revisions WHERE manifest NOT NULL "
+        "UNION ALL SELECT quiz_manifest, position FROM school_assignments "
+        "WHERE quiz_manifest <> zeroblob(32)) "
         "GROUP BY manifest ORDER BY min(position)"
     )
     return [manifest for (manifest,) in cursor]

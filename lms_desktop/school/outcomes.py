@@ -36,6 +36,15 @@ class Outcome(IntEnum):
     NOT_OWNER = 25
     NOT_IN_COURSE = 26
 
+    # Quizzes.
+    NOT_A_QUIZ = 450
+    NOT_FOR_QUIZZES = 451
+    NOT_IN_SITTING = 452
+    ATTEMPT_IN_PROGRESS = 453
+    NO_ATTEMPTS_LEFT = 454
+    NO_OPEN_ATTEMPT = 455
+    QUIZ_PUBLISHED = 456
+
     # People and machines.
     UNKNOWN_PERSON = 40
     PERSON_INACTIVE = 41
@@ -286,6 +295,13 @@ _MESSAGES: dict[Outcome, str] = {
     Outcome.UNKNOWN_COHORT: N_("This class no longer exists."),
     Outcome.TOO_MANY_COHORTS: N_("The school has too many classes. Delete those of earlier years."),
     Outcome.COHORT_FULL: N_("This class has too many members. Split it into smaller classes."),
+    Outcome.NOT_A_QUIZ: N_("This assignment is not a quiz."),
+    Outcome.NOT_FOR_QUIZZES: N_("This assignment is a quiz. Open it and start an attempt."),
+    Outcome.NOT_IN_SITTING: N_("This exam is not open for you. Ask your instructor to start it."),
+    Outcome.ATTEMPT_IN_PROGRESS: N_("You have already started this quiz. Open it to continue."),
+    Outcome.NO_ATTEMPTS_LEFT: N_("You have no attempts left."),
+    Outcome.NO_OPEN_ATTEMPT: N_("No attempt is in progress. It may have been submitted or ended."),
+    Outcome.QUIZ_PUBLISHED: N_("A quiz cannot be unpublished. Archive it instead."),
     Outcome.UNKNOWN_GROUP: N_("Group not found in this course."),
     Outcome.TOO_MANY_GROUPS: N_("This course has reached its limit of {limit} groups. Remove one first."),
     Outcome.UNKNOWN_DRAFT: N_(
@@ -345,3 +361,4 @@ class Changes(IntFlag):
     SCHOOL = 4096
     ERASED = 8192
     DRAFTS = 16384
+    QUIZZES = 32768

@@ -92,7 +92,7 @@ def claim_from_receipt(raw: bytes) -> ReceiptClaim:
         receipt.epoch,
         receipt.index,
         receipt.timestamp,
-        Envelope.parse(receipt.envelope).author,
+        submission.collected_from or Envelope.parse(receipt.envelope).author,
         submission.assignment,
         submission.queued_at,
         submission.file_commitment,

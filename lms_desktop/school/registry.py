@@ -15,6 +15,8 @@ from lms_desktop.school import (  # noqa: F401
     materials,
     overrides,
     people,
+    quiz_records,
+    quizzes,
     receipts,
     records,
     regrade_requests,

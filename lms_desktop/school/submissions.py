@@ -4,7 +4,7 @@ from typing import Any
 
 from lms_desktop.i18n import N_, _
 from lms_desktop.school import deadlines, limits
-from lms_desktop.school.assignments import AssignmentInfo, require_active_assignment
+from lms_desktop.school.assignments import AssignmentInfo, require_active_assignment, require_assignment_staff
 from lms_desktop.school.courses import is_enrolled
 from lms_desktop.school.encrypted_items import (
     ITEM_COLUMNS,
@@ -26,6 +26,7 @@ from lms_desktop.school.overrides import (
     verify_extension_permit,
 )
 from lms_desktop.school.queries import fetch_rows, query
+from lms_desktop.school.quizzes import close_attempt, is_quiz, require_attempt
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
     CommandContext,
@@ -64,6 +65,8 @@ class Submission(Command):
         file_commitment: The commitment to a nonce and the file list.
         details: The file list, comment and nonce, encrypted for the student and the staff.
         permit: Required if the assignment is closed.
+        collected_from: The student whose saved work this is, if one of their staff submits it.
+        attempt: Required for a quiz. An attempt's first submission counts, unless staff replace it.
     """
 
     TRAITS = Trait.RESENT | Trait.RECEIPT
@@ -77,6 +80,8 @@ class Submission(Command):
     file_commitment: ContentHash
     details: EncryptedItem
     permit: ExtensionPermit | None = None
+    collected_from: Number | None = None
+    attempt: Number | None = None
 
     def attached_blob(self) -> AttachedBlob | None:
         return AttachedBlob(self.manifest, self.size)
@@ -101,6 +106,7 @@ CREATE TABLE IF NOT EXISTS school_submissions (
     student INTEGER NOT NULL,
     number INTEGER NOT NULL,
     replaces INTEGER,
+    attempt INTEGER,
     machine INTEGER NOT NULL,
     queued_at INTEGER NOT NULL,
     size INTEGER NOT NULL,
@@ -148,14 +154,22 @@ def _require_claim(db: Database, assignment: int, student: int) -> None:
 
 
 def _check_submission(db: Database, command: Submission, ctx: CommandContext) -> AssignmentInfo:
-    author = ctx.author
-    assignment, _deadline = _require_open_assignment(db, command.assignment, command.permit, ctx)
-    require(command.size <= assignment.max_bytes, Outcome.SUBMISSION_TOO_LARGE)
+    student = command.collected_from or ctx.author
+    if command.collected_from is not None:
+        assignment = require_assignment_staff(db, command.assignment, ctx, student)
+    elif command.attempt is not None:  # An attempt that has started can be finished after the quiz closes.
+        assignment = require_active_assignment(db, command.assignment)
+        require(is_enrolled(db, assignment.course, student), Outcome.NOT_ENROLLED)
+    else:
+        assignment, _deadline = _require_open_assignment(db, command.assignment, command.permit, ctx)
+    require(command.attempt or not is_quiz(db, assignment.number), Outcome.NOT_FOR_QUIZZES)
+    max_bytes = limits.MAX_SUBMISSION_BYTES if command.attempt else assignment.max_bytes
+    require(command.size <= max_bytes, Outcome.SUBMISSION_TOO_LARGE)
     require_known_machine(db, command.machine)
     require(command.details.student is not None, Outcome.WRONG_KEY)
-    validate_encrypted_item(db, assignment.course, author, command.details)
+    validate_encrypted_item(db, assignment.course, student, command.details)
     require(
-        select_int(db, "SELECT coalesce(sum(size), 0) FROM school_submissions WHERE student = ?", (author,))
+        select_int(db, "SELECT coalesce(sum(size), 0) FROM school_submissions WHERE student = ?", (student,))
         + command.size
         <= limits.STUDENT_QUOTA_BYTES,
         Outcome.QUOTA_EXCEEDED,
@@ -169,6 +183,9 @@ def _is_conflicting(db: Database, command: Submission, student: int, current: in
     An unknown `replaces` may be a slower upload by the same student. This submission then wins, and that one
     conflicts when it arrives.
     """
+    if command.attempt is not None:
+        counted = require_attempt(db, command.attempt, command.assignment, student)
+        return counted is not None and (command.collected_from is None or command.replaces != counted)
     if command.replaces == current:
         return False
     if command.replaces is None:
@@ -207,7 +224,7 @@ def _require_attestations(db: Database, command: Submission, ctx: CommandContext
     erase=item_eraser("school_submissions", file_commitment=ERASED_HASH),
 )
 def _apply_submission(db: Database, command: Submission, ctx: CommandContext) -> RuleResult:
-    student = ctx.author
+    student = command.collected_from or ctx.author
     assignment = _check_submission(db, command, ctx)
     current = get_current_records(db, assignment.number, student).submission
     conflicting = _is_conflicting(db, command, student, current)
@@ -235,6 +252,7 @@ def _apply_submission(db: Database, command: Submission, ctx: CommandContext) ->
         student=student,
         number=versions + 1,
         replaces=command.replaces,
+        attempt=command.attempt,
         machine=command.machine,
         queued_at=command.queued_at,
         size=command.size,
@@ -249,11 +267,14 @@ def _apply_submission(db: Database, command: Submission, ctx: CommandContext) ->
     )
     if not conflicting:
         set_current_record(db, assignment.number, student, "submission", submission)
+        if command.attempt is not None:
+            close_attempt(db, command.attempt, assignment.number, student, ctx)
     return assignment.rule_result(
         (submission, versions + 1, conflicting),
         Changes.SUBMISSIONS | Changes.PROGRESS,
         count=versions + 1,
-        student=ctx.author,
+        person=command.collected_from,
+        student=student,
     )
 
 
@@ -271,6 +292,7 @@ def _apply_submission_withdraw(db: Database, command: SubmissionWithdraw, ctx: C
         (command.submission,),
     )
     require(student == ctx.author, Outcome.NOT_OWNER)
+    require(not is_quiz(db, number), Outcome.NOT_FOR_QUIZZES)
     assignment, deadline = _require_open_assignment(db, number, command.permit, ctx)
     current = get_current_records(db, number, student).submission
     require(current == command.submission, Outcome.SUBMISSION_REPLACED)
@@ -324,6 +346,12 @@ class SubmissionRow(EncryptedRow):
     due: int
     timing: deadlines.Timing
     released_at: int | None
+    attempt: int | None = None
+
+    @property
+    def is_collected(self) -> bool:
+        """Whether staff submitted it from the student's saved work."""
+        return self.author != self.student
 
     @property
     def is_late(self) -> bool:

@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 import pytest
 
+from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.school.announcements import (
     Announcement,
     AnnouncementEdit,
@@ -80,6 +81,7 @@ from lms_desktop.school.people import (
     Role,
     WrappedKeysSet,
 )
+from lms_desktop.school.quizzes import AttemptExtend, AttemptStart, QuizItemWithdraw, SittingEnd, SittingStart
 from lms_desktop.school.receipts import ReceiptClaim
 from lms_desktop.school.records import OwnRecordSave, RecordDelete, RecordSave, RecordShare, SharedKey
 from lms_desktop.school.regrade_requests import RegradeWindowSet
@@ -152,6 +154,11 @@ ALLOWED: dict[type[Command], tuple[str, ...]] = {
     AssignmentArchive: STAFF,
     Override: STAFF,
     Submission: STUDENT,
+    SittingStart: STAFF_OF_THE_STUDENT,
+    SittingEnd: STAFF_OF_THE_STUDENT,
+    AttemptExtend: STAFF_OF_THE_STUDENT,
+    QuizItemWithdraw: STAFF,
+    AttemptStart: STUDENT,
     GradeDraft: STAFF_OF_THE_STUDENT,
     GradeRelease: STAFF_OF_THE_STUDENT,
     GradeCorrect: STAFF_OF_THE_STUDENT,
@@ -236,6 +243,9 @@ def _build_scenario() -> Scenario:
     }
     cohort = world.accept(ADMIN, CohortSave(None, "7A", (classroom.outsider,), ()))
     material = world.add_material(instructor, course)
+    quiz = world.add_quiz(instructor, course, QuizSettings())
+    start_attempt = AttemptStart(quiz, 1, fake_encrypted_item(student=1))
+    world.accept(classroom.bo, start_attempt)
     section = world.accept(instructor, SectionPublish(course, Section("Week 1")))
     draft = world.draft_grade(instructor, assignment, classroom.bo)
     released = world.draft_grade(instructor, assignment, classroom.ann)
@@ -301,6 +311,11 @@ def _build_scenario() -> Scenario:
         GradeRelease(assignment, (GradeWrappedKey(draft, WrappedKey(1, b"student")),)),
         GradeCorrect(assignment, classroom.ann, released, None, fake_encrypted_item(student=1)),
         GradeSeen(released),
+        SittingStart(quiz, (classroom.ann,)),
+        SittingEnd(quiz, (classroom.bo,)),
+        AttemptExtend(quiz, (classroom.bo,), 5),
+        QuizItemWithdraw(quiz, 0, True),
+        start_attempt,
         Void(),
         RulesUpgrade(NEXT_RULES_VERSION),
         TutorConfigure(course, assignment, None, TutorMode.OFF, None, None, None, "An exam."),

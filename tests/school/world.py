@@ -16,6 +16,7 @@ from typing import Annotated, Any
 
 from msgspec import Meta
 
+from lms_desktop.assessment.quiz import QuizSettings
 from lms_desktop.node.storage.database import insert_all
 from lms_desktop.school import (  # noqa: F401
     audit,
@@ -28,7 +29,7 @@ from lms_desktop.school import (  # noqa: F401
     revisions,
     rules,
 )
-from lms_desktop.school.assignments import Assignment, AssignmentPublish
+from lms_desktop.school.assignments import Assignment, AssignmentPublish, QuizDefinition
 from lms_desktop.school.audit import AuditRow
 from lms_desktop.school.courses import (
     Course,
@@ -381,6 +382,11 @@ class World:
         return self.accept(
             instructor, AssignmentPublish(course, Assignment(title, "Write.", None, due, ZONE, 10_000))
         )
+
+    def add_quiz(self, instructor: int, course: int, settings: QuizSettings) -> int:
+        content = Assignment("Quiz", "", None, START + 3 * DAY, ZONE, 1_000)
+        quiz = QuizDefinition(settings, seed("questions"), 4_136, None if settings.exam_mode else seed("key"))
+        return self.accept(instructor, AssignmentPublish(course, content, quiz=quiz))
 
     def make_submission(
         self,

@@ -165,7 +165,7 @@ async def preview_copy(
     copied = [
         copy_assignment(row.content, row.assignment, row.stable_id, get_visibility(row))
         for row in assignments
-        if not row.archived
+        if not row.archived and row.quiz is None  # Quizzes are copied unpublished, with the question bank.
     ]
     positioned: list[tuple[int, Content | Section, Visibility]] = [
         *((row.sort_order, row.content, get_visibility(row)) for row in materials if not row.archived),

@@ -364,6 +364,7 @@ class ClockMonitor:
         self._clock = clock
         self._machine = machine
         self._offsets = ClockOffsets()
+        self._voter_epochs: dict[int, int] = {}  # each voter's time when our monotonic clock read 0
         self.is_in_sync = True
         self.has_voter_sample = False
         """Whether another voter has ever reported its time."""
@@ -376,12 +377,20 @@ class ClockMonitor:
         """Update the skew from a peer's reported time. Return whether `is_in_sync` changed."""
         now, local_utc_ms = self._clock.monotonic_ms(), self._clock.utc_ms()
         self._offsets.record(machine, utc_ms, local_utc_ms, now)
+        if machine in voters:
+            self._voter_epochs[machine] = utc_ms - now
         self.has_voter_sample = self.has_voter_sample or machine in voters
         self.skew_ms = self._offsets.skew_ms(voters, self._machine, now, cluster_time - local_utc_ms)
         was_in_sync, self.is_in_sync = self.is_in_sync, self.skew_ms <= MAX_CLOCK_SKEW_MS
         ahead = self._offsets.median_offset_ms(voters, self._machine, now)
         self.cluster_offset_ms = round(ahead / 60_000) * 60_000
         return self.is_in_sync != was_in_sync
+
+    def time_of(self, voter: int | None) -> int | None:
+        """Return the time by a voter's clock, or None if unknown. The local wall clock does not affect it."""
+        if voter == self._machine:
+            return self._clock.utc_ms()
+        return self._voter_epochs[voter] + self._clock.monotonic_ms() if voter in self._voter_epochs else None
 
     def correction_event(self, cluster_time: int, voters: Sequence[int]) -> SetClock | None:
         """Return an event that resets cluster time if it is in the future, or None.

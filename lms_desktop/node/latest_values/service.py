@@ -30,6 +30,7 @@ from lms_desktop.protocol.latest_values import (
 )
 from lms_desktop.school.audit import last_erasure_time
 from lms_desktop.school.people import active_signing_key
+from lms_desktop.school.quizzes import is_attempt_submitted
 from lms_desktop.trust.errors import TrustError
 from lms_desktop.trust.latest_value import LatestValue
 from lms_desktop.trust.manifest import Manifest
@@ -121,8 +122,9 @@ class LatestValueService:
             raise _refusal(status)
         replication = self._replicator.add(value)
         ack = await self._replicator.wait(replication, request.wait_ms / 1000)
-        for status in (PutStatus.SUPERSEDED, PutStatus.FULL):
-            if not ack.durable and status in replication.statuses.values():
+        for machine, status in replication.statuses.items():
+            is_refused = not ack.durable and status in (PutStatus.SUPERSEDED, PutStatus.FULL)
+            if is_refused and self._host.ledger.is_storage_node(machine):  # A classmate's computer may lie.
                 raise _refusal(status)
         return ack
 
@@ -203,7 +205,9 @@ class LatestValueService:
             await asyncio.to_thread(self._blobs.delete, blobs - set(referenced), frozenset(referenced))
 
     def _has_expired(self, info: ValueInfo) -> bool:
-        return info.expires_ms <= self._host.clock.utc_ms() and not info.attempt
+        return info.expires_ms <= self._host.clock.utc_ms() and (
+            not info.attempt or is_attempt_submitted(self._host.ledger.db, info.attempt)
+        )
 
 
 def _refusal(status: PutStatus) -> RequestRejectedError:

@@ -33,6 +33,7 @@ from lms_desktop.protocol.local import ItemState, OutboxItem
 from lms_desktop.school.changes import ChangeScope, ChangeSet
 from lms_desktop.school.materials import current_manifests, material_manifests
 from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.quizzes import current_quiz_manifests
 from lms_desktop.school.rules import has_trait
 from lms_desktop.school.schema import Trait
 from lms_desktop.school.submissions import encrypted_blob_manifests
@@ -136,6 +137,9 @@ class OutboxService:
         server.register(local.RunQuery, self._queries.run)
         server.register(local.FetchRows, self._queries.fetch)
         server.register(local.ActivateCourses, self._activate_courses)
+        server.register(
+            local.GetClusterTime, lambda _request: self._host.health.clock.time_of(self._host.leader)
+        )
         server.register(local.GetEntry, self._entry)
         server.register(local.GetCommandResult, self._command_result)
         server.register(local.Submit, self._submit)
@@ -250,7 +254,10 @@ class OutboxService:
         if record is None:  # still replaying the time before it joined
             return RequiredBlobs((), ())
         courses = None if record.guest_token is None else self._tutoring.served_courses()
-        return RequiredBlobs(current_manifests(self._db, courses, self._ledger.timestamp), ())
+        now = self._ledger.timestamp
+        return RequiredBlobs(
+            [*current_quiz_manifests(self._db, now), *current_manifests(self._db, courses, now)], ()
+        )
 
     def _referenced(self) -> set[bytes] | None:
         if self._ledger.applied < self._host.raft.commit_index or not self._orphans.loaded:

@@ -14,6 +14,7 @@ from lms_desktop.node.errors import PeerError
 from lms_desktop.protocol.tutor import SAMPLE_COURSE
 from lms_desktop.school.courses import is_enrolled, is_staff
 from lms_desktop.school.people import Role, active_signing_key, role_of
+from lms_desktop.school.quizzes import list_running_exams
 from lms_desktop.school.tutor import (
     TutorMode,
     TutorPolicyRow,
@@ -77,6 +78,8 @@ class QuestionAuthoriser:
             raise PeerError(
                 "not_allowed", translatable("The course or assignment does not exist or has been archived")
             )
+        if list_running_exams(self._db, request.author):
+            raise PeerError("not_allowed", translatable("The tutor is off until you submit your exam"))
         setting = get_tutor_policy(self._db, request.course, request.assignment, now)[0]
         if setting.mode == TutorMode.OFF:
             reason = setting.reason.rstrip(".") or translatable("Your instructor has turned off the tutor")

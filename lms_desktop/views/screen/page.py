@@ -132,6 +132,11 @@ class Page(QWidget):
         """Whether `load` has succeeded at least once."""
         return self._loaded
 
+    @property
+    def prevents_idle_lock(self) -> bool:
+        """Whether the user counts as present even without any input."""
+        return False
+
     def refresh(self) -> None:
         """Start loading the page, cancelling any load in progress."""
         if not self._loaded:

@@ -29,6 +29,7 @@ from lms_desktop.views.screen.autosave import flush_drafts
 from lms_desktop.views.screen.intervals import Intervals
 from lms_desktop.views.screen.page import Page, PageContext, Presence, Route
 from lms_desktop.views.shell.catch_up import CatchUpCover
+from lms_desktop.views.shell.exam_mode import ExamMode
 from lms_desktop.views.shell.inbox import DesktopNotifier, InboxDialog, route_for_item
 from lms_desktop.views.shell.pending_saves import PendingSaves
 from lms_desktop.views.shell.search_palette import PaletteDialog, PaletteItem
@@ -110,6 +111,7 @@ class Shell(QWidget):
             rewrapper=Rewrapper(session),
             intervals=intervals,
         )
+        self._exam = ExamMode(self, self.context, self._on_exam_changed)
         self._lost_work = LostSubmissionMonitor(session)
         self._change_filter = ChangeFilter(session)
         self._inbox_changes = ChangeSet()
@@ -205,7 +207,7 @@ class Shell(QWidget):
         self.account_button.setMenu(menu)
         self._machine_label = label(machine_name, "muted")
         self._machine_label.setToolTip(_("This computer"))
-        search = icon_button("search", "header.search", _("Search (Ctrl+K)"), self.show_palette)
+        self._search = icon_button("search", "header.search", _("Search (Ctrl+K)"), self.show_palette)
         self.inbox_badge = badge(0)
         self.inbox_button = icon_button("inbox", "header.inbox", _("Inbox"), self.show_inbox)
         self.inbox_button.setFixedWidth(INBOX_WIDTH)
@@ -215,7 +217,7 @@ class Shell(QWidget):
             self._menu,
             self._back,
             self._title,
-            search,
+            self._search,
             self.inbox_button,
             self.status,
             8,
@@ -234,6 +236,8 @@ class Shell(QWidget):
     def navigate(self, route: Route) -> None:
         """Open a page and add the current one to the history. Sidebar destinations clear the history."""
         self._menu.setChecked(False)
+        if not self._exam.allows(route):
+            return
         if route == self._route:
             self.sidebar.set_current(route)  # the click has unchecked its button
             self.refresh()
@@ -248,11 +252,22 @@ class Shell(QWidget):
 
     def go_back(self) -> None:
         """Return to the previous page and its selected tab, if any."""
-        if self._history:
+        if self._history and self._exam.route is None:
             route, tab = self._history.pop()
             self._show_page(route)
             if (tabs := self._page_tabs()) is not None:
                 tabs.setCurrentIndex(tab)
+
+    def _on_exam_changed(self) -> None:
+        route, self._history = self._exam.route, []
+        if route is not None and not self._exam.allows(self._route):
+            self._route = route
+            if self.page is not None:
+                self._show_page(route)
+        self._back.hide()
+        for control in (self._search, self.inbox_button):
+            control.setVisible(route is None)
+        self._fit_sidebar()
 
     def _page_tabs(self) -> QTabWidget | None:
         return self.page.findChild(QTabWidget) if self.page is not None else None
@@ -309,10 +324,10 @@ class Shell(QWidget):
 
     def _fit_sidebar(self) -> None:
         narrow = self.width() < NARROW_WIDTH
-        shown = not narrow or self._menu.isChecked()
+        shown = (not narrow or self._menu.isChecked()) and self._exam.route is None
         if not shown and self.page is not None and self.sidebar.isAncestorOf(self.focusWidget() or self):
             self.page.setFocus()
-        self._menu.setVisible(narrow)
+        self._menu.setVisible(narrow and self._exam.route is None)
         self.sidebar.setVisible(shown)
 
     def focusNextPrevChild(self, forward: bool) -> bool:
@@ -339,6 +354,7 @@ class Shell(QWidget):
 
     def refresh_navigation(self) -> None:
         """Reload the sidebar's courses, the badges and the sync status."""
+        self._exam.refresh()
         self.tasks.start(self._load_navigation(), key="navigation")
 
     def _on_cover_lifted(self) -> None:
@@ -381,7 +397,7 @@ class Shell(QWidget):
 
     async def _show_edited_files(self, always: bool) -> None:
         files = await self._load_edited()
-        if always or self._edited_count:
+        if (always or self._edited_count) and self._exam.route is None:
             from lms_desktop.views.shell.local_work import EditedFilesDialog  # loads Qt's print support
 
             self.context.presence.run_when_present(
@@ -470,6 +486,8 @@ class Shell(QWidget):
             case Changed() if self._cover.isHidden() or event.flags & Changes.SCHOOL:
                 self._on_changes(self._change_filter.select(event, self.page.course_id))
             case ItemChanged():
+                if self._exam.route is not None:
+                    self._exam.refresh()
                 self.refresh_status()
                 if self.page is not None:
                     self.page.on_outbox_item(event.item)
@@ -486,6 +504,8 @@ class Shell(QWidget):
         if inbox_changes := changes.select(inbox_api.INBOX_CHANGES):
             self._inbox_changes |= inbox_changes
             self._refresh_debouncer.schedule()
+        if changes.areas & (Changes.QUIZZES | Changes.SUBMISSIONS):
+            self._exam.refresh()
         if changes.areas & Changes.SCHOOL:
             self.tasks.start(self._reload_school_settings(), key="school")
         if self.page is not None:
@@ -559,6 +579,8 @@ class Shell(QWidget):
 
     def show_inbox(self) -> None:
         """Open the inbox dialog."""
+        if self._exam.route is not None:
+            return
         InboxDialog(
             self, self.messages, self.session.zone, self.inbox, self._open_item, self._load_inbox
         ).open()
@@ -589,6 +611,8 @@ class Shell(QWidget):
 
     def show_palette(self) -> None:
         """Open the search palette."""
+        if self._exam.route is not None:
+            return
         pages = [
             PaletteItem(route, text, "", NAV_ICONS.get(route.name, "book"))
             for route, text in self.sidebar.visible_pages()
@@ -624,6 +648,7 @@ class Shell(QWidget):
     def shutdown(self) -> None:
         """Stop all timers, subscriptions and tasks. Call before signing out."""
         self._unsubscribe()
+        self._exam.restore_window()
         self._refresh_timer.stop()
         self._checkpoint_timer.stop()
         self._refresh_debouncer.stop()

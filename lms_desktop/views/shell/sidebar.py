@@ -44,6 +44,7 @@ PAGES = {
     "version": ("viewer.file_pages", "SubmissionFilesPage"),
     "returned": ("viewer.file_pages", "ReturnedFilesPage"),
     "assignment": ("submissions.assignment_page", "AssignmentPage"),
+    "attempt": ("quizzes.attempt_page", "AttemptPage"),
     "grades": ("submissions.grades", "GradesPage"),
     "my_submissions": ("submissions.history", "SubmissionHistoryPage"),
     "grading": ("grading.grading_page", "GradingPage"),

@@ -377,6 +377,8 @@ class AppWindow(QWidget):
 
         if self.session is None or self.session.person.role is not Role.STUDENT:
             return math.inf
+        if self.shell is not None and self.shell.page is not None and self.shell.page.prevents_idle_lock:
+            return 0
         idle = desktop_activity.idle_seconds()
         return time.time() - self.copy_watcher.last_save if idle is None else idle
 

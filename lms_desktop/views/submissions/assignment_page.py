@@ -26,6 +26,7 @@ from lms_desktop.i18n import _
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions import SubmissionRow
 from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.submissions.quiz_panel import QuizPanel
 from lms_desktop.views.submissions.rubric_card import load_rubric_cards
 from lms_desktop.views.submissions.submit_panel import SubmitPanel
 from lms_desktop.views.submissions.sync_status import PendingRewrapBanner
@@ -66,7 +67,7 @@ MIN_CARD_WIDTH = 480  # Pixels, when cards are side by side.
 class AssignmentPage(Page):
     """Shows one assignment to the signed-in student."""
 
-    reload_on = Changes.ASSIGNMENTS | Changes.SUBMISSIONS | Changes.GRADES
+    reload_on = Changes.ASSIGNMENTS | Changes.QUIZZES | Changes.SUBMISSIONS | Changes.GRADES
 
     def __init__(self, context: PageContext, route: Route) -> None:
         super().__init__(context)
@@ -113,10 +114,11 @@ class AssignmentPage(Page):
         self._rubric = wrap_layout(vbox(gap=16))
         self.submit_panel = SubmitPanel(context, self.tasks, self._assignment, self.refresh)
         self.submit_panel.selection_shown.connect(self._on_selection_shown)
+        self.quiz_panel = QuizPanel(context, self.submit_panel.receipt)
         panel = QWidget()
         panel.setMinimumWidth(MIN_PANEL_WIDTH)
         panel.setMaximumWidth(MAX_PANEL_WIDTH)
-        panel.setLayout(vbox(self.submit_panel, self.submit_panel.receipt, None, gap=16))
+        panel.setLayout(vbox(self.quiz_panel, self.submit_panel, self.submit_panel.receipt, None, gap=16))
         banners = (
             self._conflict_banner,
             self._rewrap_banner,
@@ -153,6 +155,8 @@ class AssignmentPage(Page):
         for card in cards:
             self._rubric.layout().addWidget(card)
         self._rubric.setVisible(bool(cards))
+        if details.row.quiz is not None:
+            await self.quiz_panel.load(details)
         self.refresh_after([details.deadline.status.due])
         self._claim_button.setVisible(await claims_api.had_disaster_recovery(self.session))
         claims = await claims_api.list_own_claims(self.session, assignment=self._assignment)
@@ -213,6 +217,15 @@ class AssignmentPage(Page):
         self._grade.setVisible(details.grade is not None)
         if details.grade is not None:
             self._grade.layout().addWidget(grade_card(details.grade, self.context, self.files))
+        if details.row.quiz is not None:
+            for widget in (
+                self.submit_panel,
+                self._versions,
+                self._conflict_banner,
+                self._late_policy_banner,
+            ):
+                widget.hide()
+            return
         clear_layout(self._versions.layout())
         self._versions.setVisible(bool(details.versions))
         if details.versions:

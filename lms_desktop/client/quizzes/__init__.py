@@ -1,0 +1,1 @@
+"""Published quizzes: publishing, taking and proctoring them."""

@@ -1,0 +1,428 @@
+"""Taking a quiz. Only starting needs a quorum; an attempt that has started continues on any computer."""
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Final
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.prompts import ItemPrompt, Response
+from lms_desktop.client.courses.course import get_assignment
+from lms_desktop.client.courses.overrides import get_own_permit
+from lms_desktop.client.encryption import encrypt_item
+from lms_desktop.client.errors import ClientError, CommandRejectedError, InvalidInputError, NodeRequestError
+from lms_desktop.client.latest_values import ReceivedValue, ValueWriter, put_value
+from lms_desktop.client.quizzes import autosaves
+from lms_desktop.client.quizzes.autosaves import AttemptAnswers, AttemptPresence, SignedAnswers
+from lms_desktop.client.quizzes.publishing import QuizPaper, load_quiz, load_student_paper
+from lms_desktop.client.quizzes.submitting import list_queued_attempts, submit_answers, uploaded_blobs
+from lms_desktop.client.quizzes.timing import AttemptClock, load_own_extra_time
+from lms_desktop.client.records import save_record
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.protocol.latest_values import ValueAck
+from lms_desktop.protocol.local import OutboxItem
+from lms_desktop.school.deadlines import MINUTE
+from lms_desktop.school.outcomes import Outcome
+from lms_desktop.school.quiz_records import MAX_CHECKPOINT_BYTES, AttemptCheckpoint
+from lms_desktop.school.quizzes import (
+    AttemptRow,
+    AttemptSecret,
+    AttemptStart,
+    QuizRow,
+    list_attempt_secrets,
+    list_attempts,
+    list_running_exams,
+)
+from lms_desktop.trust.item_encryption import generate_item_key
+from lms_desktop.trust.latest_value import LatestValue
+from lms_desktop.trust.primitives import random_bytes
+
+SAVE_INTERVAL_S: Final = 0.5
+ACK_WAIT_S: Final = 1.0
+"""With `SAVE_INTERVAL_S`, bounds how long input waits before it is sent."""
+HEARTBEAT_INTERVAL_MS: Final = 5_000
+INTERRUPTION_MS: Final = 3 * HEARTBEAT_INTERVAL_MS
+"""A longer silence counts as lost time."""
+CHECKPOINT_INTERVAL_MS: Final = 20 * MINUTE
+CHECKPOINT_BUDGET_BYTES: Final = 6_000
+"""Larger autosaves are checkpointed proportionally less often, which bounds the log's growth."""
+PADDING_PER_QUESTION: Final = 32
+
+
+class AttemptState(Enum):
+    """What the student can do with an open attempt on this computer."""
+
+    ACTIVE = auto()
+    EXPIRED = auto()
+    """Time is up. If it ran out during an interruption, the student may wait for staff to give it back."""
+    TAKEN_OVER = auto()
+    SUBMITTED = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class _ResumePoint:
+    """An attempt with its newest reachable autosave and heartbeat."""
+
+    row: AttemptRow
+    key: bytes
+    save: SignedAnswers | None
+    heartbeat: tuple[ReceivedValue, AttemptPresence] | None
+
+
+class QuizAttempt:
+    """An attempt on this computer. Create it with `start_attempt` or `resume_attempt`, then `run` it.
+
+    Attributes:
+        page: The position in `prompts` that the student is looking at.
+        ack: How far the last save has been replicated, or None before the first.
+        error: Why the last `tick` failed, or None.
+        is_autosave_missing: No saved answers could be reached although the attempt started earlier.
+    """
+
+    def __init__(
+        self, session: Session, quiz: QuizRow, paper: QuizPaper, point: _ResumePoint, clock: AttemptClock
+    ) -> None:
+        self.quiz, self.row, self.paper, self.clock = quiz, point.row, paper, clock
+        self.prompts = paper.draw(self.row.student, self.row.number)
+        self.extra_percent = 0
+        self.ack: ValueAck | None = None
+        self.error: ClientError | None = None
+        self._session, self._key = session, point.key
+        now, machine = clock.now_ms(), (session.link.node and session.link.node.machine) or 0
+        self.is_autosave_missing = point.save is None and now - self.row.started > INTERRUPTION_MS
+        self._answers = AttemptAnswers(machine, self.row.started, 0, self.row.number)
+        self._presence = AttemptPresence(machine, now, 0)
+        # Cluster time also orders this takeover after those whose saves cannot be reached.
+        slot, takeover = random_bytes(8), now
+        if point.save is not None:
+            value, answers = point.save.value, point.save.answers
+            takeover, self._answers = max(takeover, value.takeover + 1), answers
+            if answers.machine == machine:
+                slot = value.slot
+            else:
+                ancestors = (*answers.ancestors, (value.slot, *value.version))[-autosaves.MAX_ANCESTORS :]
+                self._answers = replace(answers, machine=machine, ancestors=ancestors)
+        if point.heartbeat is not None:
+            received, presence = point.heartbeat
+            takeover = max(takeover, received.value.takeover + 1)
+            self._presence = replace(
+                self._presence, page=presence.page, lost_ms=lost_time(presence, received.age_ms)
+            )
+        self.page = min(self._presence.page, len(self.prompts) - 1)
+        self._writer = self._new_writer(AttemptAnswers.TOPIC, slot, takeover)
+        self._heartbeats = self._new_writer(AttemptPresence.TOPIC, self.row.attempt.to_bytes(8), takeover)
+        self._saved: SignedAnswers | None = None
+        self._acknowledged: AttemptAnswers | None = None
+        self._checkpointed = now, self._answers.responses
+        self._next_heartbeat = 0
+        self._was_active = self._is_taken_over = False
+        self._submission: OutboxItem | None = None
+        self._save_lock, self._submit_lock = asyncio.Lock(), asyncio.Lock()
+
+    def _new_writer(self, topic: str, slot: bytes, takeover: int) -> ValueWriter:
+        return ValueWriter(
+            session=self._session,
+            topic=topic,
+            subject=self.row.assignment,
+            ttl_s=autosaves.RETENTION_S,
+            slot=slot,
+            takeover=takeover,
+            attempt=self.row.attempt,
+        )
+
+    @property
+    def state(self) -> AttemptState:
+        if self._submission is not None or self.row.submission is not None:
+            return AttemptState.SUBMITTED
+        if self._is_taken_over:
+            return AttemptState.TAKEN_OVER
+        return AttemptState.EXPIRED if self.remaining_ms == 0 else AttemptState.ACTIVE
+
+    @property
+    def is_editable(self) -> bool:
+        return self.state is AttemptState.ACTIVE and not self._answers.is_final
+
+    @property
+    def remaining_ms(self) -> int | None:
+        """The time left, or None if there is no limit."""
+        if self.row.ended is not None:
+            return 0
+        deadline = self.row.deadline(self.extra_percent)
+        return None if deadline is None else max(0, deadline - self.clock.now_ms())
+
+    @property
+    def is_saved(self) -> bool:
+        """Whether `ack` applies to the current answers."""
+        return self._acknowledged is self._answers
+
+    @property
+    def responses(self) -> dict[int, Response]:
+        """The answered questions, by `ItemPrompt.item`."""
+        return {response.item: response for response in self._answers.responses}
+
+    @property
+    def flagged(self) -> tuple[int, ...]:
+        return self._answers.flagged
+
+    @property
+    def questions(self) -> list[ItemPrompt]:
+        """The prompts that need an answer: all but text-only and withdrawn ones."""
+        return [prompt for prompt in self.prompts if prompt.fields and prompt.item not in self.quiz.withdrawn]
+
+    @property
+    def answered_count(self) -> int:
+        return len(self.responses.keys() & {prompt.item for prompt in self.questions})
+
+    def answer(self, response: Response) -> None:
+        """Record a response for the next `save`. It is ignored unless the attempt `is_editable`."""
+        if self.is_editable:
+            responses = (self.responses | {response.item: response}).values()
+            answered = tuple(response for response in responses if response.is_answered)
+            self._answers = replace(self._answers, responses=answered, time=self.clock.now_ms())
+
+    def set_flag(self, item: int, is_flagged: bool) -> None:
+        """Mark a question to come back to, or unmark it."""
+        flagged = {*self.flagged, item} if is_flagged else set(self.flagged) - {item}
+        self._answers = replace(self._answers, flagged=tuple(sorted(flagged)))
+
+    def set_away(self, is_away: bool) -> None:
+        """Report that the student has left the window or returned. Only exams record this."""
+        if self.quiz.settings.exam_mode and self.is_editable and is_away != self._presence.is_away:
+            self._answers = replace(self._answers, window_exits=self._answers.window_exits + is_away)
+            self._presence, self._next_heartbeat = replace(self._presence, is_away=is_away), 0
+
+    async def run(self, on_tick: Callable[[], None] = lambda: None) -> None:
+        """Autosave, send heartbeats and submit at the deadline, until it is submitted or taken over."""
+        while True:
+            await self.tick()
+            on_tick()
+            if self.state is AttemptState.TAKEN_OVER or (
+                self.state is AttemptState.SUBMITTED and not self.error
+            ):
+                return
+            await asyncio.sleep(SAVE_INTERVAL_S)
+
+    async def tick(self) -> None:
+        """Do whatever is due. A failure is stored in `error`, and the next call tries again."""
+        try:
+            await self.save()
+            self.error = None
+        except ClientError as error:
+            self.error = error
+        try:
+            if self.clock.now_ms() >= self._next_heartbeat or self._must_submit:
+                await self.refresh()  # Staff may just have added time.
+                await self._checkpoint_if_due()
+                with contextlib.suppress(NodeRequestError):
+                    await self.send_heartbeat()
+            if self._must_submit:
+                await self.submit()
+            if self._submission is not None:
+                self.error = None
+        except ClientError as error:
+            self.error = error
+
+    @property
+    def _must_submit(self) -> bool:
+        if self.state is AttemptState.EXPIRED and (self._was_active or self.row.ended is not None):
+            return True
+        return self._answers.is_final and self.state in (AttemptState.ACTIVE, AttemptState.EXPIRED)
+
+    async def refresh(self) -> None:
+        """Pick up the staff's changes and the leader's time."""
+        session, row = self._session, self.row
+        self.quiz = await load_quiz(session, row.assignment)
+        rows = await session.query(list_attempts, row.assignment, row.student)
+        self.row = next((other for other in rows if other.attempt == row.attempt), row)
+        if row.quiz.minutes:
+            self.extra_percent = await load_own_extra_time(session, row.course)
+        await self.clock.sync(session)
+        self._was_active = self._was_active or self.state is AttemptState.ACTIVE
+
+    async def save(self, wait_s: float = ACK_WAIT_S) -> ValueAck:
+        """Store the current answers, and wait up to `wait_s` for a second computer to have them.
+
+        Raises:
+            ClientError: The store is full, or the node did not respond.
+        """
+        async with self._save_lock:
+            if self.ack is None or not (self.is_saved and self.ack.durable):
+                save = await self._sign()
+                self.ack = await self._put(save.value, wait_s)
+                self._acknowledged = save.answers
+            return self.ack
+
+    async def _sign(self) -> SignedAnswers:
+        answers = self._answers
+        if self._saved is None or self._saved.answers is not answers:
+            ciphertext = answers.encrypt(self._key, max(1024, PADDING_PER_QUESTION * len(self.prompts)))
+            value = await self._writer.sign(ciphertext, uploaded_blobs(answers.responses))
+            self._saved = SignedAnswers(value, self._key, answers)
+        return self._saved
+
+    async def _put(self, value: LatestValue, wait_s: float) -> ValueAck:
+        try:
+            return await put_value(self._session, value, wait_s=wait_s)
+        except NodeRequestError as error:
+            self._is_taken_over = self._is_taken_over or error.code == "superseded"
+            raise
+
+    async def send_heartbeat(self, *, is_closed: bool = False) -> None:
+        """Report the student's progress to staff. Raises like `save`."""
+        now, last = self.clock.now_ms(), self._presence
+        self._next_heartbeat = now + HEARTBEAT_INTERVAL_MS
+        is_waiting_for_refund = not self._was_active and last.lost_ms > 0
+        self._presence = replace(
+            last,
+            time=now,
+            window_exits=self._answers.window_exits,
+            page=self.page,
+            answered=self.answered_count,
+            total=len(self.questions),
+            lost_ms=last.lost_ms + (max(0, now - last.time) if is_waiting_for_refund else 0),
+            is_closed=is_closed,
+        )
+        await self._put(await self._heartbeats.sign(self._presence.encrypt(self._key)), ACK_WAIT_S / 4)
+
+    async def _checkpoint_if_due(self) -> None:
+        (checkpointed_at, responses), size = self._checkpointed, len((await self._sign()).value.raw)
+        interval_ms = CHECKPOINT_INTERVAL_MS * max(1, size / CHECKPOINT_BUDGET_BYTES)
+        is_due = self.clock.now_ms() - checkpointed_at >= interval_ms and responses != self._answers.responses
+        if is_due and self.is_editable and size <= MAX_CHECKPOINT_BYTES:
+            await self.checkpoint()
+
+    async def checkpoint(self) -> None:
+        """Queue a copy of the current answers for the log."""
+        row, record = self.row, AttemptCheckpoint((await self._sign()).value.raw)
+        self._checkpointed = self.clock.now_ms(), self._answers.responses
+        await save_record(
+            self._session, record, course=row.course, assignment=row.assignment, student=row.student, wait_s=0
+        )
+
+    async def submit(self) -> OutboxItem:
+        """Finish the attempt and return its outbox item, which commits once there is a quorum. Idempotent."""
+        async with self._submit_lock:
+            if self._submission is None:
+                await self._sign()  # Answers that are too large must stay editable.
+                self._answers = replace(self._answers, is_final=True)
+                with contextlib.suppress(NodeRequestError):  # The outbox does not depend on the store.
+                    await self.save()
+                self._submission = await submit_answers(self._session, self.quiz, await self._sign())
+            return self._submission
+
+    async def close(self) -> None:
+        """Save, and tell staff that the student has left. The timer keeps running."""
+        if self._submission is None and not self._is_taken_over:
+            self.set_away(True)
+            await self.save(wait_s=0)
+            with contextlib.suppress(NodeRequestError):
+                await self.send_heartbeat(is_closed=True)
+
+
+def lost_time(presence: AttemptPresence, silent_ms: int) -> int:
+    """Return the milliseconds lost to interruptions, including one that began at this heartbeat."""
+    return presence.lost_ms + (silent_ms if silent_ms > INTERRUPTION_MS and not presence.is_closed else 0)
+
+
+async def start_attempt(
+    session: Session, assignment: int, monotonic: Callable[[], float] = time.monotonic
+) -> QuizAttempt:
+    """Start the student's next attempt, or continue the one that is open.
+
+    Raises:
+        NodeRequestError: With code `no_quorum`, or because the questions cannot be downloaded.
+        CannotDecryptError: The student is not in a sitting of this exam.
+        CommandRejectedError: The quiz is closed, or no attempts are left.
+    """
+    student = session.person.number
+    rows = await session.query(list_attempts, assignment, student)
+    if not all(row.submission for row in rows):
+        return await resume_attempt(session, assignment, monotonic)
+    quiz = await load_quiz(session, assignment)
+    # Whatever can fail must do so before the timer starts.
+    paper = await load_student_paper(session, quiz)
+    if quiz.settings.minutes:
+        await load_own_extra_time(session, quiz.course)
+    if not (await session.status()).quorum:
+        raise _no_quorum_error(_("Your time has not started. Tell your instructor, then try again."))
+    command_id, key = session.new_command_id(), generate_item_key()
+    secret = encrypt_item(
+        AttemptSecret(key),
+        command_id.context(AttemptSecret.TYPE, quiz.course, assignment),
+        staff=await session.decryptor.staff_recipient(quiz.course, student),
+        student=session.decryptor.own_recipient(),
+    )
+    permit = (
+        await get_own_permit(session, assignment)
+        if (await get_assignment(session, assignment)).closed
+        else None
+    )
+    envelope = session.sign(session.keys, command_id, AttemptStart(assignment, len(rows) + 1, secret, permit))
+    label = _("Start “{title}”").format(title=quiz.title)
+    try:
+        item = await session.wait_for_outcome(await session.enqueue(envelope, None, label), label)
+    except CommandRejectedError as error:
+        if error.code != Outcome.ATTEMPT_IN_PROGRESS:
+            raise
+        return await resume_attempt(session, assignment, monotonic)
+    rows = await session.query(list_attempts, assignment, student) if item.state.is_settled else []
+    if not rows or rows[-1].attempt != command_id.reference:
+        raise _no_quorum_error(_("Stay here and tell your instructor. It will start when they are back."))
+    clock = AttemptClock(rows[-1].started, monotonic)
+    attempt = QuizAttempt(session, quiz, paper, _ResumePoint(rows[-1], key, None, None), clock)
+    await attempt.refresh()
+    return attempt
+
+
+async def resume_attempt(
+    session: Session, assignment: int, monotonic: Callable[[], float] = time.monotonic
+) -> QuizAttempt:
+    """Take over the student's open attempt with its newest reachable answers. Needs no quorum.
+
+    Raises:
+        InvalidInputError: No attempt is open.
+        CannotDecryptError: The student's passphrase was reset, and staff have not restored access yet.
+    """
+    student, quiz = session.person.number, await load_quiz(session, assignment)
+    queued = await list_queued_attempts(session)
+    rows = await session.query(list_attempts, assignment, student)
+    row = next((row for row in rows if row.submission is None and row.attempt not in queued), None)
+    if row is None:
+        raise InvalidInputError(
+            _("This attempt has been submitted."), hint=_("Open the quiz to see your receipt.")
+        )
+    secrets = {
+        secret.attempt: secret for secret in await session.query(list_attempt_secrets, assignment, student)
+    }
+    key = session.decryptor.decrypt_as_student(secrets[row.attempt], AttemptSecret).key
+    access = {row.attempt: autosaves.AttemptAccess(student, key)}
+    paper = await load_student_paper(session, quiz)
+    saves, heartbeats = await asyncio.gather(
+        autosaves.read_autosaves(session, quiz, access),
+        autosaves.read_presence(session, quiz, access, thorough=True),
+    )
+    newest = max(saves[row.attempt], key=lambda save: save.value.version, default=None)
+    heartbeat = heartbeats.get(row.attempt)
+    clock = AttemptClock(
+        heartbeat[1].time + heartbeat[0].age_ms if heartbeat else await session.now_ms(), monotonic
+    )
+    await clock.sync(session)
+    attempt = QuizAttempt(session, quiz, paper, _ResumePoint(row, key, newest, heartbeat), clock)
+    await attempt.refresh()
+    return attempt
+
+
+async def find_running_exam(session: Session) -> AttemptRow | None:
+    """Return the attempt that puts the signed-in student in exam mode, if any."""
+    rows = await session.query(list_running_exams, session.person.number)
+    queued = await list_queued_attempts(session) if rows else set()
+    return next((row for row in rows if row.attempt not in queued), None)
+
+
+def _no_quorum_error(hint: str) -> NodeRequestError:
+    return NodeRequestError("no_quorum", _("Not enough computers are online to start the quiz."), hint=hint)

@@ -1,0 +1,196 @@
+"""What an attempt keeps in the latest-value store: its answers and the student's presence.
+
+Each computer that works on an attempt saves to a slot of its own, so none can overwrite another's answers. A
+version vector tells a save that was continued elsewhere from a fork. Presence has one slot per attempt, so a
+computer learns that it was taken over when its heartbeat is refused.
+"""
+
+import asyncio
+import contextlib
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Annotated, ClassVar, Final, NamedTuple, TypeVar
+
+from msgspec import Meta
+
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.quiz import MAX_QUESTIONS
+from lms_desktop.client.latest_values import ReceivedValue, read_values, verified_values
+from lms_desktop.client.records import load_records
+from lms_desktop.client.session import Session
+from lms_desktop.school.quiz_records import AttemptCheckpoint
+from lms_desktop.school.quizzes import QuizRow
+from lms_desktop.school.schema import Timestamp
+from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.item_encryption import pad, unpad
+from lms_desktop.trust.latest_value import MAX_VALUE_BYTES, LatestValue, Slot
+from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt
+from lms_desktop.trust.wire import Count, Record, decode, encode
+
+RETENTION_S: Final = 14 * 86_400
+MAX_ANCESTORS: Final = 32
+_TAG: Final = domain_tag("attempt-value")
+
+
+class AttemptValue(Record):
+    """Base class of the values of an attempt. The student's app reports every field.
+
+    Attributes:
+        machine: The computer that wrote it.
+        time: When, in cluster time as that computer knew it.
+        window_exits: How often the student has left the exam window.
+    """
+
+    TOPIC: ClassVar[str]
+
+    machine: Count
+    time: Timestamp
+    window_exits: Count
+
+    def encrypt(self, key: bytes, min_size: int = 0) -> bytes:
+        """Pad the value to at least `min_size` bytes and encrypt it with the attempt's key."""
+        return encrypt(key, pad(encode(self), min_size), _TAG + self.TOPIC.encode())
+
+
+class AttemptAnswers(AttemptValue):
+    """All answers of an attempt. `time` is that of the last change.
+
+    Attributes:
+        number: The attempt's number, which selects its questions.
+        ancestors: (slot, takeover, counter) of the saves that it continues.
+        is_final: The student has submitted it.
+    """
+
+    TOPIC = "quiz-answers"
+
+    number: Count
+    responses: Annotated[tuple[Response, ...], Meta(max_length=MAX_QUESTIONS)] = ()
+    flagged: Annotated[tuple[Count, ...], Meta(max_length=MAX_QUESTIONS)] = ()
+    ancestors: Annotated[tuple[tuple[Slot, Count, Count], ...], Meta(max_length=MAX_ANCESTORS)] = ()
+    is_final: bool = False
+
+
+class AttemptPresence(AttemptValue):
+    """A heartbeat.
+
+    Attributes:
+        page: The zero-based position of the item on the screen.
+        lost_ms: The total length of earlier interruptions.
+        is_away: The exam window is not in front.
+        is_closed: The student has submitted, signed out or gone to another page.
+    """
+
+    TOPIC = "quiz-presence"
+
+    page: Count = 0
+    answered: Count = 0
+    total: Count = 0
+    lost_ms: Count = 0
+    is_away: bool = False
+    is_closed: bool = False
+
+
+class AttemptAccess(NamedTuple):
+    """Who must have signed an attempt's values, and their key."""
+
+    student: int
+    key: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class SignedAnswers:
+    """An autosave with the student's signature.
+
+    Attributes:
+        age_ms: The time since a storage node received it, or None if that is unknown.
+    """
+
+    value: LatestValue
+    key: bytes = field(repr=False)
+    answers: AttemptAnswers
+    age_ms: int | None = None
+
+    def covers(self, other: "SignedAnswers") -> bool:
+        """Return whether `other` adds nothing: this continues it, or has every one of its answers."""
+        vector = [*self.answers.ancestors, (self.value.slot, *self.value.version)]
+        return set(other.answers.responses) <= set(self.answers.responses) or any(
+            slot == other.value.slot and (takeover, counter) >= other.value.version
+            for slot, takeover, counter in vector
+        )
+
+
+V = TypeVar("V", bound=AttemptValue)
+
+
+def decrypt_value(value: LatestValue, key: bytes, kind: type[V]) -> V:
+    """Decrypt a value of an attempt. Raises `TrustError` if it is malformed or has another key."""
+    return decode(
+        kind, unpad(decrypt(key, value.ciphertext, _TAG + kind.TOPIC.encode())), limit=MAX_VALUE_BYTES
+    )
+
+
+def distinct_saves(
+    saves: Iterable[SignedAnswers], known: Sequence[SignedAnswers] = ()
+) -> list[SignedAnswers]:
+    """Return the saves that no newer or `known` one covers, newest first. More than one means a fork."""
+    heads: list[SignedAnswers] = []
+    for save in sorted(saves, key=lambda save: save.value.version, reverse=True):
+        if not any(head.covers(save) for head in (*known, *heads)):
+            heads.append(save)
+    return heads
+
+
+async def read_autosaves(
+    session: Session, quiz: QuizRow, attempts: Mapping[int, AttemptAccess]
+) -> dict[int, list[SignedAnswers]]:
+    """Return each attempt's reachable autosaves and checkpoints."""
+    student = _only_student(attempts)
+    values = await read_values(session, AttemptAnswers.TOPIC, quiz.assignment, author=student)
+    checkpoints = []
+    for record in await load_records(
+        session,
+        AttemptCheckpoint,
+        course=quiz.course,
+        assignment=quiz.assignment,
+        student=student or None,
+        history=True,
+    ):
+        with contextlib.suppress(TrustError):
+            checkpoints.append(LatestValue.parse(record.content.autosave))
+    values += [
+        ReceivedValue(value, 0, witnessed=False) for value in await verified_values(session, checkpoints)
+    ]
+    saves = defaultdict(list)
+    for received, answers in await asyncio.to_thread(_decrypt_all, values, attempts, AttemptAnswers):
+        value, age_ms = received.value, received.age_ms if received.witnessed else None
+        saves[value.attempt].append(SignedAnswers(value, attempts[value.attempt].key, answers, age_ms))
+    return {attempt: saves[attempt] for attempt in attempts}
+
+
+async def read_presence(
+    session: Session, quiz: QuizRow, attempts: Mapping[int, AttemptAccess], *, thorough: bool
+) -> dict[int, tuple[ReceivedValue, AttemptPresence]]:
+    """Return the last heartbeat of each attempt that has one. See `read_values`."""
+    values = await read_values(
+        session, AttemptPresence.TOPIC, quiz.assignment, author=_only_student(attempts), thorough=thorough
+    )
+    decrypted = await asyncio.to_thread(_decrypt_all, values, attempts, AttemptPresence)
+    return {received.value.attempt: (received, presence) for received, presence in decrypted}
+
+
+def _only_student(attempts: Mapping[int, AttemptAccess]) -> int:
+    students = {access.student for access in attempts.values()}
+    return students.pop() if len(students) == 1 else 0
+
+
+def _decrypt_all(
+    values: Iterable[ReceivedValue], attempts: Mapping[int, AttemptAccess], kind: type[V]
+) -> list[tuple[ReceivedValue, V]]:
+    decrypted = []
+    for received in values:
+        access = attempts.get(received.value.attempt)
+        if access is not None and access.student == received.value.author:
+            with contextlib.suppress(TrustError):
+                decrypted.append((received, decrypt_value(received.value, access.key, kind)))
+    return decrypted

@@ -1,0 +1,176 @@
+"""Staff's view of every version of an attempt, and collecting the answers that no student submitted."""
+
+import asyncio
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from lms_desktop.assessment.prompts import ItemPrompt
+from lms_desktop.client.errors import CannotDecryptError, ClientError, NodeRequestError
+from lms_desktop.client.quizzes.autosaves import SignedAnswers, distinct_saves, read_autosaves
+from lms_desktop.client.quizzes.proctoring import GRACE_MS, load_attempt_access
+from lms_desktop.client.quizzes.publishing import QuizPaper
+from lms_desktop.client.quizzes.submitting import list_queued_attempts, read_submitted_answers, submit_answers
+from lms_desktop.client.quizzes.timing import cluster_time, load_extra_time
+from lms_desktop.client.session import Session
+from lms_desktop.protocol.local import OutboxItem
+from lms_desktop.school.quizzes import AttemptRow, QuizRow, list_attempts
+from lms_desktop.school.submission_status import list_assignment_statuses
+from lms_desktop.school.submissions import SubmissionRow, list_assignment_submissions
+
+MAX_CONCURRENT_READS: Final = 8
+MAX_COLLECTED_VERSIONS: Final = 8
+
+
+@dataclass(frozen=True, slots=True)
+class AttemptVersion:
+    """One set of answers. `save.answers.time` is when the student's computer says they last changed.
+
+    Attributes:
+        submission: None if it is only an autosave so far.
+        received: When another computer is known to have had it, in cluster time, or None if unknown.
+        is_late: That was after the deadline. Show both times.
+    """
+
+    save: SignedAnswers
+    submission: SubmissionRow | None
+    received: int | None
+    is_late: bool
+
+
+@dataclass(frozen=True, slots=True)
+class AttemptHistory:
+    """An attempt with all its distinct versions.
+
+    Attributes:
+        versions: The one that counts comes first; while the attempt is open, the newest autosave. Any others
+            come from a second computer or arrived later, and staff should look at them.
+        error: Why the submission that counts could not be read, or None.
+        is_start_missing: A disaster recovery lost its start, so its time limit cannot be checked.
+    """
+
+    row: AttemptRow
+    deadline: int | None
+    versions: tuple[AttemptVersion, ...]
+    error: ClientError | None
+    is_start_missing: bool
+
+    @property
+    def submitted(self) -> AttemptVersion | None:
+        """The version to score, or None if the attempt is open or unreadable."""
+        return self.versions[0] if self.row.submission is not None and self.error is None else None
+
+    def prompts(self, paper: QuizPaper) -> tuple[ItemPrompt, ...]:
+        """Return the questions that the student saw."""
+        submitted = self.submitted if self.is_start_missing else None
+        return paper.draw(self.row.student, submitted.save.answers.number if submitted else self.row.number)
+
+
+async def load_attempt_histories(
+    session: Session,
+    quiz: QuizRow,
+    student: int = 0,
+    on_progress: Callable[[int, int], None] = lambda done, total: None,
+    grace_ms: int = GRACE_MS,
+) -> list[AttemptHistory]:
+    """Read the attempts of one student, or of all whom the user teaches. One bad attempt stops no other."""
+    statuses = await session.query(list_assignment_statuses, quiz.assignment, session.person.number)
+    taught = {status.student for status in statuses}
+    rows = [
+        row for row in await session.query(list_attempts, quiz.assignment, student) if row.student in taught
+    ]
+    access, now = await load_attempt_access(session, quiz, student), await cluster_time(session)
+    saves = await read_autosaves(session, quiz, access)
+    extra = await load_extra_time(session, quiz.course)
+    submissions = defaultdict(list)
+    for submission in await session.query(list_assignment_submissions, quiz.assignment):
+        submissions[submission.attempt].append(submission)
+    histories: list[AttemptHistory] = []
+
+    async def load(row: AttemptRow) -> AttemptHistory:
+        deadline, autosaved = row.deadline(extra.get(row.student, 0)), saves.get(row.attempt, [])
+        versions: list[AttemptVersion] = []
+        error = None
+
+        def add(save: SignedAnswers, submission: SubmissionRow | None) -> None:
+            received = _first_received(save, submission, autosaved, now)
+            is_late = deadline is not None and (received or save.answers.time) > deadline + grace_ms
+            versions.append(AttemptVersion(save, submission, received, is_late))
+
+        for submission in sorted(
+            submissions[row.attempt], key=lambda other: other.submission != row.submission
+        ):
+            try:
+                save = await read_submitted_answers(session, submission)
+            except (CannotDecryptError, NodeRequestError) as failure:
+                error = failure if submission.submission == row.submission else error
+                continue
+            if all(version.save.answers.responses != save.answers.responses for version in versions):
+                add(save, submission)
+        for save in distinct_saves(autosaved, [version.save for version in versions]):
+            add(save, None)
+        return AttemptHistory(row, deadline, tuple(versions), error, row.attempt not in access)
+
+    for start in range(0, len(rows), MAX_CONCURRENT_READS):
+        on_progress(start, len(rows))
+        histories += await asyncio.gather(*map(load, rows[start : start + MAX_CONCURRENT_READS]))
+    return histories
+
+
+def _first_received(
+    save: SignedAnswers, submission: SubmissionRow | None, autosaved: Sequence[SignedAnswers], now: int
+) -> int | None:
+    times = [
+        now - other.age_ms
+        for other in autosaved
+        if other.age_ms is not None and other.answers.responses == save.answers.responses
+    ]
+    if submission is not None and submission.is_collected:
+        times.append(submission.queued_at)
+    elif submission is not None:
+        times.append(min(submission.timestamp, submission.earliest_attestation or submission.timestamp))
+    return min(times, default=None)
+
+
+async def collect_attempts(
+    session: Session, quiz: QuizRow, attempts: Sequence[AttemptHistory]
+) -> list[OutboxItem]:
+    """Commit the versions of these attempts that are only autosaves, labelled as collected.
+
+    An open attempt ends with its newest version. Other versions are kept beside the one that counts, so pass
+    submitted attempts too. An attempt without any reachable autosave stays open.
+
+    Returns:
+        The outbox items. Those that are not settled are waiting for a quorum.
+    """
+    queued, items = await list_queued_attempts(session), []
+    for attempt in attempts:
+        if attempt.row.attempt in queued or attempt.error is not None:
+            continue
+        versions = [
+            version for version in attempt.versions[:MAX_COLLECTED_VERSIONS] if not version.submission
+        ]
+        for version in versions:
+            items.append(await submit_answers(session, quiz, version.save, received=version.received))
+            if len(versions) > 1 and not (await _wait(session, items[-1])).state.is_settled:
+                break  # The first to commit counts, so the others must not overtake it.
+    for position, item in enumerate(items):
+        items[position] = await _wait(session, item)
+        if not items[position].state.is_settled:
+            break
+    return items
+
+
+async def choose_version(
+    session: Session, quiz: QuizRow, attempt: AttemptHistory, version: AttemptVersion
+) -> OutboxItem:
+    """Make another version of an attempt the one that counts. The previous one is kept."""
+    item = await submit_answers(
+        session, quiz, version.save, replaces=attempt.row.submission, received=version.received
+    )
+    return await _wait(session, item)
+
+
+async def _wait(session: Session, item: OutboxItem) -> OutboxItem:
+    return await session.wait_for_outcome(item, item.label)

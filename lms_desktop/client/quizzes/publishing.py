@@ -1,0 +1,157 @@
+"""Publish a quiz, and load its questions or its answer key."""
+
+import asyncio
+from dataclasses import dataclass
+from typing import Final
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.prompts import ItemPrompt
+from lms_desktop.assessment.quiz import MAX_QUIZ_BYTES, QuizContent, QuizKey
+from lms_desktop.client.errors import CannotDecryptError, InvalidInputError
+from lms_desktop.client.files.blobs import StoredFiles, get_manifest, hash_mismatch_error, upload_files
+from lms_desktop.client.records import load_record, prepare_save, read_blob, save_record, upload_blob
+from lms_desktop.client.session import CommandRef, Session, WriteResult
+from lms_desktop.i18n import _
+from lms_desktop.protocol.local import OutboxItem
+from lms_desktop.school.assignments import Assignment, AssignmentPublish, QuizDefinition
+from lms_desktop.school.quiz_records import ExamKey, QuizAnswerKey
+from lms_desktop.school.quizzes import QuizRow, get_quiz
+from lms_desktop.school.records import RecordAddress, RecordContent
+from lms_desktop.trust.envelope import Envelope
+from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.item_encryption import generate_item_key, pad, unpad
+from lms_desktop.trust.primitives import decrypt, domain_tag, encrypt, keyed_hash
+from lms_desktop.trust.wire import decode, encode
+
+_CONTENT_TAG: Final = domain_tag("quiz-content")
+_SEED_TAG: Final = domain_tag("attempt-seed")
+
+
+@dataclass(frozen=True, slots=True, repr=False)
+class QuizPaper:
+    """A quiz's decrypted questions. `answer_key` is set for staff, and for students in a practice quiz."""
+
+    content: QuizContent
+    content_key: bytes
+    answer_key: QuizKey | None
+
+    def draw(self, student: int, number: int) -> tuple[ItemPrompt, ...]:
+        """Return the questions of a student's attempt. The student cannot choose the seed."""
+        return self.content.draw(keyed_hash(self.content_key, _SEED_TAG, encode((student, number))))
+
+
+async def publish_quiz(session: Session, course: int, content: Assignment, key: QuizKey) -> int:
+    """Publish a quiz and return its assignment ID. Its points come from `key`, or are 0 for practice.
+
+    Every computer downloads the encrypted questions. An exam stays locked until `start_sitting`; any other
+    quiz is open at once. Without a quorum, the quiz is published when the cluster can commit again.
+
+    Raises:
+        InvalidInputError: A field of `content` is invalid.
+        CommandRejectedError: The user may not publish in this course.
+    """
+    settings, content_key = key.settings, generate_item_key()
+    ciphertext = await asyncio.to_thread(
+        lambda: encrypt(content_key, pad(encode(key if settings.practice else key.content())), _CONTENT_TAG)
+    )
+    manifest = await upload_files(session.link, (), trailer=ciphertext)
+    answer_key = QuizAnswerKey(
+        await upload_blob(session, data=await asyncio.to_thread(encode, key)), content_key
+    )
+    command = AssignmentPublish(
+        course,
+        replace(content, files=None, points=0 if settings.practice else key.points),
+        quiz=QuizDefinition(settings, manifest, len(ciphertext), None if settings.exam_mode else content_key),
+    )
+
+    records: list[tuple[RecordContent, bytes | None]] = [(answer_key, answer_key.blob.manifest)]
+    if settings.exam_mode:
+        records.insert(0, (ExamKey(content_key), None))
+    # One client session, so that the keys cannot overtake their quiz.
+    first, label = session.new_command_id(), _("Publish “{title}”").format(title=content.title)
+    envelopes: list[tuple[Envelope, bytes | None]] = [(session.sign(session.keys, first, command), None)]
+    for seq, (record, blob) in enumerate(records, 1):
+        build = await prepare_save(
+            session, record, RecordAddress(course, first.reference, 0, 0), None, release=False
+        )
+        command_id = CommandRef(first.author, first.client_session, seq)
+        envelopes.append((session.sign(session.keys, command_id, build(command_id)), blob))
+
+    async def enqueue() -> list[OutboxItem]:
+        return [await session.enqueue(envelope, blob, label) for envelope, blob in envelopes]
+
+    for item in await asyncio.shield(enqueue()):  # Closing the editor must not leave a quiz without its keys.
+        if not (await session.wait_for_outcome(item, label)).state.is_settled:
+            break
+    return first.reference
+
+
+async def load_quiz(session: Session, assignment: int) -> QuizRow:
+    """Return a published quiz. Raises `InvalidInputError` if this computer does not have it."""
+    rows = await session.query(get_quiz, assignment)
+    if not rows:
+        raise InvalidInputError(
+            _("This quiz is not available on this computer."), hint=_("Try again when syncing has finished.")
+        )
+    return rows[0]
+
+
+async def load_student_paper(session: Session, quiz: QuizRow) -> QuizPaper:
+    """Decrypt a quiz's questions for the signed-in student.
+
+    Raises:
+        CannotDecryptError: It is an exam whose key has not been released to them.
+        NodeRequestError: No computer that has the questions is reachable.
+    """
+    content_key = quiz.key or await _released_key(session, quiz)
+    size = (await get_manifest(session.link, quiz.manifest)).total_size
+    chunks = [chunk async for chunk in StoredFiles(session.link, quiz.manifest, None, ()).read_range(0, size)]
+
+    def read() -> QuizPaper:
+        plaintext = unpad(decrypt(content_key, b"".join(chunks), _CONTENT_TAG))
+        if quiz.settings.practice:
+            return _paper_with_answers(plaintext, content_key)
+        return QuizPaper(decode(QuizContent, plaintext, limit=MAX_QUIZ_BYTES), content_key, None)
+
+    try:
+        return await asyncio.to_thread(read)
+    except TrustError as error:
+        raise hash_mismatch_error() from error
+
+
+async def load_staff_paper(session: Session, quiz: QuizRow) -> QuizPaper:
+    """Decrypt a quiz with its current answer key.
+
+    Raises:
+        CannotDecryptError: The user is not on the course staff.
+        NodeRequestError: No computer that has the answer key is reachable.
+    """
+    record = await load_record(session, QuizAnswerKey, course=quiz.course, assignment=quiz.assignment)
+    if record is None:
+        raise CannotDecryptError(
+            _("The answer key is not available."), hint=_("Try again when syncing has finished.")
+        )
+    encoded = await read_blob(session, record.content.blob)
+    return await asyncio.to_thread(_paper_with_answers, encoded, record.content.content_key)
+
+
+async def replace_answer_key(session: Session, quiz: QuizRow, paper: QuizPaper, key: QuizKey) -> WriteResult:
+    """Store the result of `QuizKey.corrected`. The questions that students see do not change."""
+    blob = await upload_blob(session, data=await asyncio.to_thread(encode, key))
+    record = QuizAnswerKey(blob, paper.content_key)
+    return await save_record(session, record, course=quiz.course, assignment=quiz.assignment)
+
+
+async def _released_key(session: Session, quiz: QuizRow) -> bytes:
+    record = await load_record(session, ExamKey, course=quiz.course, assignment=quiz.assignment)
+    if record is None:
+        raise CannotDecryptError(
+            _("This exam is not open for you."), hint=_("Ask your instructor to start it.")
+        )
+    return record.content.key
+
+
+def _paper_with_answers(encoded: bytes, content_key: bytes) -> QuizPaper:
+    key = decode(QuizKey, encoded, limit=MAX_QUIZ_BYTES)
+    return QuizPaper(key.content(), content_key, key)

@@ -1,0 +1,113 @@
+"""The part of a student's assignment page that starts a quiz and lists their attempts."""
+
+from functools import partial
+
+from PySide6.QtWidgets import QWidget
+
+from lms_desktop.client.quizzes.publishing import load_quiz
+from lms_desktop.client.quizzes.submitting import list_queued_attempts
+from lms_desktop.client.quizzes.timing import load_extra_time
+from lms_desktop.client.submissions.student_assignment import AssignmentDetails
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.quizzes import QuizRow, allowed_minutes, list_attempts
+from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.views.screen.page import PageContext, Route
+from lms_desktop.views.submissions.receipt import ReceiptBox
+from lms_desktop.views.widgets.common import (
+    Banner,
+    Card,
+    button,
+    clear_layout,
+    hbox,
+    label,
+    list_row,
+    pill,
+    relabel,
+    vbox,
+)
+from lms_desktop.views.widgets.formatting import format_datetime, now_ms
+from lms_desktop.views.widgets.icons import IconLabel
+
+
+class QuizPanel(Card):
+    """Shows a quiz's conditions and its start button. Selecting an attempt shows it in `receipt`."""
+
+    def __init__(self, context: PageContext, receipt: ReceiptBox) -> None:
+        self._context, self._receipt = context, receipt
+        self._route = Route("")
+        self._heading, self._facts, self._attempts = label("", "section"), vbox(), vbox(gap=0)
+        self._notice = Banner()
+        self._start = button("", "quiz.start", kind="primary", on_click=lambda: context.navigate(self._route))
+        super().__init__(
+            self._heading, self._facts, self._notice, hbox(self._start, None), self._attempts, gap=12
+        )
+        self.hide()
+
+    async def load(self, details: AssignmentDetails) -> None:
+        """Load the student's attempts and show the panel."""
+        session, student = self._context.session, self._context.session.person.number
+        quiz = await load_quiz(session, details.row.assignment)
+        rows = await session.query(list_attempts, quiz.assignment, student)
+        extra = (await load_extra_time(session, quiz.course, student)).get(student, 0)
+        open_attempts = {row.attempt for row in rows if row.submission is None}
+        settings, obstacle = quiz.settings, ""
+        if open_attempts & await list_queued_attempts(session):
+            obstacle = _("Your answers will be sent when enough computers are online. Leave this one on.")
+        elif open_attempts:
+            pass
+        elif len(rows) >= settings.attempts:
+            obstacle = _("You have no attempts left.")
+        elif not details.deadline.accepts_submissions:
+            obstacle = _("This quiz is closed.")
+        elif settings.exam_mode and student not in quiz.sitting:
+            obstacle = _("Wait for your instructor to start this exam. If you arrived late, tell them.")
+        self._route = Route(
+            "attempt", quiz.assignment, details.deadline.status.course_title, len(rows) + (not open_attempts)
+        )
+        self._heading.setText(
+            _("Exam") if settings.exam_mode else _("Practice quiz") if settings.practice else _("Quiz")
+        )
+        self._notice.set_message(obstacle)
+        relabel(self._start, _("&Continue attempt") if open_attempts else _("&Start attempt"))
+        self._start.setVisible(not obstacle)
+        clear_layout(self._facts)
+        for icon_name, text in _conditions(quiz, len(rows), extra):
+            self._facts.addLayout(hbox(IconLabel(icon_name, "muted", 18), label(text, wrap=True), stretch=1))
+        clear_layout(self._attempts)
+        versions = {version.submission: version for version in details.versions}
+        for row in rows:
+            if row.submission in versions:
+                self._attempts.addWidget(self._attempt_row(row.number, versions[row.submission]))
+        self._receipt.show_version(details.current_version)
+        self.show()
+
+    def _attempt_row(self, number: int, version: SubmissionRow) -> QWidget:
+        return list_row(
+            f"quiz.attempt.{number}",
+            _("Attempt {number}").format(number=number),
+            format_datetime(version.timestamp, self._context.zone, now_ms()),
+            leading=IconLabel("receipt", "accent", 22),
+            trailing=(pill(_("Collected") if version.is_collected else _("Submitted"), "success"),),
+            on_click=partial(self._receipt.show_version, version),
+        )
+
+
+def _conditions(quiz: QuizRow, used: int, extra_percent: int) -> list[tuple[str, str]]:
+    """Return (icon name, text) of each thing that a student should know before starting."""
+    settings, limit = quiz.settings, _("No time limit")
+    if minutes := allowed_minutes(settings, extra_percent):
+        limit = ngettext("Time limit: {n} minute", "Time limit: {n} minutes", minutes).format(n=minutes)
+        if extra_percent:
+            limit = _("{limit}, including your extra time").format(limit=limit)
+    conditions = [
+        ("clock", limit),
+        ("history", _("Attempts used: {used} of {allowed}").format(used=used, allowed=settings.attempts)),
+        ("shield", _("Answers are saved as you work. If this computer fails, continue on another.")),
+    ]
+    if settings.exam_mode:
+        text = _(
+            "The exam fills the screen, and turns off the tutor and course materials until you submit. Your "
+            "instructor can see when you leave the window. It cannot block other programs or devices."
+        )
+        conditions.append(("lock", text))
+    return conditions

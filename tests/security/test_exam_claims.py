@@ -1,0 +1,130 @@
+"""The guarantees of the security document about quizzes and exams."""
+
+import asyncio
+import dataclasses
+from collections.abc import Iterator
+
+import pytest
+from msgspec.structs import replace
+
+from lms_desktop.client.errors import CannotDecryptError, NodeRequestError
+from lms_desktop.client.latest_values import ValueWriter, put_value, read_values
+from lms_desktop.client.quizzes.attempt import start_attempt
+from lms_desktop.client.quizzes.autosaves import AttemptAnswers
+from lms_desktop.client.quizzes.collecting import choose_version, load_attempt_histories
+from lms_desktop.client.quizzes.proctoring import load_attempt_access, start_sitting
+from lms_desktop.client.quizzes.publishing import load_staff_paper, load_student_paper
+from lms_desktop.client.quizzes.timing import load_extra_time, set_extra_time
+from lms_desktop.school.quiz_records import ExtraTime
+from lms_desktop.school.records import list_records
+from lms_desktop.trust.wire import encode
+from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, eventually
+from tests.support.exams import open_exam, write_essay
+from tests.support.templates import Templates
+
+
+@pytest.fixture
+def room(templates: Templates) -> Iterator[Classroom]:
+    with copy_classroom(templates, ONE_NODE) as copy:
+        yield copy
+
+
+def test_only_the_sitting_can_read_an_exam_and_only_staff_its_answer_key(room: Classroom) -> None:
+    async def run() -> None:
+        early, late = room.students
+        quiz = await open_exam(room.instructor, room.course, [early])
+        assert quiz.key is None
+        paper = await load_student_paper(early, quiz)
+        assert paper.answer_key is None
+        assert b"SECRET" not in encode(paper.content)
+        with pytest.raises(CannotDecryptError):
+            await load_staff_paper(early, quiz)
+        with pytest.raises(CannotDecryptError, match="Ask your instructor to start it"):
+            await start_attempt(late, quiz.assignment)
+        await start_sitting(room.instructor, quiz, [late.person.number])
+        attempt = await start_attempt(late, quiz.assignment)
+        assert attempt.row.deadline(0) == attempt.row.started + 30 * 60_000
+
+    asyncio.run(run())
+
+
+def test_answers_are_padded_and_encrypted_with_a_key_per_attempt(room: Classroom) -> None:
+    async def run() -> None:
+        quiz = await open_exam(room.instructor, room.course, room.students)
+        for student, text in zip(room.students, ("", "MY OWN ANSWER " * 100), strict=True):
+            attempt = await start_attempt(student, quiz.assignment)
+            write_essay(attempt, text)
+            await attempt.checkpoint()
+            await attempt.submit()
+        blank, full = await read_values(room.admin, AttemptAnswers.TOPIC, quiz.assignment)
+        assert len(blank.value.raw) == len(full.value.raw)
+        assert (
+            len({access.key for access in (await load_attempt_access(room.instructor, quiz)).values()}) == 2
+        )
+        assert await load_attempt_access(room.admin, quiz) == {}
+
+    asyncio.run(run())
+    room.school.nodes[0].kill()
+    disk = b"".join(path.read_bytes() for path in room.school.folder.rglob("*") if path.is_file())
+    assert b"Midterm exam" in disk
+    assert [
+        text for text in (b"MY OWN ANSWER", b"SECRET tilt", b"Why are there seasons") if text in disk
+    ] == []
+
+
+def test_staff_cannot_collect_answers_that_the_student_did_not_sign(room: Classroom) -> None:
+    async def run() -> None:
+        staff = room.instructor
+        quiz = await open_exam(staff, room.course, room.students)
+        await (await start_attempt(room.students[0], quiz.assignment)).save()
+        (history,) = await load_attempt_histories(staff, quiz)
+        (version,) = history.versions
+        forged = replace(version.save.value, counter=9).sign(staff.cluster_id, staff.keys.signing)
+        with pytest.raises(NodeRequestError) as refusal:
+            await put_value(staff, forged)
+        assert refusal.value.code == "bad_signature"
+        save = dataclasses.replace(version.save, value=forged)
+        await choose_version(staff, quiz, history, dataclasses.replace(version, save=save))
+        (history,) = await load_attempt_histories(staff, quiz)
+        assert history.submitted is None
+        assert "not saved by the student" in str(history.error)
+
+    asyncio.run(run())
+
+
+def test_ledger_does_not_show_who_has_extra_time(room: Classroom) -> None:
+    async def run() -> None:
+        entitled, other = room.students
+        extra = {entitled.person.number: 200}
+        await set_extra_time(room.instructor, room.course, extra)
+        first, second = await other.query(list_records, ExtraTime.TYPE, 0, room.course)
+        assert len(first.ciphertext) == len(second.ciphertext)
+        assert [await load_extra_time(student, room.course) for student in room.students] == [extra, {}]
+
+    asyncio.run(run())
+
+
+def test_autosaves_expire_only_after_their_attempt_is_submitted(room: Classroom) -> None:
+    async def run() -> None:
+        quiz = await open_exam(room.instructor, room.course, room.students)
+        for student in room.students:
+            attempt = await start_attempt(student, quiz.assignment)
+            writer = ValueWriter(
+                session=student, topic="test", subject=1, ttl_s=1, attempt=attempt.row.attempt
+            )
+            await put_value(student, await writer.sign(b"answers"))
+        await student.wait_for_outcome(await attempt.submit(), "")
+
+        async def are_old() -> bool:
+            return all(value.age_ms > 1000 for value in await read_values(room.admin, "test", 1))
+
+        async def only_open_attempt_remains() -> bool:
+            authors = [received.value.author for received in await read_values(room.admin, "test", 1)]
+            return authors == [room.students[0].person.number]
+
+        await eventually(are_old)
+        room.school.nodes[0].kill()
+        await room.school.nodes[0].restart()  # A node sweeps its store as it starts.
+        await eventually(only_open_attempt_remains)
+
+    asyncio.run(run())
