@@ -16,6 +16,7 @@ nav:
   - Guides:
       - guides/student.md
       - guides/instructor.md
+      - guides/gradebook.md
       - guides/administrator.md
       - guides/install-debian.md
       - guides/install-windows.md

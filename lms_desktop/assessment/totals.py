@@ -80,7 +80,7 @@ def compute_total(scheme: GradingScheme, entries: Sequence[GradeEntry]) -> Cours
     """Compute one student's total.
 
     Exempt and ungraded entries are left out first. Each category keeps at least one entry, and extra credit
-    is never dropped. A weighted category with no points possible is left out, and the others share its weight.
+    is never dropped. A weighted category with no points possible is left out; the others share its weight.
     """
     parts = [_contribution(scheme, entry) for entry in entries]
     pools = [_Pool([], category.drop_lowest) for category in scheme.categories]

@@ -20,7 +20,7 @@ SUBCOMMANDS = {
     "tutor": N_("manage the tutor's language models, or try it on a folder"),
     "admin": N_("back up, restore or recover the school"),
     "doctor": N_("diagnose problems with this computer or the network"),
-    "verify": N_("verify a submission receipt offline"),
+    "verify": N_("verify a receipt or grade report offline"),
 }
 """The public subcommands and their summaries. Each is a module in this package with its own parser."""
 

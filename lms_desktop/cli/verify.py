@@ -1,4 +1,4 @@
-"""`lms-desktop verify FILE`: check a submission receipt against the local ledger.
+"""`lms-desktop verify FILE`: check a submission receipt or a grade report against the local ledger.
 
 The ledger is queried through the node if one is running, and read from its database otherwise. If a quorum
 confirms that the node is up to date, the result is authoritative and a receipt for a later entry is invalid.
@@ -15,9 +15,11 @@ import hashlib
 import io
 import sqlite3
 import sys
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
+from typing import TypeVar
 
 from lms_desktop import config
 from lms_desktop.client.errors import ClientError, NodeRequestError, NodeUnreachableError
@@ -26,6 +28,7 @@ from lms_desktop.i18n import _, format_integer
 from lms_desktop.node.storage.segment_format import SegmentCorruptError
 from lms_desktop.protocol.local import CatchUp, CommittedEntry, GetEntry, GetStatus
 from lms_desktop.school import deadlines
+from lms_desktop.school.courses import get_course
 from lms_desktop.school.lifecycle import (
     ClockCorrectionRow,
     get_school,
@@ -33,7 +36,7 @@ from lms_desktop.school.lifecycle import (
     list_epochs,
 )
 from lms_desktop.school.machines import list_machines
-from lms_desktop.school.people import get_person, list_signing_keys
+from lms_desktop.school.people import Role, get_person, get_person_keys, list_signing_keys
 from lms_desktop.school.queries import P, QueryFunction, R
 from lms_desktop.school.receipts import (
     ReceiptState,
@@ -45,6 +48,7 @@ from lms_desktop.school.receipts import (
 )
 from lms_desktop.trust.envelope import Envelope
 from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.grade_reports import REPORT_MARKER, GradeReport
 from lms_desktop.trust.receipts import FileReceipt, Receipt, StorageAttestation
 from lms_desktop.trust.wire import WireError, decode
 
@@ -52,6 +56,11 @@ ATTACHMENT = "receipt.lms"
 EXIT_VALID, EXIT_INVALID, EXIT_UNVERIFIABLE = 0, 1, 2
 MAX_RECEIPT_BYTES = 32 << 20
 RESPONSE_TIMEOUT_S = 5.0
+
+T = TypeVar("T")
+EntryReader = Callable[[int], Awaitable[CommittedEntry | None]]
+LedgerReader = Callable[["NodeClient | _OfflineLedger", EntryReader, bool], Coroutine[None, None, T]]
+"""Receives the ledger, its entries, and whether a quorum confirmed that it is up to date."""
 
 
 class UnverifiableError(Exception):
@@ -71,9 +80,12 @@ class ReceiptContext:
 def main(argv: Sequence[str]) -> int:
     """Verify a receipt, print a report and return the exit status."""
     arguments = _parse_arguments(argv)
+    data = arguments.data or config.machine_data_dir()
     try:
+        if REPORT_MARKER in (content := _read_file(arguments.receipt)):
+            return _verify_grade_report(content, data)
         receipt = read_receipt(arguments.receipt)
-        ledger = _load_context(arguments.data or config.machine_data_dir(), receipt.signed)
+        ledger = _read_ledger(data, partial(_query_context, receipt.signed))
         checked = check_against_ledger(receipt, ledger.facts)
         matched_name = None if arguments.file is None else _find_submitted_name(arguments.file, receipt)
     except UnverifiableError as problem:
@@ -91,13 +103,7 @@ def read_receipt(path: Path) -> FileReceipt:
     Raises:
         UnverifiableError: The file is unreadable or is not a receipt.
     """
-    try:
-        with path.open("rb") as file:
-            data = file.read(MAX_RECEIPT_BYTES)
-    except OSError as error:
-        raise UnverifiableError(
-            _("{name} cannot be read: {strerror}.").format(name=path.name, strerror=error.strerror)
-        ) from error
+    data = _read_file(path)
     try:
         return FileReceipt.parse(_extract_attachment(data, path) if data.startswith(b"%PDF") else data)
     except WireError as error:
@@ -125,13 +131,23 @@ def check_against_ledger(file_receipt: FileReceipt, facts: VerificationContext) 
 def _parse_arguments(argv: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="lms-desktop verify",
-        description=_("Verify a submission receipt against the records on this computer. Works offline."),
+        description=_("Verify a receipt or grade report against this computer's records. Works offline."),
         epilog=_("Exit status: 0 valid, 1 invalid or file mismatch, 2 cannot be verified."),
     )
-    parser.add_argument("receipt", type=Path, help=_("receipt PDF or receipt.lms file"))
+    parser.add_argument("receipt", type=Path, help=_("receipt PDF, receipt.lms file or grade report PDF"))
     parser.add_argument("--file", type=Path, help=_("also check that this file was part of the submission"))
     parser.add_argument("--data", type=Path, help=_("data folder, if not the default"))
     return parser.parse_args(argv)
+
+
+def _read_file(path: Path) -> bytes:
+    try:
+        with path.open("rb") as file:
+            return file.read(MAX_RECEIPT_BYTES)
+    except OSError as error:
+        raise UnverifiableError(
+            _("{name} cannot be read: {strerror}.").format(name=path.name, strerror=error.strerror)
+        ) from error
 
 
 def _extract_attachment(data: bytes, path: Path) -> bytes:
@@ -164,29 +180,78 @@ def _find_submitted_name(path: Path, receipt: FileReceipt) -> str:
         ) from error
 
 
+# Grade reports
+
+
+def _verify_grade_report(content: bytes, data: Path) -> int:
+    report = None
+    with contextlib.suppress(WireError):
+        report = GradeReport.extract(content)
+    if report is None or not report.covers(content):
+        print(_("This report is INVALID. It was changed after it was signed."))
+        return EXIT_INVALID
+    try:
+        confirmation = _read_ledger(data, partial(_check_report_signer, report))
+    except UnverifiableError as problem:
+        print(_("Cannot verify the report. {problem}").format(problem=problem), file=sys.stderr)
+        return EXIT_UNVERIFIABLE
+    if confirmation is None:
+        print(_("This report is INVALID. It was not signed by an instructor of this school."))
+        return EXIT_INVALID
+    for label, value in report.summary:
+        print("".join(char if char.isprintable() else " " for char in f"  {label:<12}  {value}"))
+    print(f"\n{confirmation}")
+    return EXIT_VALID
+
+
+async def _check_report_signer(
+    report: GradeReport, ledger: "NodeClient | _OfflineLedger", _entry_at: EntryReader, complete: bool
+) -> str | None:
+    """Return a confirmation with the ledger's names of the signer and course, or None for a forgery."""
+    courses = await ledger.query(get_course, report.course, report.author)
+    people = await ledger.query(get_person_keys, report.author)
+    if not courses or not people:
+        raise UnverifiableError(_("Its course or instructor is not in this computer's records."))
+    (school,), (course,), (author,) = await ledger.query(get_school), courses, people
+    keys = await ledger.query(list_signing_keys, report.author)
+    key = next((row.public for row in keys if report.verify(school.cluster_id, row.public)), None)
+    if key is None or author.role is Role.STUDENT:
+        return None
+    # The signer chooses the date, so a revoked key or a former instructor could backdate a report.
+    if key != author.signing or not author.active or not course.is_staff:
+        problem = _(
+            "It is unchanged since {name} signed it, but they have new keys or do not teach this course "
+            "now. Ask a current instructor for a new report."
+        )
+        raise UnverifiableError(problem.format(name=author.name))
+    text = _("This report is valid. It was signed by {name}, an instructor of “{course}”.")
+    return (
+        _describe_source(complete=complete)
+        + "\n"
+        + text.format(name=author.name, course=course.content.title)
+    )
+
+
 # Ledger access
 
 
-def _load_context(data: Path, receipt: Receipt) -> ReceiptContext:
+def _read_ledger(data: Path, read: LedgerReader[T]) -> T:
     """Query the node, falling back to its database."""
     if (data / "link.json").exists():
         with contextlib.suppress(ClientError):
-            return asyncio.run(_from_node(data, receipt))
-    return _from_database(data / "ledger.db", receipt)
+            return asyncio.run(_from_node(data, read))
+    return _from_database(data / "ledger.db", read)
 
 
-async def _from_node(data: Path, receipt: Receipt) -> ReceiptContext:
+async def _from_node(data: Path, read: LedgerReader[T]) -> T:
     link = NodeClient(data)
     link.start()
     try:
         async with asyncio.timeout(4 * RESPONSE_TIMEOUT_S):
             await link.hello(timeout_s=RESPONSE_TIMEOUT_S)
             complete = await _catch_up(link)  # first, so that the reads below are up to date
-            return await _query_context(
-                receipt,
-                link,
-                lambda at: link.call(GetEntry(at), timeout_s=RESPONSE_TIMEOUT_S),
-                complete=complete,
+            return await read(
+                link, lambda at: link.call(GetEntry(at), timeout_s=RESPONSE_TIMEOUT_S), complete
             )
     except TimeoutError as error:
         raise UnverifiableError(
@@ -207,7 +272,7 @@ async def _catch_up(link: NodeClient) -> bool:
     return True
 
 
-def _from_database(path: Path, receipt: Receipt) -> ReceiptContext:
+def _from_database(path: Path, read: LedgerReader[T]) -> T:
     if not path.is_file():
         raise UnverifiableError(
             _(
@@ -217,7 +282,7 @@ def _from_database(path: Path, receipt: Receipt) -> ReceiptContext:
         )
     try:
         with contextlib.closing(_OfflineLedger(path)) as database:
-            return asyncio.run(_query_context(receipt, database, database.entry, complete=False))
+            return asyncio.run(read(database, database.entry, False))
     except (sqlite3.Error, OSError, SegmentCorruptError) as error:
         raise UnverifiableError(
             _(
@@ -256,8 +321,7 @@ class _OfflineLedger:
 async def _query_context(
     receipt: Receipt,
     ledger: NodeClient | _OfflineLedger,
-    entry_at: Callable[[int], Awaitable[CommittedEntry | None]],
-    *,
+    entry_at: EntryReader,
     complete: bool,
 ) -> ReceiptContext:
     schools = await ledger.query(get_school)

@@ -23,7 +23,7 @@ from lms_desktop.school.encrypted_items import (
     validate_student_wrapped_key,
 )
 from lms_desktop.school.outcomes import Changes, Outcome
-from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.revisions import is_conflicting_edit
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
@@ -46,6 +46,7 @@ from lms_desktop.school.schema import (
     Database,
     FileSize,
     Number,
+    Numbers,
     Trait,
     length_range,
 )
@@ -516,6 +517,12 @@ def list_conflicting_grades(db: Database, assignment: int) -> list[GradeRow]:
     """Return an assignment's grades that never became current, because another was saved at the same time."""
     where = "WHERE g.assignment = ? AND g.conflicting ORDER BY g.position"
     return fetch_rows(GradeRow, db.execute(_GRADES + where, (assignment,)))
+
+
+@query
+def list_grades_by_id(db: Database, grades: Numbers) -> list[GradeRow]:
+    """Return the grades with these IDs."""
+    return fetch_rows(GradeRow, db.execute(f"{_GRADES} WHERE g.grade IN {id_list_sql(grades)}"))
 
 
 @query

@@ -54,6 +54,11 @@ def query(run: Q) -> Q:
     return run
 
 
+def id_list_sql(ids: Sequence[int]) -> str:
+    """Return integers as the right-hand side of an SQL ``IN``."""
+    return f"({', '.join(format(number, 'd') for number in ids)})"
+
+
 def fetch_rows(
     cls: type[R], cursor: Cursor, computed_fields: Callable[[dict[str, Any]], Mapping[str, Any]] | None = None
 ) -> list[R]:

@@ -9,6 +9,7 @@ from lms_desktop.school import (  # noqa: F401
     discussions,
     drafts,
     encrypted_items,
+    gradebook,
     grades,
     lifecycle,
     machines,

@@ -10,9 +10,9 @@ from typing import Any
 from lms_desktop.school import deadlines
 from lms_desktop.school.courses import can_view_student_sql, teaches_student_sql
 from lms_desktop.school.overrides import ACCOMMODATIONS_CTE, Accommodations, encode_accommodations
-from lms_desktop.school.queries import Row, fetch_rows, query
+from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
 from lms_desktop.school.rules import register_tables
-from lms_desktop.school.schema import Database
+from lms_desktop.school.schema import Database, Numbers
 
 register_tables("""
 CREATE TABLE IF NOT EXISTS school_submission_status (
@@ -219,6 +219,15 @@ def list_assignment_statuses(
     """Return the status in an assignment of each enrolled student whom the staff member `person` can see."""
     where = f"a.assignment = ? AND e.active AND {can_view_student_sql('e.course', 'e.student')}"
     return _select_statuses(db, accommodations, _FOR_STAFF, where, assignment, person)
+
+
+@query
+def list_gradebook_statuses(
+    db: Database, students: Numbers, assignments: Numbers, accommodations: Accommodations, released_only: bool
+) -> list[SubmissionStatusRow]:
+    """Return the status of each of these students in each of these assignments."""
+    where = f"a.assignment IN {id_list_sql(assignments)} AND e.student IN {id_list_sql(students)}"
+    return _select_statuses(db, accommodations, _FOR_STUDENTS if released_only else _FOR_STAFF, where)
 
 
 _TAUGHT = f"""

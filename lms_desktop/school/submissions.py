@@ -25,7 +25,7 @@ from lms_desktop.school.overrides import (
     encode_accommodations,
     verify_extension_permit,
 )
-from lms_desktop.school.queries import fetch_rows, query
+from lms_desktop.school.queries import fetch_rows, id_list_sql, query
 from lms_desktop.school.quizzes import close_attempt, is_quiz, require_attempt
 from lms_desktop.school.rules import (
     ORIGIN_COLUMNS,
@@ -48,6 +48,7 @@ from lms_desktop.school.schema import (
     Database,
     FileSize,
     Number,
+    Numbers,
     Timestamp,
     Trait,
 )
@@ -416,6 +417,12 @@ def list_assignment_submissions(
     """Return all versions submitted to an assignment, grouped by student, newest first."""
     where = "s.assignment = ? ORDER BY s.student, s.number DESC"
     return _select_submissions(db, accommodations, where, assignment)
+
+
+@query
+def list_submissions_by_id(db: Database, submissions: Numbers) -> list[SubmissionRow]:
+    """Return the versions with these IDs, without regard to extensions."""
+    return _select_submissions(db, (), f"s.submission IN {id_list_sql(submissions)}")
 
 
 @query

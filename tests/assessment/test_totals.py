@@ -1,6 +1,7 @@
 """Course totals: worked examples, and properties checked against brute force."""
 
 from itertools import combinations, product
+from typing import Any
 
 import pytest
 from hypothesis import given, settings
@@ -35,23 +36,23 @@ deterministic = settings(derandomize=True, deadline=None, max_examples=100)
 
 
 def entry(
-    earned: int | None, possible: int, category: int | None = 0, *, extra: bool = False, **fields
+    earned: int | None, possible: int, category: int | None = 0, *, extra: bool = False, **fields: Any
 ) -> GradeEntry:
-    return GradeEntry(GradeItemRule(1, category, extra), possible * 100, earned and earned * 100, **fields)
+    return GradeEntry(GradeItemRule(1, category, extra), possible * 100, earned and earned * 100, **fields: Any)
 
 
 @deterministic
 @given(schemes, entry_lists, points)
-def test_more_points_never_lower_the_total(scheme, entries, gain) -> None:
+def test_more_points_never_lower_the_total(scheme: GradingScheme, entries: list[GradeEntry], gain: int) -> None:
     before = compute_total(scheme, entries).percent or 0
     for index, old in enumerate(entries):
-        raised = [*entries[:index], old._replace(points=old.points + gain), *entries[index + 1 :]]
+        raised = [*entries[:index], old._replace(points=(old.points or 0) + gain), *entries[index + 1 :]]
         assert (compute_total(scheme, raised).percent or 0) >= before
 
 
 @deterministic
 @given(schemes, entry_lists)
-def test_drops_give_the_best_possible_total_in_any_order(scheme, entries) -> None:
+def test_drops_give_the_best_possible_total_in_any_order(scheme: GradingScheme, entries: list[GradeEntry]) -> None:
     plain = replace(scheme, categories=tuple(replace(c, drop_lowest=0) for c in scheme.categories))
     parts, choices = compute_total(plain, entries).contributions, []
     for number, category in enumerate(scheme.categories):
@@ -74,7 +75,7 @@ def test_drops_give_the_best_possible_total_in_any_order(scheme, entries) -> Non
         ([entry(None, 10), entry(5, 10, None)], None),
     ],
 )
-def test_drop_lowest(entries, expected) -> None:
+def test_drop_lowest(entries: list[GradeEntry], expected: int | None) -> None:
     scheme = GradingScheme((GradeCategory(drop_lowest=1), GradeCategory()))
     assert compute_total(scheme, entries).percent == expected
 
@@ -99,6 +100,6 @@ def test_missing_work_counts_as_zero_only_if_the_scheme_says_so() -> None:
 
 
 @pytest.mark.parametrize(("earned", "label"), [(89_995, "A"), (89_994, "B")])
-def test_scale_applies_to_the_displayed_percentage(earned, label) -> None:
+def test_scale_applies_to_the_displayed_percentage(earned: int, label: str) -> None:
     scheme = GradingScheme(scale=(ScaleStep("B", 0), ScaleStep("A", 9000)))
     assert scheme.scale_label(compute_total(scheme, [entry(earned, 100_000)]).percent) == label

@@ -32,6 +32,7 @@ NAMES = (
     "flood",
     "frozen",
     "generation",
+    "gradebook",
     "grading",
     "guests",
     "hosts",

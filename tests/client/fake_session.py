@@ -26,14 +26,13 @@ class FakeSession:
 
     Attributes:
         queries: The names of the queries run so far.
-        max_rows: The most rows that any query returned.
         decrypted_count: The number of grades decrypted.
     """
 
     def __init__(self, world: World, person: int, role: Role = Role.INSTRUCTOR) -> None:
         self.person = SimpleNamespace(number=person, role=role)
         self.queries: list[str] = []
-        self.max_rows = self.decrypted_count = 0
+        self.decrypted_count = 0
         self.decryptor = SimpleNamespace(
             decrypt_all_as_staff=self._decrypt, decrypt_overrides=self._decrypt_overrides
         )
@@ -41,9 +40,7 @@ class FakeSession:
 
     async def query(self, query: Any, *arguments: Any) -> list[Any]:
         self.queries.append(query.__name__)
-        rows = list(query(self._world.db, *arguments))
-        self.max_rows = max(self.max_rows, len(rows))
-        return rows
+        return list(query(self._world.db, *arguments))
 
     async def _decrypt(self, rows: list[Any], _kind: type) -> list[GradeContent]:
         self.decrypted_count += len(rows)

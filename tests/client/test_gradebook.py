@@ -3,13 +3,12 @@
 import asyncio
 from typing import Any, cast
 
-from lms_desktop.client.grading.gradebook import load_gradebook
+from lms_desktop.client.gradebook.loading import GradebookLoader, load_gradebook
 from tests.client.fake_session import FakeSession
 from tests.school.world import Classroom
 
 
-def test_gradebook_queries_one_assignment_at_a_time() -> None:
-    """A query for a whole year would block the node long enough to trigger an election."""
+def test_cells_show_drafts_but_totals_count_released_grades() -> None:
     class_ = Classroom()
     world, instructor, session = class_.world, class_.instructor, FakeSession(class_.world, class_.instructor)
     titles = ["Essay", "Quiz", "Map", "Play", "Song"]
@@ -19,23 +18,30 @@ def test_gradebook_queries_one_assignment_at_a_time() -> None:
     drafts = [world.draft_grade(instructor, assignment, class_.ann) for assignment in assignments]
     world.release_grades(instructor, assignments[0], drafts[0])
     book = asyncio.run(load_gradebook(cast(Any, session), course=class_.course))
-    assert [column.content.title for column in book.columns] == titles
+    assert [column.title for column in book.items] == titles
     ann, bo = book.lines
-    assert [cell.content.points for cell in ann.cells] == [500] * 5
-    assert [cell.status.has_draft_grade for cell in ann.cells] == [False] + [True] * 4
-    assert (ann.total, ann.possible, bo.possible) == (500, 10_000, 0)
-    assert [cell.status.grade for cell in bo.cells] == [None] * 5
-    assert session.max_rows == len(assignments), "no query returns students x assignments rows"
+    assert [cell.latest.points for cell in ann.cells[:-1]] == [500] * 5
+    assert [cell.is_draft for cell in ann.cells[:-1]] == [False] + [True] * 4
+    assert ann.total is not None
+    assert bo.total is not None
+    assert (ann.total.earned, ann.total.possible, bo.total.possible) == (500, 10_000, 0)
+    assert [cell.record for cell in bo.cells[:-1]] == [None] * 5
 
 
-def test_reloading_the_gradebook_decrypts_each_grade_once() -> None:
+async def load_in_steps() -> list[int]:
     class_ = Classroom()
-    world, instructor, session = class_.world, class_.instructor, FakeSession(class_.world, class_.instructor)
-    world.draft_grade(instructor, class_.assignment, class_.ann)
-    first = asyncio.run(load_gradebook(cast(Any, session), course=class_.course))
-    again = asyncio.run(load_gradebook(cast(Any, session), course=class_.course, previous=first))
-    assert (again.lines, session.decrypted_count) == (first.lines, 1)
-    world.draft_grade(instructor, class_.assignment, class_.bo)
-    both = asyncio.run(load_gradebook(cast(Any, session), course=class_.course, previous=again))
-    assert [line.cells[0].content.points for line in both.lines] == [500, 500]
-    assert session.decrypted_count == 2
+    world, instructor = class_.world, class_.instructor
+    session: Any = FakeSession(world, instructor)
+    for assignment in (class_.assignment, world.add_assignment(instructor, class_.course, "Map")):
+        for student in (class_.ann, class_.bo):
+            world.draft_grade(instructor, assignment, student)
+    loader, counts = None, []
+    for rows, columns in ((1, 1), (1, None), (2, None), (2, None)):
+        loader = await GradebookLoader.open(session, class_.course, previous=loader)
+        await loader.load_lines(loader.book.lines[:rows], columns=columns)
+        counts.append(session.decrypted_count)
+    return counts
+
+
+def test_only_requested_cells_are_decrypted_and_each_only_once() -> None:
+    assert asyncio.run(load_in_steps()) == [1, 2, 4, 4]

@@ -16,7 +16,8 @@ from lms_desktop.client.errors import (
     SignedOutError,
     SignInError,
 )
-from lms_desktop.client.grading import gradebook, grades
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading import grades
 from lms_desktop.client.home import dashboard
 from lms_desktop.client.node_client import NodeClient
 from lms_desktop.client.people import people
@@ -277,7 +278,7 @@ def test_undecryptable_grade_is_isolated_and_replaceable(classroom: Classroom) -
         assert row.saved_grade is not None
         assert row.decryption_error
         assert (row.saved_grade.points, row.saved_grade.feedback) == (None, "")
-        book = await gradebook.load_gradebook(staff, course=classroom.course)
+        book = await load_gradebook(staff, course=classroom.course)
         assert {line.username for line in book.lines} >= {MIA}
         (line,) = [
             line

@@ -22,16 +22,18 @@ from lms_desktop.client.errors import (
     InvalidFileError,
     InvalidInputError,
 )
+from lms_desktop.client.gradebook.export import export_gradebook
+from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading import (
     bulk_download,
     comment_bank,
     grade_csv,
-    gradebook,
     grades,
     returned_files,
 )
 from lms_desktop.client.grading.grade_csv import ImportState
 from lms_desktop.client.grading.local_drafts import save_local_draft
+from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.returned_files import ReturnState
 from lms_desktop.client.people import people
 from lms_desktop.client.people.people import NewPerson
@@ -309,9 +311,7 @@ def test_returned_files_are_hidden_until_release(graders: GradingFixture, tmp_pa
             )
             == annotated
         )
-        (line,) = [
-            item for item in await gradebook.load_own_grades(student) if item.assignment == graders.assignment
-        ]
+        (line,) = [item for item in await load_own_grades(student) if item.assignment == graders.assignment]
         assert line.content.returned == page.grade.content.returned
 
     asyncio.run(run())
@@ -589,8 +589,8 @@ def test_csv_export_and_import_with_preview(graders: GradingFixture, tmp_path: P
         with pytest.raises(InvalidFileError):
             await grade_csv.preview_import(staff, assignment=assignment, path=path)
 
-        book = await gradebook.load_gradebook(staff, course=graders.classroom.course)
-        out = read_csv(await grade_csv.export_gradebook(book, tmp_path / "book.csv"))
+        book = await load_gradebook(staff, course=graders.classroom.course)
+        out = read_csv(await export_gradebook(book, tmp_path / "book.csv"))
         (cell,) = [
             value for line in out if line["username"] == "long" for value in line.values() if value == "6.5"
         ]
@@ -654,8 +654,8 @@ def test_exempt_student_is_neither_missing_nor_counted(graders: GradingFixture, 
         assert (line["points"], line["status"]) == ("EX", "exempt")
         same = await grade_csv.preview_import(staff, assignment=assignment, path=path)
         assert {line.state for line in same.lines} == {ImportState.SAME}, "EX must not be imported as a grade"
-        book = await gradebook.load_gradebook(staff, course=graders.classroom.course)
-        out = read_csv(await grade_csv.export_gradebook(book, tmp_path / "book.csv"))
+        book = await load_gradebook(staff, course=graders.classroom.course)
+        out = read_csv(await export_gradebook(book, tmp_path / "book.csv"))
         assert "EX" in next(line for line in out if line["username"] == username).values()
         await graders.draft(username, 300)
         preview = await grades.preview_release(staff, assignment=assignment)

@@ -8,7 +8,7 @@ import pytest
 from lms_desktop.client.courses import course, extensions, staff
 from lms_desktop.client.errors import CannotDecryptError, SignInError
 from lms_desktop.client.grading import grades
-from lms_desktop.client.grading.gradebook import load_own_grades
+from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.grading.rewrap import Rewrapper, list_pending_rewraps
 from lms_desktop.client.home import dashboard
 from lms_desktop.client.people import people

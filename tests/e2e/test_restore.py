@@ -13,7 +13,9 @@ from lms_desktop.client.courses import course
 from lms_desktop.client.courses.copy import copy_course, preview_copy
 from lms_desktop.client.courses.course import create_course
 from lms_desktop.client.errors import InvalidInputError, NodeRequestError, SignInError
-from lms_desktop.client.grading import gradebook, grades
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading import grades
+from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.machines import backup, machines, restore, setup
 from lms_desktop.client.machines.setup import SetupStage
 from lms_desktop.client.people import cohorts
@@ -21,6 +23,7 @@ from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.submissions.receipts import load_receipt, render_receipt_pdf
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.demo.gradebook import seed_gradebook
 from lms_desktop.demo.nodes import DemoNode, create_demo_nodes
 from lms_desktop.demo.school import DemoSchool, wait_for_voters
 from lms_desktop.protocol.local import CompletedBackup, ItemState
@@ -197,6 +200,7 @@ def test_restore_after_total_loss_preserves_work_and_receipts(tmp_path: Path) ->
             saved = await submit_and_save_receipt(student, classroom.assignment, file, durable=True)
             submissions[classroom.assignment] = file, saved
         await grade_and_release(classroom, classroom.assignment, POINTS - 100)
+        await seed_gradebook(classroom.instructor, classroom.course, [student.person.number])
 
         first_backup = await back_up(admin, share)
         assert (
@@ -241,8 +245,9 @@ def test_restore_after_total_loss_preserves_work_and_receipts(tmp_path: Path) ->
             )
             assert data == file.read_bytes()
             assert "refers to version 1" in verify(saved, d)
-        lines = await gradebook.load_own_grades(restored_student)
+        lines = await load_own_grades(restored_student)
         assert [line.content.points for line in lines if line.content.points is not None] == [POINTS - 100]
+        assert (await load_gradebook(restored_student, course=classroom.course)).lines[0].percent == 9200
 
         restored_admin = await signin.sign_in(
             d.link, username="ines", passphrase=passphrases["ines"], user_data=d.user_data

@@ -16,7 +16,7 @@ from pathlib import Path
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 
 from msgspec.structs import replace
-from PySide6.QtWidgets import QTabWidget
+from PySide6.QtWidgets import QPushButton, QTabWidget
 
 from lms_desktop.client import signin
 from lms_desktop.client.courses import course as courses_api
@@ -357,6 +357,12 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     await wait_for_render(window)
     camera.capture("grading-not-submitted", window)
     await camera.capture_page("gradebook", window, Route("gradebook", first.course, page.row.content.title))
+    for name in ("scheme", "statistics"):
+        current_page(window).findChild(QPushButton, f"gradebook.{name}").click()
+        await camera.capture_open_dialog(f"gradebook-{name}", window, name)
+    await camera.capture_page(
+        "course-grades", window, Route("course_grades", first.course, item=rows[0].student)
+    )
     await course_screens(camera, window, page)
     await material_screens(camera, school, window)
     await capture_staff_discussions(camera, window, first.course, page.row.content.title)

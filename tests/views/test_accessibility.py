@@ -87,6 +87,7 @@ def reachable_routes(actor: Actor) -> list[Route]:
             Route("ask", page.row.course, page.row.content.title, assignment),
             Route("questions"),
             Route("grades"),
+            Route("course_grades", page.row.course),
             Route("settings"),
         ],
         Role.INSTRUCTOR: [

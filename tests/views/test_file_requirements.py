@@ -60,7 +60,7 @@ def test_student_is_warned_of_missing_files_but_can_submit(open_app, tmp_path: P
     omar.window.shell.navigate(Route("gradebook", row.course))
     omar.settle()
     (line,) = omar.page.table.rows.rows
-    assert [cell.missing_files[0].names for cell in line.cells] == [("*.sb3",)]
+    assert [cell.missing_files[0].names for cell in line.cells[:-1]] == [("*.sb3",)]
 
 
 def test_working_copy_is_saved_to_chosen_folder_without_overwriting(open_app, tmp_path: Path) -> None:

@@ -18,7 +18,9 @@ from lms_desktop.client.courses import staff
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CannotDecryptError
 from lms_desktop.client.files import preflight
-from lms_desktop.client.grading import bulk_download, gradebook, grades, returned_files
+from lms_desktop.client.gradebook.book import GradebookCell
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading import bulk_download, grades, returned_files
 from lms_desktop.client.grading.grades import load_grade_history
 from lms_desktop.client.grading.local_drafts import save_local_draft
 from lms_desktop.client.people import people
@@ -574,9 +576,9 @@ def test_correcting_released_grade_includes_later_draft(
     row = submitted_rows(grader)[0]
     student = next(item for item in scenario.classroom.students if item.person.number == row.student)
 
-    def cell() -> gradebook.GradebookCell:
-        book = grader.run(gradebook.load_gradebook(instructor, course=scenario.classroom.course))
-        index = [column.assignment for column in book.columns].index(assignment)
+    def cell() -> GradebookCell:
+        book = grader.run(load_gradebook(instructor, course=scenario.classroom.course))
+        index = [column.id for column in book.columns].index(assignment)
         return next(line.cells[index] for line in book.lines if line.student == row.student)
 
     def student_grade() -> ReleasedGrade:
@@ -588,13 +590,13 @@ def test_correcting_released_grade_includes_later_draft(
             instructor, preview=grader.run(grades.preview_release(instructor, assignment=assignment))
         )
     )
-    assert (cell().content.points, cell().status.has_draft_grade) == (800, False)
+    assert (cell().latest.points, cell().is_draft) == (800, False)
     (released,) = [item for item in committed_rows(grader, scenario) if item.student == row.student]
     checked = grader.run(preflight.inspect_file(pdfs.unique(tmp_path, "back.pdf", 30)))
     feedback_files = grader.run(
         returned_files.return_files(instructor, assignment=assignment, row=released, files=[checked])
     )
-    assert cell().status.has_draft_grade, "the change must still be a draft"
+    assert cell().is_draft, "the change must still be a draft"
     assert (student_grade().content.returned, student_grade().is_regraded) == (None, False)
 
     select_student(grader, row)
@@ -610,7 +612,7 @@ def test_correcting_released_grade_includes_later_draft(
         student_grade().content.returned,
         student_grade().is_regraded,
     ) == (900, feedback_files, True)
-    assert (cell().content.points, cell().status.has_draft_grade) == (900, False)
+    assert (cell().latest.points, cell().is_draft) == (900, False)
     assert not form.regrade_button.isVisible()
 
     (seen,) = [item for item in committed_rows(grader, scenario) if item.student == row.student]

@@ -8,7 +8,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QListWidgetItem, QPushButton
 
 from lms_desktop.client.courses import course as courses_api
-from lms_desktop.client.grading import gradebook as gradebook_api
+from lms_desktop.client.gradebook.loading import load_gradebook
 from lms_desktop.client.grading.grades import load_grade_history
 from lms_desktop.resources import resource
 from lms_desktop.school import limits
@@ -322,8 +322,8 @@ def test_gradebook_page_matches_client_data(omar: Actor) -> None:
     card = first_course(omar)
     omar.window.shell.navigate(Route("gradebook", card.course, card.content.title))
     omar.settle()
-    book = omar.run(gradebook_api.load_gradebook(omar.window.session, course=card.course))
+    book = omar.run(load_gradebook(omar.window.session, course=card.course))
     displayed = omar.page.table.rows.rows
     assert [line.name for line in displayed] == [line.name for line in book.lines]
     header = omar.page.table.rows.headerData(2, Qt.Orientation.Horizontal)
-    assert book.columns[0].content.title in header
+    assert book.columns[0].title in header

@@ -25,10 +25,14 @@ _FORMULA_START = r"""(?=[ '"]*[=+\-@\t\r＝＋－＠])"""
 _NUMBER = re.compile(r"[+-]?\d+([.,]\d+)?", re.ASCII)
 
 
-def encode_csv(headings: Sequence[str], rows: Iterable[Sequence[Cell]]) -> bytes:
-    """Return the contents of a CSV file. None becomes an empty cell."""
+def encode_csv(headings: Sequence[str], rows: Iterable[Sequence[Cell]], *, separator: str = "") -> bytes:
+    """Return the contents of a CSV file. None becomes an empty cell.
+
+    Args:
+        separator: The decimal separator used in the cells, if not that of the user's language.
+    """
     text = io.StringIO(newline="")
-    delimiter = ";" if decimal_separator() == "," else ","
+    delimiter = ";" if (separator or decimal_separator()) == "," else ","
     # Quote everything, in case the spreadsheet splits on both commas and semicolons.
     writer = csv.writer(text, delimiter=delimiter, lineterminator="\r\n", quoting=csv.QUOTE_ALL)
     formula = re.compile(_cell_start_pattern(delimiter) + _FORMULA_START)

@@ -1,4 +1,4 @@
-"""Generate PDFs for invitations, the recovery kit, receipts and transcripts. All input is escaped."""
+"""Generate PDFs for invitations, the recovery kit, receipts, reports and transcripts. Input is escaped."""
 
 import io
 import os
@@ -18,6 +18,7 @@ from lms_desktop.school.people import Role
 from lms_desktop.system.filesystem import remove, replace
 
 RECEIPT_ATTACHMENT = "receipt.lms"
+LabelledLines = Sequence[tuple[str, str]]
 
 
 _ROLES = {
@@ -184,6 +185,22 @@ def render_receipt(text: ReceiptText, *, machine_readable: bytes) -> bytes:
     return output.getvalue()
 
 
+def render_grade_report(
+    summary: LabelledLines, grades: LabelledLines, steps: LabelledLines, rules: str
+) -> bytes:
+    """Return a student's grade report as an unsigned PDF."""
+    builder = _PdfBuilder()
+    flowables = [builder.small("LMS Desktop"), builder.title(_("Grade report")), builder.table(summary)]
+    for heading, lines in ((_("Grades"), grades), (_("Calculation"), steps)):
+        if lines:
+            flowables += [builder.heading(heading), builder.table(lines, label_mm=65)]
+    notice = _(
+        "This file is digitally signed. To verify it, run “lms-desktop verify FILE” on any school "
+        "computer. To check a printed copy, compare it with the verified file."
+    )
+    return builder.build([*flowables, builder.body(rules), builder.small(notice)], _("Grade report"))
+
+
 def render_transcript_pdf(text: Transcript) -> bytes:
     """Return a transcript as a PDF."""
     builder = _PdfBuilder()
@@ -317,12 +334,12 @@ class _PdfBuilder:
     def code(self, text: str) -> Any:
         return self._paragraph("code", text)
 
-    def table(self, rows: Sequence[tuple[str, str]]) -> Any:
+    def table(self, rows: LabelledLines, label_mm: int = 38) -> Any:
         from reportlab.lib.units import mm
         from reportlab.platypus import Table, TableStyle
 
         cells = [[self.small(label), self.body(value)] for label, value in rows]
-        table = Table(cells, colWidths=[38 * mm, 122 * mm], hAlign="LEFT", spaceAfter=8)
+        table = Table(cells, colWidths=[label_mm * mm, (160 - label_mm) * mm], hAlign="LEFT", spaceAfter=8)
         table.setStyle(
             TableStyle(
                 [

@@ -1,1 +1,1 @@
-"""Grading: drafts, release, the gradebook, and bulk import and export."""
+"""Grading: drafts, release, and bulk import and export."""

@@ -1,4 +1,4 @@
-"""CSV export of assignment grades and gradebooks, and CSV import of assignment grades.
+"""CSV export and import of an assignment's grades.
 
 Headings and ISO 8601 times are the same in every language; numbers follow the locale. Students are identified
 by username. A blank cell means no grade, never 0, and EX means exempt.
@@ -24,7 +24,6 @@ from lms_desktop.client.errors import ClientError, InvalidFileError, InvalidInpu
 from lms_desktop.client.files.csv_export import Cell, format_iso_time, parse_exported_csv, save_csv
 from lms_desktop.client.files.file_names import portable_name
 from lms_desktop.client.files.name_matching import PersonMatcher
-from lms_desktop.client.grading.gradebook import Gradebook, GradebookCell
 from lms_desktop.client.grading.grades import GradingRoster, GradingRow, load_grading_roster, save_grade_draft
 from lms_desktop.client.grading.points import format_points, parse_points
 from lms_desktop.client.session import Session
@@ -92,43 +91,8 @@ def _export_row(student: GradingRow, roster: GradingRoster, zone: str) -> tuple[
     )
 
 
-async def export_gradebook(book: Gradebook, path: Path) -> Path:
-    """Write a gradebook as CSV and return the path.
-
-    Cells show the latest grade, even a draft. Totals include only released grades.
-
-    Raises:
-        FileWriteError: The file cannot be written.
-    """
-    headings = ["username", "name"]
-    headings += [
-        f"{content.title} ({_format_points(content.points)})"
-        for content in (column.content for column in book.columns)
-    ]
-    headings += ["total", "possible", "materials_read"]
-    return await save_csv(
-        path,
-        headings,
-        [
-            (
-                line.username,
-                line.name,
-                *(_format_cell(cell) for cell in line.cells),
-                _format_points(line.total),
-                _format_points(line.possible),
-                line.read,
-            )
-            for line in book.lines
-        ],
-    )
-
-
 def _format_points(points: int | None) -> str:
     return "" if points is None else format_points(points)
-
-
-def _format_cell(cell: GradebookCell) -> str:
-    return EXEMPT_MARKER if cell.status.exempt else _format_points(cell.content.points)
 
 
 class ImportState(StrEnum):

@@ -204,12 +204,17 @@ class ReleasePreview:
 
 
 async def load_grading_roster(
-    session: Session, *, assignment: int, previous: GradingRoster | None = None
+    session: Session,
+    *,
+    assignment: int,
+    previous: GradingRoster | None = None,
+    students: Collection[int] | None = None,
 ) -> GradingRoster:
     """Load and decrypt each student's submissions and grade for an assignment.
 
     Args:
         previous: An earlier result, whose file lists are reused.
+        students: If given, only these students get a row.
 
     Raises:
         InvalidInputError: The assignment does not exist.
@@ -221,7 +226,11 @@ async def load_grading_roster(
     versions: dict[int, list[SubmissionRow]] = {}
     for version in await session.query(list_assignment_submissions, assignment, student_allowances):
         versions.setdefault(version.student, []).append(version)
-    grades = {grade.grade: grade for grade in await session.query(list_assignment_grades, assignment)}
+    grades = {
+        grade.grade: grade
+        for grade in await session.query(list_assignment_grades, assignment)
+        if students is None or grade.student in students
+    }
     decrypted = await session.decryptor.decrypt_all_as_staff(list(grades.values()), GradeContent)
     errors = {
         key: str(result)
@@ -233,6 +242,7 @@ async def load_grading_roster(
     uncommitted = await session.uncommitted_ids()
     rows = []
     statuses = await session.query(list_assignment_statuses, assignment, grader, student_allowances)
+    statuses = [status for status in statuses if students is None or status.student in students]
     current_submissions = {status.submission for status in statuses}
     files = dict(previous.files) if previous is not None else {}
     new = current_submissions - files.keys()

@@ -1,1 +1,1 @@
-"""The grading page and the gradebook."""
+"""The grading page and its dialogs."""

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 
 from PySide6.QtWidgets import QProgressBar
 
-from lms_desktop.client.grading import gradebook as api
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.gradebook.explanation import format_total
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading import own_grades as api
 from lms_desktop.client.grading.grades import HistoryEntry, load_grade_history
 from lms_desktop.client.grading.points import format_points
 from lms_desktop.client.home import dashboard as dashboard_api
@@ -34,6 +38,7 @@ from lms_desktop.views.widgets.common import (
     divider,
     hbox,
     label,
+    list_row,
     make_splitter,
     vbox,
     wrap_layout,
@@ -86,11 +91,13 @@ class GradesPage(Page):
         self.table.row_selected.connect(self._on_select)
         self.table.row_activated.connect(self._open)
         self._detail = vbox(gap=14)
+        self._totals_box = vbox()
         self._progress_box = vbox()
         side = ScrollPage(padding=0, gap=14)
         side.setMinimumWidth(320)
         side.setMaximumWidth(MAX_SIDE_PANEL_WIDTH)
         side.body.addLayout(self._detail)
+        side.body.addLayout(self._totals_box)
         side.body.addLayout(self._progress_box)
         side.body.addStretch(1)
         panes = (self.table, side)
@@ -113,6 +120,28 @@ class GradesPage(Page):
         dashboard = await dashboard_api.load_student_overview(self.session)
         self.show_grades(entries, dashboard.progress)
         self._rewrap_banner.refresh()
+        self.tasks.start(self._load_totals(), key="totals")
+
+    async def _load_totals(self) -> None:
+        courses = sorted(await list_courses(self.session, archived=True), key=lambda row: row.archived)
+        books = [await load_gradebook(self.session, course=row.course) for row in courses]
+        rows = [
+            list_row(
+                f"grades.total.{number}",
+                book.title,
+                trailing=(label(total, "strong"),),
+                accessible_name=f"{book.title}, {total}",
+                on_click=partial(
+                    self.context.navigate, Route("course_grades", book.course.course, book.title)
+                ),
+            )
+            for number, book in enumerate(books)
+            for total in (format_total(book.scheme, line.percent) for line in book.lines)
+        ]
+        clear_layout(self._totals_box)
+        if rows:
+            heading = hbox(label(_("Course totals"), "section"), margins=(12, 10, 12, 4))
+            self._totals_box.addWidget(Card(heading, *rows, gap=0, padding=4))
 
     def show_grades(
         self, entries: tuple[api.StudentGradeEntry, ...], progress: Sequence[ProgressRow]

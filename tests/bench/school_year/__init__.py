@@ -10,6 +10,7 @@ Metrics:
     sign_in_ms: From clicking Sign in until Today is shown, for a student with six courses.
     sign_in_leader_ms: What that sign-in and its background work, such as fetching receipts, cost the leader.
     gradebook_first_screen_ms: From first opening the 400 x 20 gradebook until decrypted grades are painted.
+    gradebook_complete_ms: Until it also has every total.
     gradebook_submission_ms, course_submission_ms: One incoming submission while that page is open.
     unrelated_submission_ms: The same for another instructor's course. The node still has to apply it.
     *_queries: The number of queries that the window makes for one such submission.

@@ -43,14 +43,20 @@ class _GuestWindow:
         sign_in_ms = await self._sign_in("pupil0")
         return {"sign_in_ms": sign_in_ms, "sign_in_leader_ms": cpu_ms(leader_pid) - leader_ms}
 
-    async def measure_lecturer(self) -> dict[str, float]:
-        unrelated, *_, own = self._year.courses
+    async def measure_gradebook(self) -> dict[str, float]:
+        own = self._year.courses[-1]
         await self._sign_in(own.instructor)
         started = self._cpu_ms()
         self._shell.navigate(Route("gradebook", own.course))
         await _until(lambda: any(map(_shows_grades, self._shell.findChildren(QTableView))), poll_s=0.01)
         self.window.repaint()
         metrics = {"gradebook_first_screen_ms": self._cpu_ms() - started}
+        await self._settle()
+        return metrics | {"gradebook_complete_ms": self._cpu_ms() - started}
+
+    async def measure_lecturer(self) -> dict[str, float]:
+        unrelated, *_, own = self._year.courses
+        metrics = await self.measure_gradebook()
         with closing(NodeClient(self._folder / "leader" / "machine", UNATTENDED)) as leader:
             leader.start()
             metrics |= await self._receive_submissions("gradebook", own, leader)
@@ -146,6 +152,8 @@ async def _measure(folder: Path, role: str, guest_pid: int, leader_pid: int) -> 
         guest.window.start(link)
         try:
             async with asyncio.timeout(TIMEOUT_S):
+                if role == "gradebook":
+                    return await guest.measure_gradebook()
                 return await (
                     guest.measure_student(leader_pid) if role == "student" else guest.measure_lecturer()
                 )

@@ -2,9 +2,11 @@
 
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, InvalidInputError
-from lms_desktop.client.grading import gradebook, grades
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.grades import GradingRow, load_grade_history
 from lms_desktop.client.grading.local_drafts import save_local_draft
+from lms_desktop.client.grading.own_grades import load_own_grades
 from lms_desktop.client.home import dashboard
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions.student_assignment import (
@@ -120,7 +122,7 @@ async def _check_draft_hidden(student: Session, assignment: int) -> None:
     encrypted = all(draft.student_wrapped_key is None for draft in drafts)
     expect(encrypted, f"The draft's key is already wrapped for {name}.")
     page = await load_assignment_details(student, assignment=assignment)
-    lines = await gradebook.load_own_grades(student)
+    lines = await load_own_grades(student)
     home = await dashboard.load_student_overview(student)
     hidden = page.grade is None and lines[0].content.points is None and not home.feedback
     expect(hidden, f"{name} sees a draft.")
@@ -174,8 +176,8 @@ async def _regrade(instructor: Session, student: Session, assignment: int) -> No
         entries = await load_grade_history(session, assignment=assignment, student=student.person.number)
         values = [(entry.value.points, entry.value.feedback) for entry in entries]
         expect(values == [REGRADED, GRADES[YUSUF]], "The history does not keep both values.")
-    book = await gradebook.load_gradebook(instructor, course=(await _course(instructor, assignment)))
-    totals = {line.username: line.total for line in book.lines}
+    book = await load_gradebook(instructor, course=(await _course(instructor, assignment)))
+    totals = {line.username: line.total.earned for line in book.lines if line.total}
     expected = {MIA: GRADES[MIA][0], YUSUF: points, ZOFIA: GRADES[ZOFIA][0]}
     expect(totals == expected, f"The gradebook's totals are wrong: {totals}.")
 

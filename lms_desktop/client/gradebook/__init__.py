@@ -1,0 +1,1 @@
+"""The gradebook: loading, editing, totals, exports and signed reports."""

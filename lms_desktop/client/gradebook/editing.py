@@ -1,0 +1,215 @@
+"""Turns text that was typed or pasted into the gradebook into draft grades and exemptions."""
+
+import csv
+import io
+from collections import Counter
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import NamedTuple
+
+from lms_desktop.client.concurrency import run_concurrently
+from lms_desktop.client.courses.extensions import set_exemption
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.errors import ClientError, InvalidInputError, NodeUnreachableError, SignedOutError
+from lms_desktop.client.files.name_matching import PersonMatcher
+from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem, GradeMark
+from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER, MAX_CONCURRENT_WRITES
+from lms_desktop.client.grading.grades import GradingRow, load_grading_roster, save_grade_draft
+from lms_desktop.client.grading.points import format_points, parse_points
+from lms_desktop.client.records import load_records, release_records, save_record
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.courses import list_members
+from lms_desktop.school.gradebook import list_manual_grades, manual_grade_type
+
+MAX_PASTED_CELLS = 20_000
+
+
+class CellEdit(NamedTuple):
+    """Text entered over the cell `before`. It means `mark`, unless `error` says why it cannot be saved."""
+
+    student: int
+    name: str
+    item: GradeItem
+    text: str
+    before: GradebookCell = GradebookCell()
+    mark: GradeMark = GradeMark()
+    error: str = ""
+
+    @property
+    def is_change(self) -> bool:
+        return not self.error and mark_text(self.mark) != mark_text(self.before.latest)
+
+
+def mark_text(mark: GradeMark) -> str:
+    """Return what one would type to enter this grade."""
+    return EXEMPT_MARKER if mark.exempt else "" if mark.points is None else format_points(mark.points)
+
+
+def parse_edit(book: Gradebook, line: GradebookLine, column: int, text: str) -> CellEdit:
+    """Read points, EX or a blank. The final override takes a percentage or a grade on the scale."""
+    item, text = book.columns[column], text.strip()
+    edit = CellEdit(line.student, line.name, item, text, line.cells[column])
+    if not book.can_edit(item):
+        return edit._replace(error=_("You cannot change this column."))
+    if item.is_override:
+        for step in book.scheme.scale:
+            if step.label.casefold() == text.casefold():
+                return edit._replace(mark=GradeMark(step.minimum))
+        text = text.removesuffix("%")
+    elif text.upper() == EXEMPT_MARKER:
+        return edit._replace(mark=GradeMark(exempt=True))
+    try:
+        return edit._replace(mark=GradeMark(parse_points(text, maximum=item.points)))
+    except InvalidInputError as error:
+        return edit._replace(error=f"{error.message} {error.hint}")
+
+
+def parse_paste(book: Gradebook, text: str, *, row: int, column: int) -> list[CellEdit]:
+    """Map cells copied from a spreadsheet onto `book.lines` and `book.columns`, starting at a cell.
+
+    If the first pasted column holds names or usernames, rows are matched by them instead of by position.
+    Blank cells change nothing.
+
+    Raises:
+        InvalidInputError: The text is not a table, or does not fit.
+    """
+    try:
+        rows = [cells or [""] for cells in csv.reader(io.StringIO(text.rstrip(), newline=""), "excel-tab")]
+    except csv.Error as error:
+        raise InvalidInputError(_("The clipboard does not contain spreadsheet cells.")) from error
+    if sum(map(len, rows)) > MAX_PASTED_CELLS:
+        raise InvalidInputError(_("Paste at most {n} cells at a time.").format(n=MAX_PASTED_CELLS))
+    people = PersonMatcher(book.lines)
+    matches = [people.by_username(cells[0].strip()) or people.by_name(cells[0]) for cells in rows]
+    is_keyed = any(
+        match and len(cells) > 1 and parse_edit(book, match[0], column, cells[0]).error  # not also a score
+        for match, cells in zip(matches, rows, strict=True)
+    )
+    if not is_keyed:
+        matches = [(line,) for line in book.lines[row : row + len(rows)]]
+    first = int(is_keyed)
+    if len(matches) < len(rows) or column + max(map(len, rows), default=0) - first > len(book.columns):
+        raise InvalidInputError(
+            _("The copied cells do not fit in the gradebook."),
+            hint=_("Select the top left cell of the range and paste again."),
+        )
+    counts = Counter(match[0].student for match in matches if len(match) == 1)
+    edits = []
+    for match, cells in zip(matches, rows, strict=True):
+        values = [(number, value) for number, value in enumerate(cells[first:], column) if value.strip()]
+        if len(match) == 1 and counts[match[0].student] == 1:
+            edits += [parse_edit(book, match[0], number, value) for number, value in values]
+        else:
+            reason = _("This name appears more than once.") if match else _("No student has this name.")
+            edits += [
+                CellEdit(0, cells[0], book.columns[number], value, error=reason) for number, value in values
+            ]
+    return edits
+
+
+async def save_edits(
+    session: Session,
+    *,
+    course: int,
+    edits: Sequence[CellEdit],
+    on_progress: Callable[[int], None] = lambda done: None,
+) -> list[CellEdit]:
+    """Save valid edits as drafts, keeping feedback. Exemptions from assignments apply at once.
+
+    Each cell is a separate command, so an interrupted batch can be repeated. A grade that a colleague has
+    changed since `before` is left alone.
+
+    Returns:
+        The edits that failed, with their errors.
+
+    Raises:
+        NodeUnreachableError: The local node is not responding.
+    """
+    failed: list[CellEdit] = []
+    done = 0
+
+    async def save(rows: dict[int, GradingRow], edit: CellEdit) -> None:
+        nonlocal done
+        try:
+            if edit.item.assignment is None:
+                await _save_manual_grade(session, course, edit)
+            else:
+                await _save_assignment_grade(session, rows.get(edit.student), edit)
+        except (NodeUnreachableError, SignedOutError):
+            raise
+        except ClientError as error:
+            failed.append(edit._replace(error=f"{error.message} {error.hint}".strip()))
+        done += 1
+        on_progress(done)
+
+    for item in {edit.item.id: edit.item for edit in edits}.values():
+        column = [edit for edit in edits if edit.item.id == item.id]
+        rows = {}
+        if item.assignment is not None:
+            students = {edit.student for edit in column}
+            roster = await load_grading_roster(
+                session, assignment=item.assignment.assignment, students=students
+            )
+            rows = {row.student: row for row in roster.rows}
+        await run_concurrently(column, partial(save, rows), limit=MAX_CONCURRENT_WRITES)
+    return failed
+
+
+async def _save_manual_grade(session: Session, course: int, edit: CellEdit) -> None:
+    rows = await session.query(list_manual_grades, course, (edit.student,))
+    current = {row.slot: row for row in rows}.get(edit.item.id)
+    if current is not None and current.item != edit.before.record and current.author != session.person.number:
+        raise _changed_by(current.author_name)
+    content = manual_grade_type(edit.item.id)(edit.mark.points, edit.mark.exempt)
+    replaces = current.item if current else None
+    await save_record(
+        session, content, course=course, student=edit.student, slot=edit.item.id, replaces=replaces
+    )
+
+
+async def _save_assignment_grade(session: Session, row: GradingRow | None, edit: CellEdit) -> None:
+    if row is None:
+        raise InvalidInputError(_("This student is no longer in the course."))
+    if row.other_grader_row is not None and row.grade != edit.before.record:
+        raise _changed_by(row.other_grader_row.author_name)
+    if edit.mark.exempt != row.exempt:
+        batch = await set_exemption(
+            session, assignment=row.assignment, students=[row.student], exempt=edit.mark.exempt, reason=""
+        )
+        if batch.rejected:
+            raise InvalidInputError(batch.rejected[0][1])
+        if edit.mark.points is None:
+            return
+    if not edit.mark.exempt:
+        grade = row.latest_grade or GradeContent()
+        await save_grade_draft(
+            session,
+            assignment=row.assignment,
+            row=row,
+            points=edit.mark.points,
+            feedback=grade.feedback,
+            returned=grade.returned,
+        )
+
+
+def _changed_by(name: str) -> InvalidInputError:
+    return InvalidInputError(
+        _("{name} has just changed this grade.").format(name=name), hint=_("Enter yours again to replace it.")
+    )
+
+
+async def release_manual_grades(session: Session, *, course: int, item: int) -> tuple[int, list[str]]:
+    """Release the drafts of a manual column, or the final overrides.
+
+    Returns:
+        The number released, and the names of the students who were skipped because they have no keys yet.
+    """
+    members = {member.person: member for member in await session.query(list_members, course)}
+    records = await load_records(session, manual_grade_type(item), course=course, slot=item)
+    drafts = [
+        record.row for record in records if not record.row.is_released and record.row.student in members
+    ]
+    ready = [row for row in drafts if members[row.student].encryption]
+    await release_records(session, ready)
+    return len(ready), [members[row.student].name for row in drafts if not members[row.student].encryption]

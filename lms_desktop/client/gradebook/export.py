@@ -1,0 +1,134 @@
+"""Exports a gradebook as xlsx or CSV, or as CSV for the grade import of Canvas or Moodle.
+
+Our own layouts show each cell as the grid does, even a draft. The import layouts have the points that count
+towards the total, after late penalties. Headings are the same in every language.
+"""
+
+import asyncio
+import io
+from collections.abc import Iterator
+from decimal import Decimal
+from enum import StrEnum
+from pathlib import Path
+
+from lms_desktop.assessment.totals import Treatment
+from lms_desktop.client.files.csv_export import encode_csv
+from lms_desktop.client.files.printouts import write_file
+from lms_desktop.client.gradebook.book import Gradebook, GradebookLine
+from lms_desktop.client.gradebook.explanation import category_name
+from lms_desktop.client.grading.grade_csv import EXEMPT_MARKER
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.i18n import decimal_separator
+
+SheetRow = list[str | Decimal]
+
+
+class GradebookFormat(StrEnum):
+    XLSX = "xlsx"
+    CSV = "csv"
+    CANVAS = "canvas"
+    MOODLE = "moodle"
+
+
+async def export_gradebook(
+    book: Gradebook, path: Path, layout: GradebookFormat = GradebookFormat.CSV
+) -> Path:
+    """Write a fully loaded gradebook atomically and return the path.
+
+    Raises:
+        FileWriteError: The file cannot be written.
+    """
+    return await asyncio.to_thread(lambda: write_file(path, _encode(book, layout)))
+
+
+def _encode(book: Gradebook, layout: GradebookFormat) -> bytes:
+    match layout:
+        case GradebookFormat.XLSX:
+            return _encode_xlsx(_own_rows(book))
+        case GradebookFormat.CSV:
+            return _encode_csv(_own_rows(book), decimal_separator())
+        case GradebookFormat.CANVAS:
+            return _encode_csv(_canvas_rows(book), ".")
+        case GradebookFormat.MOODLE:
+            return _encode_csv(_moodle_rows(book), ".")
+
+
+def _number(hundredths: int | None) -> str | Decimal:
+    return "" if hundredths is None else Decimal(hundredths) / 100
+
+
+def _own_rows(book: Gradebook) -> Iterator[SheetRow]:
+    titles = [f"{item.title} ({format_points(item.points)})" for item in book.items]
+    titles += [f"{category_name(category)} (%)" for category in book.scheme.categories]
+    yield ["username", "name", *titles, "total", "possible", "override", "percent", "grade", "materials_read"]
+    for line in book.lines:
+        total = line.total
+        assert total is not None
+        sums = (*(category.percent for category in total.categories), total.earned, total.possible)
+        yield [
+            line.username,
+            line.name,
+            *(
+                EXEMPT_MARKER if cell.latest.exempt else _number(cell.latest.points)
+                for cell in line.cells[:-1]
+            ),
+            *("" if line.unreadable else _number(value) for value in sums),
+            _number(line.override),
+            _number(line.percent),
+            book.scheme.scale_label(line.percent),
+            Decimal(line.read),
+        ]
+
+
+def _counted_points(line: GradebookLine, exempt: str) -> SheetRow:
+    assert line.total is not None
+    markers = {Treatment.EXEMPT: exempt, Treatment.UNGRADED: ""}
+    return [markers.get(part.treatment, _number(part.earned)) for part in line.total.contributions]
+
+
+def _unique_titles(book: Gradebook) -> list[str]:
+    """Both importers identify a column by its title."""
+    titles = [item.title for item in book.items]
+    return [title if titles.count(title) == 1 else f"{title} #{n}" for n, title in enumerate(titles, 1)]
+
+
+def _canvas_rows(book: Gradebook) -> Iterator[SheetRow]:
+    yield ["Student", "ID", "SIS User ID", "SIS Login ID", "Section", *_unique_titles(book)]
+    yield ["    Points Possible", "", "", "", "", *(_number(item.points) for item in book.items)]
+    for line in book.lines:
+        yield [line.name, "", "", line.username, "", *_counted_points(line, EXEMPT_MARKER)]
+
+
+def _moodle_rows(book: Gradebook) -> Iterator[SheetRow]:
+    yield ["Username", "Full name", *_unique_titles(book)]
+    for line in book.lines:
+        yield [line.username, line.name, *_counted_points(line, "")]  # Moodle has no marker for exempt
+
+
+def _encode_csv(rows: Iterator[SheetRow], separator: str) -> bytes:
+    headings, *body = (
+        [cell if isinstance(cell, str) else str(cell).replace(".", separator) for cell in row] for row in rows
+    )
+    return encode_csv(headings, body, separator=separator)
+
+
+def _encode_xlsx(rows: Iterator[SheetRow]) -> bytes:
+    from openpyxl import Workbook
+    from openpyxl.cell.cell import ILLEGAL_CHARACTERS_RE
+    from openpyxl.styles import Alignment, Font
+
+    workbook = Workbook()
+    sheet = workbook.worksheets[0]
+    sheet.title, sheet.freeze_panes = "Gradebook", "C2"
+    for number, row in enumerate(rows, 1):
+        for column, value in enumerate(row, 1):
+            if isinstance(value, Decimal):
+                sheet.cell(number, column, value)
+            elif value:  # as text, so that a name such as "=A1" is not a formula
+                sheet.cell(number, column, ILLEGAL_CHARACTERS_RE.sub("", value)).data_type = "s"
+    for heading in sheet[1]:
+        heading.font, heading.alignment = Font(bold=True), Alignment(wrap_text=True)
+        sheet.column_dimensions[heading.column_letter].width = 20
+    output = io.BytesIO()
+    workbook.save(output)
+    return output.getvalue()

@@ -1,0 +1,279 @@
+"""Loads a gradebook a few students at a time, so that the visible rows can come first.
+
+Staff and students run the same code on the same released grades, so they see the same total.
+"""
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Self
+
+from lms_desktop.assessment.grading_scheme import GradeItemRule, GradingScheme
+from lms_desktop.assessment.totals import GradeEntry, compute_total
+from lms_desktop.client.courses.course import get_course
+from lms_desktop.client.courses.file_requirements import find_missing_files
+from lms_desktop.client.courses.overrides import load_accommodations
+from lms_desktop.client.encryption import C, GradeContent
+from lms_desktop.client.errors import CannotDecryptError, ContentErasedError
+from lms_desktop.client.gradebook.book import (
+    MAX_OVERRIDE,
+    Gradebook,
+    GradebookCell,
+    GradebookLine,
+    GradeItem,
+    GradeMark,
+)
+from lms_desktop.client.grading.grades import load_file_lists
+from lms_desktop.client.records import load_records
+from lms_desktop.client.session import Role, Session
+from lms_desktop.i18n import _
+from lms_desktop.school import deadlines
+from lms_desktop.school.assignments import AssignmentRow, RequiredFile, list_assignments
+from lms_desktop.school.encrypted_items import EncryptedRow
+from lms_desktop.school.gradebook import (
+    FINAL_OVERRIDE,
+    CourseScheme,
+    FinalOverride,
+    ManualColumn,
+    ManualGrade,
+    list_gradebook_students,
+    list_manual_grades,
+    list_read_counts,
+    list_submission_times,
+)
+from lms_desktop.school.grades import GradeRow, list_grades_by_id
+from lms_desktop.school.overrides import Accommodations
+from lms_desktop.school.submission_status import SubmissionStatusRow, list_gradebook_statuses
+from lms_desktop.school.submissions import list_submissions_by_id
+
+BATCH_CELLS = 600
+MAX_CACHED_MARKS = 250_000
+_EMPTY_CELL = GradebookCell()
+
+Cells = dict[tuple[int, int], GradebookCell]
+"""Cells by (student, item ID)."""
+MarkCache = dict[tuple[int, bytes], GradeMark]
+"""Decrypted grades by (record ID, key commitment). An erasure changes the commitment."""
+
+
+class GradebookLoader:
+    """Loads the lines of one gradebook. Open a new one when the columns, scheme or roster may have changed.
+
+    Attributes:
+        book: The gradebook, with a line for each student but no cells.
+        due_dates: The effective due dates of the unsubmitted work seen so far, in Unix ms.
+    """
+
+    def __init__(
+        self, session: Session, book: Gradebook, accommodations: Accommodations, marks: MarkCache
+    ) -> None:
+        self.book = book
+        self.due_dates: set[int] = set()
+        self._session = session
+        self._as_student = session.person.role is Role.STUDENT
+        self._accommodations = accommodations
+        self._marks = marks
+
+    @classmethod
+    async def open(
+        cls,
+        session: Session,
+        course: int,
+        *,
+        student: int = 0,
+        include_drafts: bool = False,
+        previous: Self | None = None,
+    ) -> Self:
+        """Load a course's columns, scheme and roster.
+
+        Args:
+            student: If not 0, the only student to list. Students always get only themselves.
+            previous: An earlier loader, whose decrypted grades are reused.
+
+        Raises:
+            InvalidInputError: The course does not exist.
+        """
+        viewer = session.person.number
+        await session.wait_for_keys()
+        course_row = await get_course(session, course)
+        saved = await load_records(session, CourseScheme, course=course)
+        scheme = saved[0].content.scheme if saved else GradingScheme()
+        columns = [
+            GradeItem(row.content.title, row.content.points, scheme.rule_for(row.stable_id), row)
+            for row in await session.query(list_assignments, course)
+            if not row.archived
+        ]
+        manual = await load_records(session, ManualColumn, course=course)
+        columns += [
+            GradeItem(record.content.title, record.content.points, scheme.rule_for(record.row.slot))
+            for record in sorted(manual, key=lambda record: record.row.slot)
+        ]
+        columns.append(GradeItem(_("Final override"), MAX_OVERRIDE, GradeItemRule(FINAL_OVERRIDE, None)))
+        only = viewer if session.person.role is Role.STUDENT else student
+        roster = await session.query(list_gradebook_students, course, viewer, only)
+        lines = tuple(GradebookLine(row.student, row.name, row.username) for row in roster)
+        book = Gradebook(
+            course_row, scheme, saved[0].row.item if saved else None, tuple(columns), lines, include_drafts
+        )
+        marks = previous._marks if previous and len(previous._marks) < MAX_CACHED_MARKS else {}
+        return cls(session, book, await load_accommodations(session), marks)
+
+    @property
+    def batch_size(self) -> int:
+        """How many lines to load at once to keep the event loop responsive."""
+        return max(1, BATCH_CELLS // len(self.book.columns))
+
+    async def load_lines(
+        self, lines: Sequence[GradebookLine], *, columns: int | None = None
+    ) -> list[GradebookLine]:
+        """Return up-to-date copies of `lines`. A grade that cannot be decrypted is marked unreadable.
+
+        Args:
+            columns: Load only this many leading columns, and skip totals and the check for missing files.
+        """
+        items, students = self.book.columns[:columns], tuple(line.student for line in lines)
+        cells = await self._load_assignment_cells(students, items, check_files=columns is None)
+        if items[-1].assignment is None:
+            cells |= await self._load_manual_cells(students)
+        loaded = [
+            line._replace(cells=tuple(cells.get((line.student, item.id), _EMPTY_CELL) for item in items))
+            for line in lines
+        ]
+        if columns is not None:
+            return loaded
+        counts = await self._session.query(list_read_counts, self.book.course.course, students)
+        read = {row.student: row.read for row in counts}
+        return [self._with_total(line._replace(read=read.get(line.student, 0))) for line in loaded]
+
+    def _with_total(self, line: GradebookLine) -> GradebookLine:
+        marks = [cell.latest if self.book.include_drafts else cell.released for cell in line.cells]
+        entries = [
+            GradeEntry(item.rule, item.points, mark.points, mark.exempt, cell.missing, mark.days_late)
+            for item, cell, mark in zip(self.book.items, line.cells, marks, strict=False)
+        ]
+        return line._replace(
+            total=compute_total(self.book.scheme, entries),
+            override=marks[-1].points,
+            unreadable=any(mark.unreadable and not mark.exempt for mark in marks),
+        )
+
+    async def _load_assignment_cells(
+        self, students: tuple[int, ...], items: Sequence[GradeItem], *, check_files: bool
+    ) -> Cells:
+        session = self._session
+        assignments = {item.assignment.assignment: item.assignment for item in items if item.assignment}
+        accommodations = tuple(entry for entry in self._accommodations if entry.student in students)
+        statuses = await session.query(
+            list_gradebook_statuses, students, tuple(assignments), accommodations, self._as_student
+        )
+        ids = {grade for status in statuses for grade in (status.grade, status.released) if grade}
+        grades = {row.grade: row for row in await session.query(list_grades_by_id, tuple(ids))}
+        marks = await self._decrypt(grades, GradeContent)
+        times = await self._load_submission_times(grades)
+        files = await self._find_missing_files(statuses, assignments) if check_files else {}
+        now = await session.now_ms()
+        self.due_dates.update(status.due for status in statuses if status.is_outstanding)
+
+        def mark_of(grade: int | None, status: SubmissionStatusRow) -> GradeMark:
+            if grade is None:
+                return GradeMark(exempt=status.exempt)
+            days_late = _days_late(status, times.get(grades[grade].submission or 0))
+            return GradeMark(marks[grade].points, status.exempt, days_late, marks[grade].unreadable)
+
+        return {
+            (status.student, assignments[status.assignment].stable_id): GradebookCell(
+                latest=mark_of(status.grade, status),
+                released=mark_of(status.released, status),
+                record=status.grade,
+                is_draft=status.has_draft_grade,
+                submitted=status.submission is not None,
+                needs_grading=status.needs_grading,
+                late=status.is_late,
+                missing=status.is_outstanding and deadlines.has_passed(status.due, now),
+                missing_files=files.get(status.submission or 0, ()),
+            )
+            for status in statuses
+        }
+
+    async def _load_submission_times(self, grades: Mapping[int, GradeRow]) -> dict[int, int]:
+        if not self.book.scheme.late.per_day:
+            return {}
+        graded = tuple(row.submission for row in grades.values() if row.submission)
+        return {
+            row.submission: row.submitted for row in await self._session.query(list_submission_times, graded)
+        }
+
+    async def _load_manual_cells(self, students: tuple[int, ...]) -> Cells:
+        rows = await self._session.query(list_manual_grades, self.book.course.course, students)
+        latest = {(row.student, row.slot): row for row in rows if row.is_released or not self._as_student}
+        released = {(row.student, row.slot): row for row in rows if row.is_released}
+        needed, marks = (*latest.values(), *released.values()), {}
+        for kind in (ManualGrade, FinalOverride):
+            marks.update(
+                await self._decrypt({row.item: row for row in needed if row.type == kind.TYPE}, kind)
+            )
+        return {
+            key: GradebookCell(
+                marks[row.item],
+                marks[released[key].item] if key in released else GradeMark(),
+                row.item,
+                not row.is_released,
+            )
+            for key, row in latest.items()
+        }
+
+    async def _decrypt(self, rows: Mapping[int, EncryptedRow], kind: type[C]) -> dict[int, GradeMark]:
+        new = {
+            key: row for number, row in rows.items() if (key := (number, row.commitment)) not in self._marks
+        }
+        decryptor, encrypted = self._session.decryptor, list(new.values())
+        results: list[C | CannotDecryptError] = []
+        if new and self._as_student:
+            results = await asyncio.to_thread(decryptor.decrypt_all_as_student, encrypted, kind)
+        elif new:
+            results = await decryptor.decrypt_all_as_staff(encrypted, kind)
+        for key, result in zip(new, results, strict=True):
+            match result:
+                case GradeContent(points=points):
+                    self._marks[key] = GradeMark(points)
+                case ManualGrade(points=points, exempt=exempt):
+                    self._marks[key] = GradeMark(points, exempt)
+                case ContentErasedError():
+                    self._marks[key] = GradeMark()
+        unreadable = GradeMark(unreadable=True)  # not cached: the key may arrive later
+        return {number: self._marks.get((number, row.commitment), unreadable) for number, row in rows.items()}
+
+    async def _find_missing_files(
+        self, statuses: Sequence[SubmissionStatusRow], assignments: Mapping[int, AssignmentRow]
+    ) -> dict[int, tuple[RequiredFile, ...]]:
+        """Return the required files that each submission awaiting a grade lacks."""
+        required = {
+            status.submission: files
+            for status in statuses
+            if status.submission
+            and status.needs_grading
+            and (files := assignments[status.assignment].content.required_files)
+        }
+        if self._as_student or not required:
+            return {}
+        rows = await self._session.query(list_submissions_by_id, tuple(required))
+        lists = await load_file_lists(self._session, rows)
+        return {number: find_missing_files(required[number], files) for number, files in lists.items()}
+
+
+def _days_late(status: SubmissionStatusRow, submitted: int | None) -> int:
+    """Count started days in cluster time, because the clock of a student's computer is untrusted."""
+    if submitted is None or not deadlines.has_passed(status.due, submitted):
+        return 0
+    return (submitted - deadlines.end_of_minute(status.due)) // deadlines.DAY + 1
+
+
+async def load_gradebook(
+    session: Session, *, course: int, student: int = 0, include_drafts: bool = False
+) -> Gradebook:
+    """Load a gradebook with all its cells and totals. See `GradebookLoader.open`."""
+    loader = await GradebookLoader.open(session, course, student=student, include_drafts=include_drafts)
+    lines: list[GradebookLine] = []
+    while batch := loader.book.lines[len(lines) : len(lines) + loader.batch_size]:
+        lines += await loader.load_lines(batch)
+    return replace(loader.book, lines=tuple(lines))

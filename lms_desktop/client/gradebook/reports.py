@@ -1,0 +1,75 @@
+"""Printable grade reports, signed by the instructor who issues them."""
+
+import asyncio
+import hashlib
+from collections.abc import Callable
+from pathlib import Path
+
+from lms_desktop.client.errors import CannotDecryptError
+from lms_desktop.client.files.file_names import portable_name
+from lms_desktop.client.files.printouts import render_grade_report, write_file
+from lms_desktop.client.gradebook.book import Gradebook, GradebookLine
+from lms_desktop.client.gradebook.explanation import (
+    explain_items,
+    explain_scheme,
+    explain_total,
+    format_total,
+)
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.deadlines import format_time_with_zone
+from lms_desktop.trust.grade_reports import GradeReport
+
+
+def report_name(line: GradebookLine) -> str:
+    """Return a file name that is unique within the school."""
+    return portable_name(f"{line.username} - {line.name}", suffix=".pdf")
+
+
+async def create_report(session: Session, book: Gradebook, line: GradebookLine) -> bytes:
+    """Return a signed PDF of a student's released grades.
+
+    Raises:
+        CannotDecryptError: One of the grades is unreadable, so the total would be wrong.
+    """
+    assert not book.include_drafts
+    if line.unreadable:
+        raise CannotDecryptError(
+            _("Some of this student's grades cannot be opened."),
+            location=line.name,
+            hint=_("Enter and release them again."),
+        )
+    summary = (
+        (_("School"), session.school),
+        (_("Course"), book.title),
+        (_("Student"), f"{line.name} ({line.username})"),
+        (_("Total"), format_total(book.scheme, line.percent)),
+        (_("Issued"), format_time_with_zone(await session.now_ms(), session.zone)),
+        (_("Instructor"), session.person.name),
+    )
+    grades = [
+        (row.item.title, " · ".join(filter(None, (row.score, row.category, row.note))))
+        for row in explain_items(book, line)
+    ]
+    pdf = await asyncio.to_thread(
+        render_grade_report, summary, grades, explain_total(book, line), explain_scheme(book.scheme)
+    )
+    report = GradeReport(session.person.number, book.course.course, hashlib.sha256(pdf).digest(), summary)
+    return report.sign(session.cluster_id, session.keys.signing).append_to(pdf)
+
+
+async def save_reports(
+    session: Session, book: Gradebook, folder: Path, on_progress: Callable[[int], None] = lambda done: None
+) -> list[str]:
+    """Write each student's report into `folder`, and return the names of those with unreadable grades.
+
+    Raises:
+        FileWriteError: A file cannot be written.
+    """
+    for done, line in enumerate(book.lines, 1):
+        if not line.unreadable:
+            await asyncio.to_thread(
+                write_file, folder / report_name(line), await create_report(session, book, line)
+            )
+        on_progress(done)
+    return [line.name for line in book.lines if line.unreadable]

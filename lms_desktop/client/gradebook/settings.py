@@ -1,0 +1,108 @@
+"""Saves a course's grading scheme and manual columns."""
+
+import re
+import secrets
+import time
+from collections.abc import Sequence
+
+from lms_desktop.assessment.grading_scheme import (
+    HUNDRED_PERCENT,
+    MAX_LABEL_LENGTH,
+    MAX_SCALE_STEPS,
+    GradingScheme,
+    ScaleStep,
+)
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.points import format_points, parse_points
+from lms_desktop.client.records import delete_records, load_records, save_record
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.gradebook import CourseScheme, ManualColumn, ManualGrade
+
+SCALE_PRESETS = {
+    N_("A to F"): "A 90\nB 80\nC 70\nD 60\nF 0",
+    N_(
+        "A to F with plus and minus"
+    ): "A 94\nA- 90\nB+ 87\nB 84\nB- 80\nC+ 77\nC 74\nC- 70\nD+ 67\nD 64\nD- 61\nF 0",
+    N_("1 (best) to 6"): "1 92\n2 81\n3 67\n4 50\n5 30\n6 0",
+    N_("Pass or fail"): N_("Pass 50\nFail 0"),
+}
+
+
+def parse_percent(text: str) -> int:
+    """Parse "12,5 %" into hundredths. Blank is 0. Raises InvalidInputError unless it is from 0 to 100."""
+    try:
+        return parse_points(text.strip().removesuffix("%"), maximum=HUNDRED_PERCENT) or 0
+    except InvalidInputError as error:
+        raise InvalidInputError(
+            _("“{text}” is not a valid percentage.").format(text=text),
+            hint=_("Enter a number from 0 to 100."),
+        ) from error
+
+
+def parse_scale(text: str) -> tuple[ScaleStep, ...]:
+    """Parse lines such as "B+ 87" into a scale, best grade first.
+
+    Raises:
+        InvalidInputError: A line is malformed or repeated, or no grade starts at 0.
+    """
+    steps: list[ScaleStep] = []
+    for line in filter(None, map(str.strip, text.splitlines())):
+        match = re.fullmatch(rf"(.{{1,{MAX_LABEL_LENGTH}}}?)\s+([\d.,]+)\s*%?", line)
+        if match is None:
+            raise InvalidInputError(
+                _("“{text}” is not a valid line of the grading scale.").format(text=line),
+                hint=_("Enter a grade and its lowest percentage, such as B+ 87."),
+            )
+        new = ScaleStep(match[1], parse_percent(match[2]))
+        if any(
+            new.label.casefold() == step.label.casefold() or new.minimum == step.minimum for step in steps
+        ):
+            raise InvalidInputError(
+                _("“{text}” repeats a grade or percentage of the grading scale.").format(text=line)
+            )
+        steps.append(new)
+    if len(steps) > MAX_SCALE_STEPS:
+        raise InvalidInputError(_("A grading scale can have at most {n} grades.").format(n=MAX_SCALE_STEPS))
+    if steps and all(step.minimum for step in steps):
+        raise InvalidInputError(_("The lowest grade of the grading scale must start at 0."))
+    return tuple(sorted(steps, key=lambda step: -step.minimum))
+
+
+def format_scale(scale: Sequence[ScaleStep]) -> str:
+    """The inverse of `parse_scale`."""
+    return "\n".join(f"{step.label} {format_points(step.minimum)}" for step in scale)
+
+
+async def save_scheme(session: Session, *, course: int, scheme: GradingScheme, replaces: int | None) -> None:
+    """Save a grading scheme, which changes students' totals at once.
+
+    Raises:
+        InvalidInputError: All weights are 0, or a colleague has changed the scheme since version `replaces`.
+    """
+    if scheme.weighted and not any(category.weight for category in scheme.categories):
+        raise InvalidInputError(_("Give at least one category a weight above 0."))
+    for current in await load_records(session, CourseScheme, course=course):
+        if current.row.item != replaces and current.row.author != session.person.number:
+            raise InvalidInputError(
+                _("{name} has just changed the grading scheme.").format(name=current.row.author_name),
+                hint=_("Press Esc to keep your changes as a draft, then reopen the form."),
+            )
+    await save_record(session, CourseScheme(scheme), course=course, replaces=replaces)
+
+
+async def save_manual_column(
+    session: Session, *, course: int, column: ManualColumn, item: int | None = None
+) -> int:
+    """Change the manual column `item`, or add one, and return its ID."""
+    item = item or int(time.time() * 1000) << 16 | secrets.randbits(16)  # IDs sort by creation time
+    await save_record(session, column, course=course, slot=item)
+    return item
+
+
+async def delete_manual_column(session: Session, *, course: int, item: int) -> None:
+    """Delete a manual column and its grades."""
+    columns = await load_records(session, ManualColumn, course=course, slot=item)
+    grades = await load_records(session, ManualGrade, course=course, slot=item)
+    await delete_records(session, [record.row for record in columns])
+    await delete_records(session, [record.row for record in grades])

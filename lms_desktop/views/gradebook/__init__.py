@@ -1,0 +1,1 @@
+"""The gradebook grid, its settings and charts, and the page that explains a total."""

@@ -1,0 +1,131 @@
+"""One student's grades in a course and the calculation of their total, for them and for staff."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.printouts import write_file
+from lms_desktop.client.gradebook.book import Gradebook
+from lms_desktop.client.gradebook.editing import mark_text
+from lms_desktop.client.gradebook.explanation import (
+    ExplainedItem,
+    explain_items,
+    explain_scheme,
+    explain_total,
+    format_total,
+)
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.reports import create_report, report_name
+from lms_desktop.i18n import _
+from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.widgets.common import (
+    Card,
+    ElidedLabel,
+    ScrollPage,
+    button,
+    clear_layout,
+    divider,
+    hbox,
+    label,
+    set_visible,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import choose_save_path
+from lms_desktop.views.widgets.tables import Column, Table
+
+SIDE_WIDTH = 330
+
+
+class CourseGradesPage(Page):
+    """The route's key is the course. Its item is the student, who defaults to the user."""
+
+    reload_on = Changes.GRADES | Changes.SUBMISSIONS | Changes.ASSIGNMENTS | Changes.PEOPLE
+    _book: Gradebook
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self.course_id = self._course = route.key
+        self._student: int = route.item or self.session.person.number
+        self._title, self._subtitle = ElidedLabel("", "title"), ElidedLabel("", "muted")
+        self._report = button(
+            _("Signed &report ..."), "course_grades.report", icon_name="print", on_click=self._choose_report
+        )
+        self.table: Table[ExplainedItem] = Table(
+            "course_grades.items",
+            _("Grades"),
+            [
+                Column(_("Title"), lambda row: row.item.title, strong=True),
+                Column(_("Category"), lambda row: row.category, 120, muted=True),
+                Column(_("Points"), lambda row: row.score, 100, right=True),
+                Column(_("Notes"), lambda row: row.note, 190, tip=lambda row: row.note),
+            ],
+            identity=lambda row: row.item.id,
+            sortable=False,
+        )
+        self.table.row_activated.connect(self._open)
+        self._calculation = Card(gap=10)
+        side = ScrollPage(self._calculation, None, padding=0)
+        side.setFixedWidth(SIDE_WIDTH)
+        header = hbox(vbox(self._title, self._subtitle, gap=2), self._report, stretch=0)
+        self.set_content(
+            wrap_layout(
+                vbox(header, hbox(self.table, side, gap=16), gap=14, margins=(24, 20, 24, 20), stretch=1)
+            )
+        )
+
+    def on_changes(self, changes: ChangeSet) -> None:
+        super().on_changes(changes.select(self.reload_on, student=self._student))
+
+    async def load(self) -> None:
+        """Load the student's grades and total."""
+        book = await load_gradebook(self.session, course=self._course, student=self._student)
+        if not book.lines:
+            raise InvalidInputError(_("This student is no longer in the course."))
+        self._book, line = book, book.lines[0]
+        self._title.set_full_text(_("Grades for {name}").format(name=line.name))
+        self._subtitle.set_full_text(book.title)
+        set_visible(self._report, book.course.is_staff)
+        rows = explain_items(book, line)
+        for number, (row, cell) in enumerate(zip(rows, line.cells, strict=False)):
+            if cell.is_draft:
+                draft = _("Draft: {grade}").format(grade=mark_text(cell.latest) or "–")
+                rows[number] = row._replace(note=" · ".join(filter(None, (draft, row.note))))
+        self.table.set_rows(rows)
+        steps = [
+            vbox(label(name, "strong", wrap=True), label(value, wrap=True), gap=2)
+            for name, value in explain_total(book, line)
+        ]
+        total = label(format_total(book.scheme, line.percent), "display", wrap=True)
+        rules = label(explain_scheme(book.scheme), "small", wrap=True)
+        clear_layout(self._calculation.body)
+        self._calculation.body.addLayout(
+            vbox(label(_("Course total"), "muted"), total, divider(), *steps, divider(), rules, gap=10)
+        )
+
+    def _open(self, row: ExplainedItem) -> None:
+        if (assignment := row.item.assignment) is None:
+            return
+        if self._book.course.teaches:
+            self.context.navigate(Route("grading", assignment.assignment, row.item.title, self._student))
+        else:
+            self.context.navigate(Route("assignment", assignment.assignment, self._book.title))
+
+    def _choose_report(self) -> None:
+        choose_save_path(
+            self,
+            _("Save signed report"),
+            report_name(self._book.lines[0]),
+            lambda path: self.tasks.start(self.save_report(path), busy=self._report),
+        )
+
+    async def save_report(self, path: Path) -> None:
+        """Sign what the page shows and write it as a PDF."""
+        await asyncio.to_thread(
+            write_file, path, await create_report(self.session, self._book, self._book.lines[0])
+        )
+        self.messages.success(_("Exported {name}").format(name=path.name), hint=str(path.parent))

@@ -1,0 +1,253 @@
+"""The gradebook's dialogs for manual columns, pasting, statistics and reports."""
+
+from __future__ import annotations
+
+import statistics
+from collections import Counter
+from collections.abc import Sequence
+from pathlib import Path
+
+from PySide6.QtWidgets import QComboBox, QProgressBar, QWidget
+
+from lms_desktop.assessment.totals import to_percent
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.gradebook.book import Gradebook, GradeItem
+from lms_desktop.client.gradebook.editing import CellEdit, mark_text, release_manual_grades, save_edits
+from lms_desktop.client.gradebook.explanation import format_percent
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.client.gradebook.reports import save_reports
+from lms_desktop.client.gradebook.settings import delete_manual_column, save_manual_column
+from lms_desktop.client.grading.points import format_points, parse_points
+from lms_desktop.i18n import _, ngettext
+from lms_desktop.school import limits
+from lms_desktop.school.gradebook import ManualColumn
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.bar_chart import Bar, BarChart, percent_histogram
+from lms_desktop.views.widgets.common import Banner, label, named, set_visible
+from lms_desktop.views.widgets.dialogs import ConfirmPrompt, Dialog, confirm, form_field, line_edit
+from lms_desktop.views.widgets.tables import Column, Table
+
+
+class ManualColumnDialog(Dialog):
+    """Adds a manual column, or edits `item`."""
+
+    def __init__(
+        self, parent: QWidget, context: PageContext, course: int, item: GradeItem | None = None
+    ) -> None:
+        super().__init__(
+            parent,
+            "column_dialog",
+            _("Edit column") if item else _("Add column"),
+            _("&Save"),
+            context.messages,
+        )
+        self._session, self._course, self._item = context.session, course, item.id if item else None
+        self._title = line_edit(
+            "column_dialog.title", _("Title"), item.title if item else "", limits.MAX_TITLE_LENGTH
+        )
+        self._points = line_edit(
+            "column_dialog.points", _("Points possible"), format_points(item.points) if item else "10", 10
+        )
+        hint = _("For work without a submission, such as an oral exam. Students can see the title.")
+        self.add(form_field(_("&Title"), self._title, hint), form_field(_("&Points possible"), self._points))
+        self.on_submit = self._save
+        FormAutosave(self, context, f"{course}/{self._item}")
+
+    async def _save(self) -> None:
+        title, points = (
+            self._title.text().strip(),
+            parse_points(self._points.text(), maximum=limits.MAX_POINTS),
+        )
+        if not title or not points:
+            raise InvalidInputError(_("Enter a title and the points possible."))
+        await save_manual_column(
+            self._session, course=self._course, column=ManualColumn(title, points), item=self._item
+        )
+
+
+def confirm_delete_column(parent: QWidget, context: PageContext, course: int, item: GradeItem) -> None:
+    """Ask before deleting a manual column."""
+    prompt = ConfirmPrompt(
+        _("Delete “{title}”?").format(title=item.title),
+        _("Its grades will be deleted too. To keep them, choose “Not counted” in the grading scheme."),
+        _("&Delete"),
+        danger=True,
+    )
+    confirm(
+        parent,
+        "delete_column",
+        prompt,
+        context.messages,
+        lambda: delete_manual_column(context.session, course=course, item=item.id),
+    )
+
+
+def confirm_release_column(parent: QWidget, context: PageContext, course: int, item: GradeItem) -> None:
+    """Ask before releasing a manual column or the final overrides."""
+
+    async def release() -> None:
+        count, skipped = await release_manual_grades(context.session, course=course, item=item.id)
+        text = ngettext("{n} grade released", "{n} grades released", count).format(n=count)
+        if skipped:
+            hint = _("Not signed in yet: {names}. Release again after their first sign-in.")
+            context.messages.warning(text, hint=hint.format(names=summarize_names(skipped)))
+        else:
+            context.messages.success(text)
+
+    prompt = ConfirmPrompt(
+        _("Release “{title}”?").format(title=item.title),
+        _("Students will see their grade in this column, and their totals will be updated."),
+        _("&Release"),
+    )
+    confirm(parent, "release_column", prompt, context.messages, release)
+
+
+def _add_progress_bar(dialog: Dialog) -> QProgressBar:
+    bar = named(QProgressBar(), f"{dialog.objectName()}.progress", _("Progress"))
+    bar.setTextVisible(False)
+    bar.setRange(0, 0)
+    bar.hide()
+    dialog.add_status(bar)
+    return bar
+
+
+class PasteGradesDialog(Dialog):
+    """Previews pasted cells, invalid ones first, and saves the valid ones as drafts."""
+
+    def __init__(self, parent: QWidget, context: PageContext, course: int, edits: Sequence[CellEdit]) -> None:
+        super().__init__(
+            parent, "paste_grades", _("Paste grades"), _("&Save drafts"), context.messages, width=860
+        )
+        self._session, self._course = context.session, course
+        self._summary = Banner()
+        self._table: Table[CellEdit] = Table(
+            "paste_grades.cells",
+            _("Pasted grades"),
+            [
+                Column(_("Student"), lambda edit: edit.name, 170, strong=True),
+                Column(_("Column"), lambda edit: edit.item.title, 170, muted=True),
+                Column(
+                    _("Change"),
+                    lambda edit: f"{mark_text(edit.before.latest) or '–'} → {edit.text}",
+                    130,
+                    tone=lambda edit: "danger" if edit.error else "success",
+                ),
+                Column(_("Problem"), lambda edit: edit.error, tip=lambda edit: edit.error),
+            ],
+            identity=id,
+        )
+        hint = _(
+            "Blank cells are ignored. To match rows by student, copy a column of names or usernames too."
+        )
+        self.add(self._summary, self._table, label(hint, "muted", wrap=True))
+        self._bar = _add_progress_bar(self)
+        self.on_submit = self._save
+        self._show_edits(edits)
+        self.submit_button.setEnabled(bool(self._changes))
+
+    def _show_edits(self, edits: Sequence[CellEdit]) -> None:
+        self._changes = [edit for edit in edits if edit.is_change]
+        invalid = [edit for edit in edits if edit.error]
+        text = _("Grades to change: {changes}. Skipped because of a problem: {invalid}.")
+        self._summary.set_message(
+            text.format(changes=len(self._changes), invalid=len(invalid)), "warning" if invalid else "accent"
+        )
+        self._table.set_rows(invalid + self._changes)
+        self._table.fit_to_rows(10)
+
+    async def _save(self) -> None:
+        count = len(self._changes)
+        self._bar.setMaximum(count)
+        self._bar.show()
+        if failed := await save_edits(
+            self._session, course=self._course, edits=self._changes, on_progress=self._bar.setValue
+        ):
+            self._show_edits(failed)
+            raise InvalidInputError(_("The grades listed here were not saved. All others were."))
+        self.messages.success(ngettext("{n} grade saved", "{n} grades saved", count).format(n=count))
+
+
+class GradeStatisticsDialog(Dialog):
+    """Charts the distribution of the totals, or of the latest grades in one column."""
+
+    def __init__(
+        self, parent: QWidget, context: PageContext, book: Gradebook, item: GradeItem | None
+    ) -> None:
+        super().__init__(
+            parent, "statistics", _("Grade distribution"), _("Close"), context.messages, width=720
+        )
+        self.cancel_button.hide()
+        self._book = book
+        choice = named(QComboBox(), "statistics.column", _("Column"))
+        choice.addItems([_("Course total"), *(column.title for column in book.items)])
+        self._summary = label(wrap=True)
+        self._histogram = BarChart("statistics.histogram", _("Students by percentage"))
+        self._scale = BarChart("statistics.scale", _("Students by grade"))
+        by_grade = form_field(_("Students by grade"), self._scale)
+        set_visible(by_grade, bool(book.scheme.scale))
+        self.add(choice, self._summary, form_field(_("Students by percentage"), self._histogram), by_grade)
+        choice.setCurrentIndex(book.items.index(item) + 1 if item in book.items else 0)
+        choice.currentIndexChanged.connect(self._show_column)
+        self._show_column(choice.currentIndex())
+
+    def _show_column(self, choice: int) -> None:
+        book = self._book
+        results = [line.percent for line in book.lines]
+        if choice:
+            marks, possible = (
+                (line.cells[choice - 1].latest for line in book.lines),
+                book.items[choice - 1].points,
+            )
+            results = [
+                to_percent(mark.points, possible)
+                for mark in marks
+                if mark.points is not None and not mark.exempt
+            ]
+        percents = [percent for percent in results if percent is not None]
+        grades = Counter(map(book.scheme.scale_label, percents))
+        self._histogram.set_bars(percent_histogram(percent / 100 for percent in percents))
+        self._scale.set_bars([Bar(step.label, grades[step.label]) for step in reversed(book.scheme.scale)])
+        if not percents:
+            self._summary.setText(_("No grades yet."))
+            return
+        values = {
+            "mean": statistics.mean(percents),
+            "median": statistics.median(percents),
+            "low": min(percents),
+            "high": max(percents),
+        }
+        text = _("Graded: {n} of {total} · Mean {mean} · Median {median} · Range {low} to {high}")
+        texts = {name: format_percent(round(value)) for name, value in values.items()}
+        self._summary.setText(text.format(n=len(percents), total=len(book.lines), **texts))
+
+
+class GradeReportsDialog(Dialog):
+    """Writes a signed report for every student, with progress. Cancel stops it."""
+
+    def __init__(self, parent: QWidget, context: PageContext, course: int, folder: Path) -> None:
+        super().__init__(
+            parent, "grade_reports", _("Save signed reports"), _("&Sign and save"), context.messages
+        )
+        self._session, self._course, self._folder = context.session, course, folder
+        text = _(
+            "One PDF per student, with their released grades and total, will be saved in {folder}. "
+            "Earlier reports there are replaced."
+        )
+        self.add(label(text.format(folder=folder), wrap=True))
+        self._bar = _add_progress_bar(self)
+        self.on_submit = self._save
+
+    async def _save(self) -> None:
+        self._bar.show()
+        book = await load_gradebook(self._session, course=self._course)
+        self._bar.setMaximum(len(book.lines))
+        skipped = await save_reports(self._session, book, self._folder, self._bar.setValue)
+        count = len(book.lines) - len(skipped)
+        text = ngettext("{n} report saved", "{n} reports saved", count).format(n=count)
+        if skipped:
+            hint = _("Skipped because some grades cannot be opened: {names}.")
+            self.messages.warning(text, hint=hint.format(names=summarize_names(skipped)))
+        else:
+            self.messages.success(text, hint=str(self._folder))

@@ -1,0 +1,297 @@
+"""The gradebook's editable grid. Names are row headers, so they stay in view while it scrolls."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from operator import attrgetter
+from typing import Any
+
+from PySide6.QtCore import QSize, Qt, Signal
+from PySide6.QtGui import QGuiApplication, QKeyEvent, QKeySequence
+from PySide6.QtWidgets import (
+    QAbstractItemDelegate,
+    QHeaderView,
+    QLineEdit,
+    QStyleOptionHeader,
+    QStyleOptionViewItem,
+    QTableView,
+    QWidget,
+)
+
+from lms_desktop.client.courses.file_requirements import format_requirements
+from lms_desktop.client.gradebook.book import Gradebook, GradebookCell, GradebookLine, GradeItem
+from lms_desktop.client.gradebook.editing import CellEdit, mark_text, parse_edit
+from lms_desktop.client.gradebook.explanation import format_percent, format_total
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.i18n import _
+from lms_desktop.views.widgets.common import named, plain_tooltip
+from lms_desktop.views.widgets.tables import PADDING, ROW_HEIGHT, Column, Index, PillDelegate, RowsModel
+
+FIRST_ITEM_COLUMN = 2
+ITEM_WIDTH = 140
+NAME_WIDTH = 180
+LOADING = "…"
+_STUDENT = attrgetter("student")
+_Role = Qt.ItemDataRole
+_EDIT_ROLE = _Role.EditRole
+
+
+def cell_appearance(item: GradeItem, cell: GradebookCell) -> tuple[str, str | None]:
+    """Return a cell's text and the tone of its pill. A released grade has no pill."""
+    mark = cell.latest
+    tone = "warning" if cell.is_draft else None
+    if mark.exempt:
+        return _("Exempt"), tone or ""
+    if mark.unreadable:
+        return _("unreadable"), "danger"
+    tone = "accent" if cell.needs_grading else tone
+    if mark.points is not None:
+        text = format_percent(mark.points) if item.is_override else format_points(mark.points)
+        return _("{points} (late)").format(
+            points=text
+        ) if mark.days_late else text, "danger" if mark.points > item.points else tone
+    if cell.submitted:
+        return _("files missing") if cell.missing_files else _("submitted"), tone
+    return (_("missing"), "danger") if cell.missing else ("–", tone)
+
+
+def _cell_tooltip(item: GradeItem, cell: GradebookCell) -> str:
+    notes = [_("Late.")] if cell.late else []
+    if cell.is_draft:
+        notes.append(_("Draft. The student sees: {grade}").format(grade=mark_text(cell.released) or "–"))
+    if (cell.latest.points or 0) > item.points:
+        notes.append(_("Above the points possible."))
+    if cell.missing_files:
+        notes.append(_("Missing: {files}.").format(files=format_requirements(cell.missing_files)))
+    return "\n".join(notes)
+
+
+def _sort_key(points: int | None) -> int:
+    return -1 if points is None else points
+
+
+class GradebookModel(RowsModel[GradebookLine]):
+    """A gradebook's lines. Emits `edited(CellEdit)` when the user changes a cell.
+
+    Attributes:
+        unsaved: Edits by (student, item ID), which are displayed until the ledger has them.
+    """
+
+    edited = Signal(object)
+    book: Gradebook
+
+    def __init__(self, parent: QWidget) -> None:
+        super().__init__((), parent)
+        self.unsaved: dict[tuple[int, int], CellEdit] = {}
+
+    def set_columns(self, book: Gradebook) -> None:
+        """Replace the columns and remove all rows."""
+        self.set_rows(())
+        self.beginResetModel()
+        self.book = book
+        self.columns = (
+            Column(_("Username"), lambda line: line.username, muted=True),
+            Column(_("Total"), self._total_text, strong=True, key=lambda line: _sort_key(line.percent)),
+            *(self._item_column(number, item) for number, item in enumerate(book.columns)),
+            Column(
+                _("Read"),
+                lambda line: f"{line.read} / {self.book.course.materials}" if line.total else LOADING,
+                key=lambda line: line.read,
+            ),
+        )
+        self.endResetModel()
+
+    def _total_text(self, line: GradebookLine) -> str:
+        return format_total(self.book.scheme, line.percent) if line.total else LOADING
+
+    def _item_column(self, number: int, item: GradeItem) -> Column[GradebookLine]:
+        def cell(line: GradebookLine) -> GradebookCell:
+            return line.cells[number] if number < len(line.cells) else GradebookCell()
+
+        def appearance(line: GradebookLine) -> tuple[str, Any]:
+            if edit := self.unsaved.get((line.student, item.id)):
+                return edit.text or "–", "danger" if edit.error else ""
+            return cell_appearance(item, cell(line)) if number < len(line.cells) else (LOADING, None)
+
+        def tooltip(line: GradebookLine) -> str:
+            edit = self.unsaved.get((line.student, item.id))
+            return (edit.error or _("Waiting to sync.")) if edit else _cell_tooltip(item, cell(line))
+
+        detail = _("Extra credit: {points}") if item.rule.extra_credit else _("Out of {points}")
+        detail = _("% or grade") if item.is_override else detail.format(points=format_points(item.points))
+        return Column(
+            f"{item.title}\n{detail}",
+            lambda line: appearance(line)[0],
+            tone=lambda line: appearance(line)[1],
+            key=lambda line: _sort_key(cell(line).latest.points),
+            tip=tooltip,
+        )
+
+    def update_lines(self, lines: Sequence[GradebookLine]) -> None:
+        """Show reloaded lines, and forget the edits that they include or supersede."""
+        for line in lines if self.unsaved else ():
+            for item, cell in zip(self.book.columns, line.cells, strict=False):
+                edit = self.unsaved.get((line.student, item.id))
+                if edit and not edit.error and (cell != edit.before or not edit.is_change):
+                    del self.unsaved[line.student, item.id]
+        self.update_rows(lines, _STUDENT)
+
+    def item_number(self, index: Index) -> int | None:
+        """Return the position in `book.columns` of a grade cell, or None for any other or unloaded cell."""
+        number = index.column() - FIRST_ITEM_COLUMN
+        return number if 0 <= number < len(self.row_at(index.row()).cells) else None
+
+    def headerData(self, section: int, orientation: Qt.Orientation, role: int = _Role.DisplayRole) -> Any:
+        if role == _Role.ToolTipRole:
+            return plain_tooltip(self.headerData(section, orientation) or "")
+        if orientation == Qt.Orientation.Vertical and role == _Role.DisplayRole and section < self.rowCount():
+            return self.row_at(section).name
+        return super().headerData(section, orientation, role)
+
+    def flags(self, index: Index) -> Qt.ItemFlag:
+        number = self.item_number(index)
+        is_editable = number is not None and self.book.can_edit(self.book.columns[number])
+        return super().flags(index) | Qt.ItemFlag.ItemIsEditable if is_editable else super().flags(index)
+
+    def data(self, index: Index, role: int = _Role.DisplayRole) -> Any:
+        if role != _EDIT_ROLE:
+            return super().data(index, role)
+        if (number := self.item_number(index)) is None:
+            return super().data(index)
+        line, item = self.row_at(index.row()), self.book.columns[number]
+        edit, mark = self.unsaved.get((line.student, item.id)), line.cells[number].latest
+        unit = "%" if item.is_override and mark.points is not None else ""  # a scale may use numbers too
+        return edit.text if edit else mark_text(mark) + unit
+
+    def enter(self, index: Index, text: str, before: GradebookCell | None = None) -> None:
+        """Enter text in a grade cell. `before` is the cell as the user saw it, if it may have changed."""
+        if (number := self.item_number(index)) is None:
+            return
+        edit = parse_edit(self.book, self.row_at(index.row()), number, text)
+        edit = edit._replace(before=before or edit.before)
+        earlier = self.unsaved.pop((edit.student, edit.item.id), None)
+        if edit.error or edit.is_change or (earlier and not earlier.error):
+            self.unsaved[edit.student, edit.item.id] = edit
+            self.edited.emit(edit)
+        self.dataChanged.emit(index, index)
+
+
+class _GradeEditor(QLineEdit):
+    before: GradebookCell | None = None
+
+
+class _GradeDelegate(PillDelegate):
+    def __init__(self, model: GradebookModel) -> None:
+        super().__init__(model)
+        self._model = model
+
+    def createEditor(self, parent: QWidget, option: QStyleOptionViewItem, index: Index) -> QWidget:
+        name = _("Grade for {name}").format(name=self._model.row_at(index.row()).name)
+        return named(_GradeEditor(parent), "gradebook.cell", name)
+
+    def setEditorData(self, editor: Any, index: Index) -> None:
+        if editor.before is None:  # Qt calls this again when the row reloads, which would discard typing
+            editor.before = self._model.row_at(index.row()).cells[index.column() - FIRST_ITEM_COLUMN]
+            editor.setText(index.data(_EDIT_ROLE))
+
+    def setModelData(self, editor: Any, model: Any, index: Index) -> None:
+        self._model.enter(index, editor.text(), editor.before)
+
+
+class _FixedHeader(QHeaderView):
+    """A header of constant thickness. Qt's own measures up to 200 sections through the Python model."""
+
+    def __init__(self, orientation: Qt.Orientation, parent: QWidget) -> None:
+        super().__init__(orientation, parent)
+        self.setDefaultSectionSize(ROW_HEIGHT if orientation == Qt.Orientation.Vertical else ITEM_WIDTH)
+        self.setSectionsClickable(True)
+
+    def initStyleOptionForIndex(self, option: QStyleOptionHeader, section: int) -> None:
+        """Elide each line separately, in the middle, because titles often end in a number."""
+        super().initStyleOptionForIndex(option, section)
+        is_title = self.orientation() == Qt.Orientation.Horizontal
+        width = self.sectionSize(section) - PADDING if is_title else NAME_WIDTH - 3 * PADDING
+        elide = self.fontMetrics().elidedText
+        option.text = "\n".join(
+            elide(line, Qt.TextElideMode.ElideMiddle, width) for line in option.text.split("\n")
+        )
+
+    def sizeHint(self) -> QSize:
+        return QSize(NAME_WIDTH, 2 * self.fontMetrics().height() + 18)
+
+
+class GradeGrid(QTableView):
+    """Emits `open_requested` on Enter, `student_clicked(line)` and `paste_requested(text)`."""
+
+    open_requested = Signal()
+    student_clicked = Signal(object)
+    paste_requested = Signal(str)
+
+    def __init__(self) -> None:
+        super().__init__()
+        named(self, "gradebook.table", _("Gradebook"))
+        self.rows = GradebookModel(self)
+        names, titles = (
+            _FixedHeader(Qt.Orientation.Vertical, self),
+            _FixedHeader(Qt.Orientation.Horizontal, self),
+        )
+        names.setProperty("role", "names")
+        self.setVerticalHeader(names)
+        self.setHorizontalHeader(titles)
+        self.setModel(self.rows)
+        self.setItemDelegate(_GradeDelegate(self.rows))
+        self.setSelectionMode(QTableView.SelectionMode.ContiguousSelection)
+        self.setShowGrid(False)
+        self.setWordWrap(False)
+        self.setTabKeyNavigation(False)
+        self.setCornerButtonEnabled(False)
+        names.setSectionResizeMode(QHeaderView.ResizeMode.Fixed)
+        names.sectionClicked.connect(lambda row: self.student_clicked.emit(self.rows.row_at(row)))
+        titles.setStretchLastSection(True)
+        titles.setSortIndicatorClearable(True)
+        titles.setSortIndicator(-1, Qt.SortOrder.AscendingOrder)
+        self.setSortingEnabled(True)
+
+    def show_book(self, book: Gradebook) -> None:
+        """Show a gradebook's columns and students. Loaded cells stay if the columns are the same."""
+        if not self.rows.columns or self.rows.book.columns != book.columns:
+            self.commit_editor()
+            self.sortByColumn(-1, Qt.SortOrder.AscendingOrder)
+            self.rows.set_columns(book)
+        self.rows.book = book
+        shown = {(line.student, line.name, line.username): line for line in self.rows.rows}
+        lines = {(line.student, line.name, line.username): line for line in book.lines}
+        if shown.keys() != lines.keys():
+            self.commit_editor()
+            self.rows.set_rows([shown.get(key, line) for key, line in lines.items()])
+
+    def commit_editor(self) -> None:
+        """Save what is being typed, if anything."""
+        if (editor := self.indexWidget(self.currentIndex())) is not None:
+            self.commitData(editor)
+            self.closeEditor(editor, QAbstractItemDelegate.EndEditHint.NoHint)
+
+    def closeEditor(self, editor: QWidget, hint: QAbstractItemDelegate.EndEditHint) -> None:
+        """After Enter, move down as a spreadsheet does."""
+        super().closeEditor(editor, hint)
+        below = self.currentIndex().siblingAtRow(self.currentIndex().row() + 1)
+        if hint == QAbstractItemDelegate.EndEditHint.SubmitModelCache and below.isValid():
+            self.setCurrentIndex(below)
+
+    def keyPressEvent(self, event: QKeyEvent) -> None:
+        if self.state() == QTableView.State.EditingState or not self.currentIndex().isValid():
+            super().keyPressEvent(event)
+        elif event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
+            self.open_requested.emit()
+        elif event.key() == Qt.Key.Key_Delete:
+            self.rows.enter(self.currentIndex(), "")
+        elif event.matches(QKeySequence.StandardKey.Paste):
+            self.setCurrentIndex(min(self.selectedIndexes(), default=self.currentIndex()))
+            self.paste_requested.emit(QGuiApplication.clipboard().text())
+        elif event.matches(QKeySequence.StandardKey.Copy):
+            rows: dict[int, list[str]] = {}
+            for index in sorted(self.selectedIndexes()):
+                rows.setdefault(index.row(), []).append(index.data(_EDIT_ROLE))
+            QGuiApplication.clipboard().setText("\n".join(map("\t".join, rows.values())))
+        else:
+            super().keyPressEvent(event)

@@ -1,0 +1,344 @@
+"""The gradebook page. It decrypts the visible cells first, then loads and totals the rest."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import defaultdict
+from dataclasses import replace
+from functools import partial
+from itertools import chain, islice
+from pathlib import Path
+
+from PySide6.QtWidgets import QCheckBox
+from shiboken6 import isValid
+
+from lms_desktop.client.errors import ClientError, InvalidInputError
+from lms_desktop.client.files.file_names import portable_name
+from lms_desktop.client.gradebook.book import Gradebook, GradebookLine, GradeItem
+from lms_desktop.client.gradebook.editing import CellEdit, parse_paste, save_edits
+from lms_desktop.client.gradebook.export import GradebookFormat, export_gradebook
+from lms_desktop.client.gradebook.loading import GradebookLoader
+from lms_desktop.client.grading.grades import preview_release
+from lms_desktop.i18n import N_, _
+from lms_desktop.school.changes import ChangeSet
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.views.gradebook import dialogs
+from lms_desktop.views.gradebook.grid import FIRST_ITEM_COLUMN, ITEM_WIDTH, NAME_WIDTH, GradeGrid
+from lms_desktop.views.gradebook.scheme_dialog import SchemeDialog
+from lms_desktop.views.screen.page import Page, PageContext, Route
+from lms_desktop.views.widgets.common import (
+    Card,
+    ElidedLabel,
+    EmptyState,
+    button,
+    hbox,
+    label,
+    menu_button,
+    named,
+    pill,
+    set_visible,
+    vbox,
+    wrap_layout,
+)
+from lms_desktop.views.widgets.dialogs import choose_folder, choose_save_path
+from lms_desktop.views.widgets.tables import ROW_HEIGHT
+
+_LINE_AREAS = Changes.GRADES | Changes.SUBMISSIONS | Changes.PROGRESS
+_EXPORTS = {
+    GradebookFormat.XLSX: N_("&Excel workbook ..."),
+    GradebookFormat.CSV: N_("&CSV ..."),
+    GradebookFormat.CANVAS: N_("CSV for Can&vas ..."),
+    GradebookFormat.MOODLE: N_("CSV for &Moodle ..."),
+}
+
+
+class GradebookPage(Page):
+    """The gradebook of one course."""
+
+    reload_on = _LINE_AREAS | Changes.ASSIGNMENTS | Changes.PEOPLE | Changes.COURSES
+    shortcut_help = (
+        (N_("Enter"), N_("Grade the selected student. On a total, show its calculation")),
+        (N_("F2"), N_("Edit the selected grade")),
+        (N_("Ctrl+V"), N_("Paste grades from a spreadsheet")),
+    )
+
+    _line_task: asyncio.Task[None]
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context)
+        self.course_id = self._course = route.key
+        self._loader: GradebookLoader | None = None
+        self._stale: set[int] = set()  # students whose lines have to be loaded
+        self._complete = asyncio.Event()
+        self._cell_locks: defaultdict[tuple[int, int], asyncio.Lock] = defaultdict(asyncio.Lock)
+        self.table = GradeGrid()
+        self.table.rows.edited.connect(lambda edit: context.run_save(self._save(edit)))
+        self.table.open_requested.connect(self._open_cell)
+        self.table.student_clicked.connect(self._open_student)
+        self.table.paste_requested.connect(lambda text: self.tasks.start(self._paste(text), key="action"))
+        self._title = ElidedLabel("", "muted")
+        self._status = label("", "small")
+        self._drafts = named(
+            QCheckBox(_("Include &drafts in totals")), "gradebook.drafts", _("Include drafts in totals")
+        )
+        self._drafts.toggled.connect(lambda _checked: self.refresh())
+        self._empty = Card(
+            EmptyState("people", _("No students enrolled"), _("Enrol students on the course's People tab."))
+        )
+        self._create_actions()
+        header = hbox(
+            vbox(label(_("Gradebook"), "title"), self._title, gap=2),
+            self._statistics,
+            self._columns,
+            self._scheme,
+            self._reports,
+            self._export_menu,
+            self._release,
+            stretch=0,
+        )
+        hint = ElidedLabel(_("Type points or EX (exempt), or paste from a spreadsheet."), "small")
+        legend = hbox(
+            pill(_("Draft"), "warning"),
+            pill(_("Needs grading"), "accent"),
+            hint,
+            self._status,
+            self._drafts,
+            stretch=2,
+        )
+        self.set_content(
+            wrap_layout(
+                vbox(
+                    header, legend, vbox(self.table, self._empty), gap=10, margins=(24, 20, 24, 20), stretch=2
+                )
+            )
+        )
+
+    def _create_actions(self) -> None:
+        start, context = partial(self.tasks.start, key="action"), self.context
+        self._statistics = button(
+            _("S&tatistics"), "gradebook.statistics", on_click=lambda: start(self._show_statistics())
+        )
+        self._columns = menu_button(
+            "gradebook.columns",
+            _("&Columns"),
+            [
+                (
+                    "add",
+                    "plus",
+                    _("&Add column ..."),
+                    lambda: dialogs.ManualColumnDialog(self, context, self._course).open(),
+                ),
+                ("edit", "edit", _("&Edit column ..."), lambda: start(self._edit_column())),
+                ("delete", "close", _("&Delete column ..."), lambda: start(self._delete_column())),
+            ],
+        )
+        self._scheme = button(
+            _("&Scheme ..."),
+            "gradebook.scheme",
+            accessible_name=_("Grading scheme"),
+            on_click=lambda: SchemeDialog(self, context, self.table.rows.book).open(),
+        )
+        self._reports = button(
+            _("Re&ports ..."),
+            "gradebook.reports",
+            on_click=lambda: choose_folder(self, _("Save signed reports"), self.save_reports),
+        )
+        self._export_menu = menu_button(
+            "gradebook.export",
+            _("&Export"),
+            [
+                (layout, "table", _(text), partial(self._choose_export, layout))
+                for layout, text in _EXPORTS.items()
+            ],
+        )
+        self._release = button(
+            _("&Release ..."),
+            "gradebook.release",
+            kind="primary",
+            tooltip=_("Release the drafts in the selected column"),
+            on_click=lambda: start(self._release_column()),
+        )
+
+    async def load(self) -> None:
+        """Show the first screen of grades, and mark every line for loading."""
+        self._complete.clear()
+        loader = await GradebookLoader.open(
+            self.session, self._course, include_drafts=self._drafts.isChecked(), previous=self._loader
+        )
+        book, course = loader.book, loader.book.course
+        first_screen = []
+        if not self.is_loaded:
+            size = self.window().size()
+            columns = max(1, (size.width() - NAME_WIDTH) // ITEM_WIDTH - FIRST_ITEM_COLUMN)
+            first_screen = await loader.load_lines(book.lines[: size.height() // ROW_HEIGHT], columns=columns)
+        self._loader, self._stale = loader, {line.student for line in book.lines}
+        self.table.show_book(book)
+        self.table.rows.update_lines(first_screen)
+        self._title.set_full_text(book.title)
+        set_visible(self.table, bool(book.lines))
+        set_visible(self._empty, not book.lines)
+        set_visible(self._reports, course.is_staff)
+        set_visible(self._release, not course.archived)
+        for widget in (self._columns, self._scheme):
+            set_visible(widget, course.is_staff and not course.archived)
+        self._start_loading(loader)
+
+    async def apply_changes(self, changes: ChangeSet) -> None:
+        """Reload only the lines of the students concerned, if possible."""
+        if self._loader is None or changes.students is None or changes.areas not in _LINE_AREAS:
+            await self.load()
+        else:
+            self._reload_lines(changes.students)
+
+    def on_leave(self) -> None:
+        self.table.commit_editor()
+
+    def _reload_lines(self, students: frozenset[int]) -> None:
+        self._stale |= students
+        if self._loader is not None and self._line_task.done():
+            self._start_loading(self._loader)
+
+    def _start_loading(self, loader: GradebookLoader) -> None:
+        self._complete.clear()
+        self._line_task = self.tasks.start(self._load_stale_lines(loader), key="lines")
+
+    async def _load_stale_lines(self, loader: GradebookLoader) -> None:
+        while batch := self._next_batch(loader.batch_size):
+            students = {line.student for line in batch}
+            self._stale -= students  # first, so that a change during the load marks them again
+            try:
+                self.table.rows.update_lines(await loader.load_lines(batch))
+            except ClientError:
+                self._stale |= students
+                raise
+            if self._stale:
+                self._status.setText(_("Calculating totals: {n} left").format(n=len(self._stale)))
+        self._status.setText("")
+        self.refresh_after(loader.due_dates)
+        self._complete.set()
+
+    def _next_batch(self, size: int) -> list[GradebookLine]:
+        """Return stale lines, starting at the top of the viewport."""
+        lines, top = self.table.rows.rows, max(self.table.rowAt(0), 0)
+        return list(
+            islice((line for line in chain(lines[top:], lines[:top]) if line.student in self._stale), size)
+        )
+
+    async def _complete_book(self) -> Gradebook:
+        """Wait for every line, and return the gradebook in display order."""
+        self._reload_lines(frozenset())  # retries after an error
+        await self._complete.wait()
+        return replace(self.table.rows.book, lines=self.table.rows.rows)
+
+    async def _save(self, edit: CellEdit) -> bool:
+        """Save one cell, even if the page closes meanwhile. A failed edit stays in its cell."""
+        key, unsaved = (edit.student, edit.item.id), self.table.rows.unsaved
+        try:
+            async with self._cell_locks[key]:
+                failed = (
+                    [edit]
+                    if edit.error
+                    else await save_edits(self.session, course=self._course, edits=[edit])
+                )
+        except ClientError as error:
+            failed = [edit._replace(error=f"{error.message} {error.hint}")]
+        source = f"gradebook.{key}"
+        self.messages.resolved.emit(source)
+        for failure in failed:
+            if unsaved.get(key, edit) is edit:
+                unsaved[key] = failure
+            text = _("“{text}” was not saved for {name}.").format(text=edit.text, name=edit.name)
+            self.messages.error(InvalidInputError(text, hint=failure.error), source)
+        if failed and isValid(self.table):
+            self.table.viewport().update()
+        return not failed
+
+    def _selected_item(self) -> GradeItem | None:
+        number = self.table.rows.item_number(self.table.currentIndex())
+        return None if number is None else self.table.rows.book.columns[number]
+
+    def _require_item(self, *, manual: bool = False) -> GradeItem:
+        item = self._selected_item()
+        if manual and (item is None or item.assignment or item.is_override):
+            raise InvalidInputError(
+                _("Select a cell in a column that you added."),
+                hint=_("Assignments are edited on the course page."),
+            )
+        if item is None:
+            raise InvalidInputError(_("Select a cell in a grade column first."))
+        return item
+
+    async def _paste(self, text: str) -> None:
+        book = await self._complete_book()
+        column = book.columns.index(self._require_item())
+        edits = await asyncio.to_thread(
+            parse_paste, book, text, row=self.table.currentIndex().row(), column=column
+        )
+        dialogs.PasteGradesDialog(self, self.context, self._course, edits).open()
+
+    async def _edit_column(self) -> None:
+        dialogs.ManualColumnDialog(self, self.context, self._course, self._require_item(manual=True)).open()
+
+    async def _delete_column(self) -> None:
+        dialogs.confirm_delete_column(self, self.context, self._course, self._require_item(manual=True))
+
+    async def _release_column(self) -> None:
+        from lms_desktop.views.grading.release_dialogs import ReleaseDialog  # not needed for the first screen
+
+        item = self._require_item()
+        for lock in list(self._cell_locks.values()):
+            async with lock:  # include the grade that was typed last
+                pass
+        if item.assignment is None:
+            dialogs.confirm_release_column(self, self.context, self._course, item)
+            return
+        preview = await preview_release(self.session, assignment=item.assignment.assignment)
+        released = {
+            line.row.student
+            for line in preview.lines
+            if line.row.released and not line.row.has_unreleased_changes
+        }
+        ReleaseDialog(self, self.context, preview, released, self.context.refresh_status).open()
+
+    async def _show_statistics(self) -> None:
+        dialogs.GradeStatisticsDialog(
+            self, self.context, await self._complete_book(), self._selected_item()
+        ).open()
+
+    def _choose_export(self, layout: GradebookFormat) -> None:
+        title = _("{title} gradebook").format(title=self.table.rows.book.title)
+        name = portable_name(title, suffix=".xlsx" if layout is GradebookFormat.XLSX else ".csv")
+        choose_save_path(
+            self,
+            _("Export gradebook"),
+            name,
+            lambda path: self.tasks.start(self.export(path, layout), busy=self._export_menu),
+        )
+
+    async def export(self, path: Path, layout: GradebookFormat) -> None:
+        """Write the gradebook to a file once every line has loaded."""
+        await export_gradebook(await self._complete_book(), path, layout)
+        self.messages.success(_("Exported {name}").format(name=path.name), hint=str(path.parent))
+
+    def save_reports(self, folder: Path) -> None:
+        """Offer to write every student's signed report into a subfolder named after the course."""
+        book = self.table.rows.book
+        dialogs.GradeReportsDialog(
+            self, self.context, self._course, folder / portable_name(book.title)
+        ).open()
+
+    def _open_student(self, line: GradebookLine) -> None:
+        self.context.navigate(Route("course_grades", self._course, line.name, line.student))
+
+    def _open_cell(self) -> None:
+        """Open a cell's submission or editor. The username opens the first ungraded submission."""
+        index, item = self.table.currentIndex(), self._selected_item()
+        line, columns = self.table.rows.row_at(index.row()), self.table.rows.book.columns
+        if index.column() == 0 and columns[0].assignment:
+            item = columns[next((number for number, cell in enumerate(line.cells) if cell.needs_grading), 0)]
+        if item is None:
+            self._open_student(line)
+        elif item.assignment is not None:
+            self.context.navigate(Route("grading", item.assignment.assignment, item.title, line.student))
+        elif self.table.rows.book.can_edit(item):
+            self.table.edit(index)

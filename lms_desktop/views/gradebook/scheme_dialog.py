@@ -1,0 +1,286 @@
+"""The form for a course's grading scheme."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from functools import partial
+from typing import NamedTuple
+
+from PySide6.QtCore import Signal
+from PySide6.QtWidgets import QCheckBox, QComboBox, QLineEdit, QSpinBox, QTabWidget, QWidget
+
+from lms_desktop.assessment.grading_scheme import (
+    HUNDRED_PERCENT,
+    MAX_CATEGORIES,
+    MAX_DROPPED,
+    MAX_LABEL_LENGTH,
+    GradeCategory,
+    GradeItemRule,
+    GradingScheme,
+    LatePolicy,
+)
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.gradebook.book import Gradebook
+from lms_desktop.client.gradebook.explanation import category_name, format_percent
+from lms_desktop.client.gradebook.settings import (
+    SCALE_PRESETS,
+    format_scale,
+    parse_percent,
+    parse_scale,
+    save_scheme,
+)
+from lms_desktop.client.grading.points import format_points
+from lms_desktop.i18n import _
+from lms_desktop.views.screen.autosave import FormAutosave
+from lms_desktop.views.screen.page import PageContext
+from lms_desktop.views.widgets.common import (
+    Banner,
+    ElidedLabel,
+    LayoutItem,
+    ScrollPage,
+    button,
+    clear_layout,
+    divider,
+    hbox,
+    icon_button,
+    label,
+    menu_button,
+    named,
+    vbox,
+)
+from lms_desktop.views.widgets.dialogs import Dialog, form_field, line_edit, text_edit
+
+NUMBER_WIDTH = 120
+CATEGORY_WIDTH = 200
+CategoryInput = tuple[str, str, int]
+"""A category's name, weight as typed, and number of dropped grades."""
+
+
+class _CategoryFields(NamedTuple):
+    name: QLineEdit
+    weight: QLineEdit
+    drop: QSpinBox
+
+
+def _check_box(name: str, text: str, checked: bool) -> QCheckBox:
+    box = named(QCheckBox(text), name, text)
+    box.setChecked(checked)
+    return box
+
+
+class CategoriesEditor(QWidget):
+    """Edits the categories and the category of each item."""
+
+    draft_changed = Signal()
+
+    def __init__(self, book: Gradebook) -> None:
+        super().__init__()
+        named(self, "scheme.categories", _("Categories"))
+        scheme = book.scheme
+        # Includes the rules of archived and unpublished assignments, which have no fields.
+        self._rules = {rule.item: rule for rule in (*scheme.rules, *(item.rule for item in book.items))}
+        self._fields: list[_CategoryFields] = []
+        self._items: dict[int, tuple[QComboBox, QCheckBox]] = {}
+        self.weighted = _check_box("scheme.weighted", _("&Weight the total by category"), scheme.weighted)
+        self.weighted.toggled.connect(self._on_change)
+        self._rows, self._notice = vbox(), Banner()
+        self._add = button(_("&Add category"), "scheme.add", icon_name="plus", on_click=self._add_category)
+        headings = [label(text, "small") for text in (_("Category"), _("Weight (%)"), _("Drop lowest"))]
+        for heading in headings[1:]:
+            heading.setFixedWidth(NUMBER_WIDTH)
+        hint = label(_("New assignments count in the first category."), "small")
+        layout = vbox(
+            self.weighted,
+            hbox(*headings, 42, stretch=0),
+            self._rows,
+            hbox(self._add, None, hint),
+            self._notice,
+            divider(),
+        )
+        for number, item in enumerate(book.items):
+            category = named(
+                QComboBox(),
+                f"scheme.item.{number}.category",
+                _("Category of {title}").format(title=item.title),
+            )
+            category.setFixedWidth(CATEGORY_WIDTH)
+            extra = _check_box(f"scheme.item.{number}.extra", _("Extra credit"), item.rule.extra_credit)
+            extra.setAccessibleDescription(item.title)
+            category.activated.connect(partial(self._on_item_change, item.id))
+            extra.clicked.connect(partial(self._on_item_change, item.id))
+            self._items[item.id] = category, extra
+            layout.addLayout(hbox(ElidedLabel(item.title), category, extra, gap=12, stretch=0))
+        self.setLayout(layout)
+        self._set_inputs(
+            [(category_name(c), format_points(c.weight), c.drop_lowest) for c in scheme.categories]
+        )
+
+    def categories(self) -> tuple[GradeCategory, ...]:
+        """Return the categories. Raises InvalidInputError for a bad name or weight."""
+        inputs = self._inputs()
+        if len({name.casefold() for name, _weight, _drop in inputs if name}) < len(inputs):
+            raise InvalidInputError(_("Give each category a different name."))
+        return tuple(GradeCategory(name, parse_percent(weight), drop) for name, weight, drop in inputs)
+
+    def rules(self) -> tuple[GradeItemRule, ...]:
+        """Return the rules that differ from the default."""
+        return tuple(rule for rule in self._rules.values() if rule != GradeItemRule(rule.item))
+
+    def draft_text(self) -> str:
+        """Return the input as JSON, for autosave."""
+        rules = [(rule.item, rule.category, rule.extra_credit) for rule in self.rules()]
+        return json.dumps([self.weighted.isChecked(), self._inputs(), rules])
+
+    def restore_draft(self, text: str) -> None:
+        """Restore the input from `draft_text`."""
+        weighted, inputs, rules = json.loads(text)
+        self._rules = {item: GradeItemRule(item) for item in self._items}
+        self._rules |= {rule[0]: GradeItemRule(*rule) for rule in rules}
+        self._set_inputs(inputs)
+        self.weighted.setChecked(weighted)
+
+    def _inputs(self) -> list[CategoryInput]:
+        return [(row.name.text().strip(), row.weight.text(), row.drop.value()) for row in self._fields]
+
+    def _set_inputs(self, inputs: Sequence[CategoryInput]) -> None:
+        clear_layout(self._rows)
+        self._fields = []
+        previous: QWidget = self.weighted
+        for number, (name, weight, drop) in enumerate(inputs):
+            prefix = f"scheme.category.{number}"
+            row = _CategoryFields(
+                line_edit(f"{prefix}.name", _("Category"), name, MAX_LABEL_LENGTH),
+                line_edit(f"{prefix}.weight", _("Weight (%)"), weight, 8),
+                named(QSpinBox(maximum=MAX_DROPPED, value=drop), f"{prefix}.drop", _("Drop lowest")),
+            )
+            row.weight.setFixedWidth(NUMBER_WIDTH)
+            row.drop.setFixedWidth(NUMBER_WIDTH)
+            for signal in (row.name.textChanged, row.weight.textChanged, row.drop.valueChanged):
+                signal.connect(self._on_change)
+            remove = icon_button(
+                "close", f"{prefix}.remove", _("Remove category"), partial(self._remove_category, number)
+            )
+            remove.setEnabled(len(inputs) > 1)
+            self._rows.addLayout(hbox(*row, remove, stretch=0))
+            self._fields.append(row)
+            for field in (*row, remove):
+                self.setTabOrder(previous, field)
+                previous = field
+        self._add.setEnabled(len(inputs) < MAX_CATEGORIES)
+        self._on_change()
+
+    def _add_category(self) -> None:
+        self._set_inputs([*self._inputs(), ("", "0", 0)])
+        self._fields[-1].name.setFocus()
+
+    def _remove_category(self, number: int) -> None:
+        """Remove a category and move its items to the first one."""
+        for item, rule in self._rules.items():
+            if rule.category is not None and rule.category >= number:
+                self._rules[item] = GradeItemRule(
+                    item, 0 if rule.category == number else rule.category - 1, rule.extra_credit
+                )
+        self._set_inputs([row for index, row in enumerate(self._inputs()) if index != number])
+
+    def _on_item_change(self, item: int, *_value: object) -> None:
+        category, extra = self._items[item]
+        index = category.currentIndex()
+        self._rules[item] = GradeItemRule(
+            item, index if index < len(self._fields) else None, extra.isChecked()
+        )
+        self.draft_changed.emit()
+
+    def _on_change(self, *_value: object) -> None:
+        names = [row.name.text() for row in self._fields]
+        for item, (category, extra) in self._items.items():
+            rule = self._rules[item]
+            category.clear()
+            category.addItems([*names, _("Not counted")])
+            category.setCurrentIndex(len(names) if rule.category is None else rule.category)
+            extra.setChecked(rule.extra_credit)
+        for row in self._fields:
+            row.weight.setEnabled(self.weighted.isChecked())
+        self._notice.set_message(self._weights_notice() if self.weighted.isChecked() else "", "warning")
+        self.draft_changed.emit()
+
+    def _weights_notice(self) -> str:
+        try:
+            total = sum(parse_percent(row.weight.text()) for row in self._fields)
+        except InvalidInputError as error:
+            return error.message
+        text = _("The weights add up to {total}. They will be scaled in proportion to make 100%.")
+        return "" if total in (0, HUNDRED_PERCENT) else text.format(total=format_percent(total))
+
+
+class SchemeDialog(Dialog):
+    """Edits categories, the rules for late and missing work, and the grading scale."""
+
+    def __init__(self, parent: QWidget, context: PageContext, book: Gradebook) -> None:
+        super().__init__(
+            parent, "scheme", _("Grading scheme"), _("&Save"), context.messages, risk="visible", width=720
+        )
+        self._session, self._book = context.session, book
+        scheme = book.scheme
+        self._categories = CategoriesEditor(book)
+        self._per_day = line_edit(
+            "scheme.late", _("Deduction per day late (%)"), format_points(scheme.late.per_day), 8
+        )
+        self._limit = line_edit(
+            "scheme.late_limit", _("Maximum deduction (%)"), format_points(scheme.late.limit), 8
+        )
+        self._missing = _check_box("scheme.missing", _("Count missing work as &zero"), scheme.missing_as_zero)
+        self._scale = text_edit("scheme.scale", _("Grading scale"), format_scale(scheme.scale), 260)
+        presets = [
+            (str(number), "grades", _(name), partial(self._scale.setPlainText, _(text)))
+            for number, (name, text) in enumerate(SCALE_PRESETS.items())
+        ]
+        self._tabs = named(QTabWidget(), "scheme.tabs", _("Grading scheme"))
+        named(self._tabs.tabBar(), "scheme.tab_bar", _("Grading scheme"))
+        self._tabs.setMinimumHeight(460)
+        self._add_tab(_("Categories"), self._categories)
+        self._add_tab(
+            _("Late and missing work"),
+            form_field(
+                _("&Deduction per day late (%)"),
+                self._per_day,
+                _("Of the points possible, for each day or part of a day. Grant an extension to waive it."),
+            ),
+            form_field(_("&Maximum deduction (%)"), self._limit),
+            self._missing,
+            label(
+                _("Work is missing if it is overdue and has no submission or released grade."),
+                "small",
+                wrap=True,
+            ),
+        )
+        self._add_tab(
+            _("Grading scale"),
+            form_field(
+                _("&Grading scale"),
+                self._scale,
+                _("One grade per line with its lowest percentage, such as B+ 87. Optional."),
+            ),
+            hbox(menu_button("scheme.presets", _("&Presets"), presets), None),
+        )
+        self.add(self._tabs, label(_("Students can see the scheme. Saving updates their totals."), "small"))
+        self.on_submit = self._save
+        FormAutosave(self, context, str(book.course.course))
+
+    def _add_tab(self, title: str, *items: LayoutItem) -> None:
+        self._tabs.addTab(ScrollPage(*items, None, gap=12, padding=10), title)
+
+    async def _save(self) -> None:
+        scheme = GradingScheme(
+            self._categories.categories(),
+            self._categories.weighted.isChecked(),
+            self._categories.rules(),
+            LatePolicy(
+                parse_percent(self._per_day.text()), parse_percent(self._limit.text().strip() or "100")
+            ),
+            self._missing.isChecked(),
+            parse_scale(self._scale.toPlainText()),
+        )
+        await save_scheme(
+            self._session, course=self._book.course.course, scheme=scheme, replaces=self._book.scheme_record
+        )

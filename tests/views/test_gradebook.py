@@ -1,0 +1,149 @@
+"""The gradebook in real windows, on the demo's first course."""
+
+import asyncio
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+from PySide6.QtGui import QGuiApplication
+from PySide6.QtTest import QTest
+
+from lms_desktop.cli import verify
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.gradebook.book import GradebookLine
+from lms_desktop.client.gradebook.loading import load_gradebook
+from lms_desktop.demo.school import submit_file
+from lms_desktop.views.screen.page import Route
+from tests.e2e.lab import sign_in
+from tests.views.accessibility import find_label_problems
+from tests.views.actor import Actor
+
+
+@pytest.fixture
+def omar(open_app) -> Actor:
+    actor = open_app("A").sign_in("omar")
+    courses = actor.run(list_courses(actor.window.session))
+    course = next(row.course for row in courses if row.content.code.endswith("-1"))
+    actor.window.shell.navigate(Route("gradebook", course))
+    actor.settle()
+    return actor
+
+
+def mia(actor: Actor) -> GradebookLine:
+    return next(line for line in actor.page.table.rows.rows if line.username == "mia")
+
+
+def select(actor: Actor, title: str) -> int:
+    """Select Mia's cell in a column, and return the column's number."""
+    table = actor.page.table
+    number = [item.title for item in table.rows.book.columns].index(title)
+    table.setFocus()
+    table.setCurrentIndex(table.rows.index(table.rows.rows.index(mia(actor)), number + 2))
+    return number
+
+
+def enter(actor: Actor, text: str) -> None:
+    actor.press_keys("F2")
+    actor.type("gradebook.cell", text)
+    actor.press_keys("Return")
+
+
+def test_typed_grade_is_a_draft_until_released_and_the_student_sees_the_same_total(omar, open_app) -> None:
+    assert mia(omar).percent == 8800
+    column = select(omar, "Participation")
+    enter(omar, "11")
+    omar.wait_for_text("exceeds the maximum")
+    select(omar, "Participation")
+    assert omar.page.table.currentIndex().data() == "11"
+    row = omar.page.table.currentIndex().row()
+    enter(omar, "7,5")
+    omar.wait_until(lambda: mia(omar).cells[column].latest.points == 750)
+    assert (mia(omar).percent, omar.page.table.rows.unsaved) == (8800, {})
+    assert omar.page.table.currentIndex().row() == row + 1
+    omar.find("gradebook.drafts").click()
+    omar.wait_until(lambda: mia(omar).percent == 8700)
+    omar.press("gradebook.release")
+    omar.press("release_column.ok")
+    omar.wait_for_text("1 grade released")
+
+    student = open_app("B").sign_in("mia")
+    student.window.shell.navigate(Route("grades"))
+    student.wait_for_text("87% (B)")
+    student.window.shell.navigate(Route("course_grades", omar.page.course_id))
+    student.wait_for_text("90% × 80% + 75% × 20% = 87% (B)")
+
+
+def test_submission_reloads_one_line_and_typing_survives_it_and_navigation(omar, tmp_path: Path) -> None:
+    page, work = omar.page, tmp_path / "work.txt"
+    work.write_text("Second try")
+    student = omar.run(sign_in(omar.school, "mia"))
+    column = select(omar, "Participation")
+    QTest.keyClicks(page.table, "3")
+    graded = next(number for number, cell in enumerate(mia(omar).cells) if cell.record)
+    with patch.object(page._loader, "load_lines", wraps=page._loader.load_lines) as load:
+        omar.run(submit_file(student, page.table.rows.book.columns[graded].id, work))
+        omar.wait_until(lambda: mia(omar).cells[graded].needs_grading)
+    assert {line.username for call in load.call_args_list for line in call.args[0]} == {"mia"}
+    assert omar.find("gradebook.cell").text() == "3"
+    route = Route("gradebook", page.course_id)
+    for target in (Route("courses"), route):
+        omar.window.shell.navigate(target)
+        omar.settle()
+    omar.wait_until(lambda: mia(omar).cells[column].latest.points == 300)
+
+
+def test_add_column_paste_chart_and_delete(omar) -> None:
+    omar.choose_menu_item("gradebook.columns", "gradebook.columns.add")
+    omar.type("column_dialog.title", "Oral")
+    omar.press("column_dialog.ok")
+    omar.wait_until_closed("column_dialog")
+    omar.settle()
+    column = select(omar, "Oral")
+    QGuiApplication.clipboard().setText("zofia\t3\r\nnobody\t4\r\nmia\t9,5\r\n")
+    omar.press_keys("Ctrl+V")
+    omar.wait_for_text("Grades to change: 2. Skipped because of a problem: 1.")
+    omar.press("paste_grades.ok")
+    omar.wait_until_closed("paste_grades")
+    omar.settle()
+    assert mia(omar).cells[column].latest.points == 950
+    omar.press("gradebook.statistics")
+    assert [bar.label for bar in omar.find("statistics.histogram").bars if bar.value] == ["30–39", "90+"]
+    omar.press("statistics.ok")
+    omar.choose_menu_item("gradebook.columns", "gradebook.columns.delete")
+    omar.press("delete_column.ok")
+    omar.wait_until(lambda: "Oral" not in [item.title for item in omar.page.table.rows.book.columns])
+
+
+def test_scheme_form_autosaves_and_scales_weights_that_do_not_sum_to_100(omar) -> None:
+    omar.press("gradebook.scheme")
+    omar.type("scheme.category.0.weight", "20,0")
+    omar.wait_for_text("The weights add up to 40%")
+    assert find_label_problems(omar.dialog("scheme")) == []
+    omar.dialog("scheme").reject()
+    omar.press("gradebook.scheme")
+    omar.wait_for_text("Your unsaved changes were restored.")
+    omar.press("scheme.ok")
+    omar.wait_until(lambda: mia(omar).percent == 8500)
+    omar.wait_until_closed("scheme")
+    omar.press("gradebook.scheme")
+    omar.press("scheme.category.0.remove")
+    omar.press("scheme.ok")
+    omar.wait_until_closed("scheme")
+    scheme = omar.run(load_gradebook(omar.window.session, course=omar.page.course_id)).scheme
+    assert ([category.name for category in scheme.categories], scheme.rules) == (["In class"], ())
+
+
+def test_final_override_reaches_the_signed_report(omar, tmp_path: Path, capsys) -> None:
+    select(omar, "Final override")
+    enter(omar, "a")
+    omar.wait_until(lambda: mia(omar).cells[-1].is_draft)
+    omar.press("gradebook.release")
+    omar.press("release_column.ok")
+    omar.wait_until(lambda: mia(omar).percent == 9000)
+    omar.page.save_reports(tmp_path)
+    omar.press("grade_reports.ok")
+    omar.wait_for_text("reports saved")
+    (report,) = tmp_path.glob("*/mia - *.pdf")
+    arguments = [str(report), "--data", str(omar.school.nodes[0].data)]
+    assert omar.run(asyncio.to_thread(verify.main, arguments)) == verify.EXIT_VALID
+    assert "90% (A)" in capsys.readouterr().out
