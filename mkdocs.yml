@@ -17,6 +17,7 @@ nav:
       - guides/student.md
       - guides/instructor.md
       - guides/gradebook.md
+      - guides/writing-quizzes.md
       - guides/administrator.md
       - guides/install-debian.md
       - guides/install-windows.md

@@ -23,6 +23,7 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.client.submissions import submit
 from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.demo.gradebook import seed_gradebook
+from lms_desktop.demo.item_bank import seed_item_bank
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode, close_nodes, create_demo_nodes
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState
@@ -267,6 +268,7 @@ class DemoSchool:
                 await self._grade_sample(instructor, sent.record_id, students[0])
         if number == 1:
             await seed_gradebook(instructor, course_id, student_ids)
+            await seed_item_bank(instructor, course_id, due_in_days(14, "12:00"))
         return course_id, assignments[0]
 
     async def _grade_sample(self, instructor: Session, assignment: int, student: Session) -> None:

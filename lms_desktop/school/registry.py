@@ -11,6 +11,7 @@ from lms_desktop.school import (  # noqa: F401
     encrypted_items,
     gradebook,
     grades,
+    item_bank,
     lifecycle,
     machines,
     materials,

@@ -58,6 +58,7 @@ from tests.screens.administrator import administrator_screens
 from tests.screens.course import course_screens, school_announcements
 from tests.screens.files import file_screens, graded_file_screens
 from tests.screens.grading import grading_screens
+from tests.screens.item_bank import item_bank_screens
 from tests.screens.materials import material_screens
 from tests.screens.student import (
     catching_up_screen,
@@ -364,6 +365,7 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
         "course-grades", window, Route("course_grades", first.course, item=rows[0].student)
     )
     await course_screens(camera, window, page)
+    await item_bank_screens(camera, window)
     await material_screens(camera, school, window)
     await capture_staff_discussions(camera, window, first.course, page.row.content.title)
     await window.shutdown()

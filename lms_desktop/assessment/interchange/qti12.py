@@ -148,9 +148,11 @@ class _Qti12Parser:
             "text",
             shuffle=bool(element.xpath("render_choice[@shuffle='Yes' or @shuffle='yes']")),
         )
+        part.shuffle |= bool(self._type) and not element.xpath("*/@shuffle")  # Canvas leaves it to the quiz
         part.shuffle &= not element.xpath(".//response_label[@rshuffle='No']")
         path = "conditionvar//*[@respident=$name or ($only and @respident)][count(ancestor::not) mod 2 = 0]"
-        tests, rewarded = [], []
+        tests: list[Element] = []
+        rewarded: list[Element] = []
         for condition in self._conditions:
             matches = condition.xpath(path, name=part.identifier, only=len(self._inputs) == 1)
             tests += matches

@@ -79,7 +79,7 @@ class _Qti21Parser:
         return replace(
             result,
             text=result.text or literal_text(name),
-            points=to_hundredths(declared or best, texts),
+            points=to_hundredths(Fraction(declared or best), texts),
             name="" if name.isdigit() else name,
         )
 

@@ -156,7 +156,7 @@ class _Prober:
         return self._run(self._with(index, selection))[0]
 
     def _weight(self, index: int) -> Fraction:
-        return self.total - (max(self._score(index, ()), 0) if len(self._best) > 1 else 0)
+        return self.total - (max(self._score(index, ()), Fraction(0)) if len(self._best) > 1 else 0)
 
     def _answer(self, index: int, selection: Selection, text: str = "") -> WeightedAnswer:
         """Measure one response while the other interactions are answered correctly."""

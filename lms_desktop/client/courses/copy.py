@@ -35,6 +35,7 @@ from lms_desktop.school import deadlines, limits
 from lms_desktop.school.assignments import Assignment, AssignmentPublish, AssignmentRow, list_assignments
 from lms_desktop.school.courses import Course, CourseCreate
 from lms_desktop.school.grades import CommentSave, list_comment_bank
+from lms_desktop.school.item_bank import QuizDraft
 from lms_desktop.school.lifecycle import get_school
 from lms_desktop.school.materials import Material, MaterialPublish, MaterialRow, Solutions, list_materials
 from lms_desktop.school.records import RecordContent
@@ -146,6 +147,11 @@ async def preview_copy(
     def shift_optional(timestamp: int | None) -> int | None:
         return None if timestamp is None else shift_by_days(timestamp, days, session.zone)[0]
 
+    def shift_record(record: LoadedRecord[RecordContent]) -> LoadedRecord[RecordContent]:
+        if isinstance(quiz := record.content, QuizDraft):
+            return LoadedRecord(record.row, replace(quiz, due=shift_optional(quiz.due or None) or 0))
+        return record
+
     def get_visibility(row: MaterialRow | AssignmentRow) -> Visibility:
         if get_solved_assignment(row.content) is not None:
             return Visibility(is_draft=True)
@@ -190,7 +196,7 @@ async def preview_copy(
         tutor,
         comments,
         len(decrypted) - len(comments),
-        tuple(await load_copyable_records(session, course=course)),
+        tuple(map(shift_record, await load_copyable_records(session, course=course))),
     )
 
 

@@ -159,12 +159,24 @@ class AssignmentsTab(CourseTab):
             on_click=self.new_assignment,
         )
         self._drafts = DraftsCard(self, Assignment, self.edit)
-        self.lay_out(wrap_layout(vbox(self._drafts, self._rows, gap=12)), self.add_button)
+        self._quiz_buttons = [
+            button(
+                text,
+                f"course.{tab}",
+                on_click=partial(self.context.navigate, Route("item_bank", course, _("Quizzes"), tab)),
+            )
+            for tab, text in (("bank", _("Question bank")), ("quizzes", _("Quizzes")))
+        ]
+        self.lay_out(
+            wrap_layout(vbox(self._drafts, self._rows, gap=12)), *self._quiz_buttons, self.add_button
+        )
 
     def show_course(self, details: courses_api.CourseDetails) -> None:
         super().show_course(details)
         self._drafts.show_course(details)
         self.add_button.setVisible(details.can_edit)
+        for widget in self._quiz_buttons:
+            widget.setVisible(details.row.is_staff)
         rows = [self._build_row(details, item) for item in details.assignments]
         empty = EmptyState(
             "assignment", _("No assignments yet"), _("Published assignments will appear here.")

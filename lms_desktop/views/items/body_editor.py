@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 from msgspec.structs import astuple, replace
-from PySide6.QtCore import QSize, Signal
+from PySide6.QtCore import QSize, QTimer, Signal
 from PySide6.QtWidgets import QCheckBox, QGridLayout, QPlainTextEdit, QSizePolicy, QWidget
 
 from lms_desktop.assessment.prompts import MAX_PARTS
@@ -36,8 +36,11 @@ class GrowingTextEdit(QPlainTextEdit):
         self.setTabChangesFocus(True)
         self.document().setDocumentMargin(1)
         self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
-        self.document().documentLayout().documentSizeChanged.connect(self.updateGeometry)
+        self.document().documentLayout().documentSizeChanged.connect(self._on_reflow)
         self.changed = self.textChanged
+
+    def _on_reflow(self) -> None:
+        QTimer.singleShot(0, self, self.updateGeometry)  # it has no effect during a layout pass
 
     def sizeHint(self) -> QSize:
         lines = min(max(round(self.document().size().height()), self._lines), 12)

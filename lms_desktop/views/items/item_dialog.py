@@ -3,12 +3,13 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
+from itertools import pairwise
 from pathlib import Path
 from typing import cast
 
 import msgspec
-from PySide6.QtCore import Qt, Signal
-from PySide6.QtGui import QTextCursor
+from PySide6.QtCore import Signal
+from PySide6.QtGui import QShowEvent, QTextCursor
 from PySide6.QtWidgets import QApplication, QTabWidget, QWidget
 from shiboken6 import isValid
 
@@ -164,7 +165,6 @@ class ItemDialog(Dialog):
         self.category.setPlaceholderText(_("Unit 1/Loops"))
         self.category.setCompleter(make_completer(categories or [], self.category))
         self.points = line_edit("item_dialog.points", _("Points"), format_points(item.points), 8)
-        self.points.setMaximumWidth(90)
         self.points.setEnabled(not isinstance(item.body, TextOnly))
         self.text = GrowingTextEdit("item_dialog.text", _("Question text"), lines=3)
         self.text.set_value(item.text)
@@ -177,6 +177,7 @@ class ItemDialog(Dialog):
         for name, field in self.feedback.items():
             field.set_value(getattr(item, name))
         details = wrap_layout(hbox(*map(_titled, (self.name, self.category, self.points)), gap=12))
+        self.points.parentWidget().setMaximumWidth(90)
         self._preview = vbox()
         self.tabs = named(QTabWidget(), "item_dialog.tabs", _("Question"))
         named(self.tabs.tabBar(), "item_dialog.tab_bar", _("Question"))
@@ -187,6 +188,7 @@ class ItemDialog(Dialog):
         ):
             self.tabs.addTab(wrap_layout(vbox(*parts, None, gap=12, margins=(0, 12, 0, 0))), title)
         self.tabs.setCornerWidget(self.insert)
+        self.insert.lower()  # before the pages in the tab order
         self.tabs.currentChanged.connect(self._update_preview)
         self.add(self.tabs)
         details.setVisible(categories is not None)
@@ -223,15 +225,18 @@ class ItemDialog(Dialog):
             except InvalidInputError as error:
                 self._preview.addWidget(Banner(str(error), "warning"))
 
+    def showEvent(self, event: QShowEvent) -> None:
+        super().showEvent(event)
+        self._update_tab_order()
+
     def focusNextPrevChild(self, forward: bool) -> bool:
-        """Follow the layout, because Qt would put rows that were added later after the buttons."""
-        focused = self.focusWidget()
-        stops = list(tab_order(self, focused))
-        if focused not in stops:
-            return super().focusNextPrevChild(forward)
-        target = stops[(stops.index(focused) + (1 if forward else -1)) % len(stops)]
-        target.setFocus(Qt.FocusReason.TabFocusReason)
-        return True
+        self._update_tab_order()
+        return super().focusNextPrevChild(forward)
+
+    def _update_tab_order(self) -> None:
+        """Follow the layout, because Qt puts rows that were added later after the buttons."""
+        for first, second in pairwise(tab_order(self, None)):
+            self.setTabOrder(first, second)
 
 
 def _titled(field: QWidget) -> QWidget:

@@ -36,6 +36,7 @@ PAGES = {
     "courses": ("courses.course", "CoursesPage"),
     "course": ("courses.course", "CoursePage"),
     "roster": ("courses.roster", "RosterPage"),
+    "item_bank": ("item_bank.bank_page", "ItemBankPage"),
     "read_status": ("courses.roster", "ReadStatusPage"),
     "announcements": ("courses.announcements", "AnnouncementsPage"),
     "revision": ("courses.versions", "RevisionPage"),

@@ -391,7 +391,10 @@ class Table(QTableView, Generic[Row]):
 
     def selected_rows(self) -> list[Row]:
         """Return the selected rows in display order."""
-        numbers = sorted(index.row() for index in self.selectionModel().selectedRows())
+        spans = self.selectionModel().selection()  # `selectedRows` would call the model for every cell
+        numbers = sorted(
+            {number for span in spans if span.isValid() for number in range(span.top(), span.bottom() + 1)}
+        )
         return [self.rows.row_at(number) for number in numbers]
 
     def selected_row(self) -> Row | None:

@@ -1,0 +1,1 @@
+"""The question bank of a course: editing, import, export and quiz drafts."""

@@ -1,0 +1,70 @@
+"""Imports and exports question files off the event loop."""
+
+import asyncio
+from collections.abc import Callable, Iterable, Sequence
+from itertools import islice
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from lms_desktop.assessment.interchange.conversion import ConvertedItem
+from lms_desktop.assessment.interchange.moodle_export import MoodleExport
+from lms_desktop.assessment.interchange.reader import MAX_IMPORT_BYTES, read_questions
+from lms_desktop.assessment.items import QuizItem
+from lms_desktop.assessment.quiz import MAX_BANK_ITEMS
+from lms_desktop.client.errors import InvalidInputError, as_input_error
+from lms_desktop.client.files.preflight import read_limited
+from lms_desktop.client.files.printouts import write_file
+from lms_desktop.i18n import _, format_integer
+
+_STEP: Final = 50  # questions between progress reports and chances to cancel
+
+
+async def read_question_file(
+    path: Path, existing: Iterable[QuizItem], on_progress: Callable[[int], None] = lambda _count: None
+) -> list[ConvertedItem]:
+    """Convert a file without storing anything.
+
+    Questions without a category get the file's name. Those that are in `existing` are listed as skipped, so
+    that a corrected file can be imported again.
+
+    Raises:
+        InvalidFileError: The file is unreadable or too large.
+        InvalidInputError: It has no questions, or too many.
+    """
+    reader = read_questions(await asyncio.to_thread(read_limited, path, MAX_IMPORT_BYTES))
+    known = await asyncio.to_thread(frozenset, existing)
+    results: list[ConvertedItem] = []
+    with as_input_error():
+        while step := await asyncio.to_thread(lambda: list(islice(reader, _STEP))):
+            for source, item, notes in step:
+                if (
+                    item is not None
+                    and (item := replace(item, category=item.category or path.stem.strip())) in known
+                ):
+                    item, notes = None, (_("It is already in the bank."),)
+                results.append(ConvertedItem(source, item, notes))
+            if len(results) > MAX_BANK_ITEMS:
+                message = _("The file has more than {count} questions.").format(
+                    count=format_integer(MAX_BANK_ITEMS)
+                )
+                raise InvalidInputError(message, hint=_("Export fewer questions at a time."))
+            on_progress(len(results))
+    return results
+
+
+async def export_questions(
+    path: Path, items: Sequence[QuizItem], on_progress: Callable[[int], None] = lambda _count: None
+) -> list[ConvertedItem]:
+    """Write Moodle XML and return the questions that differ in it. Cancelling writes nothing.
+
+    Raises:
+        FileWriteError: The file cannot be written.
+    """
+    export = MoodleExport()
+    for start in range(0, len(items), _STEP):
+        on_progress(start)
+        await asyncio.to_thread(export.add, items[start : start + _STEP])
+    await asyncio.to_thread(lambda: write_file(path, export.to_bytes()))
+    return export.report

@@ -1,0 +1,1 @@
+"""Authoring: the question bank, import and export, and the quiz editor."""

@@ -1,0 +1,48 @@
+"""Screenshots of the question bank and the quiz editor."""
+
+from pathlib import Path
+
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.item_bank.quiz_drafts import build_key
+from lms_desktop.client.records import load_records
+from lms_desktop.school.item_bank import QuizDraft
+from lms_desktop.views.item_bank.bank_page import ItemBankPage
+from lms_desktop.views.item_bank.browser import edit_question
+from lms_desktop.views.item_bank.quiz_dialog import QuizDialog
+from lms_desktop.views.item_bank.quiz_preview import QuizPreviewDialog
+from lms_desktop.views.item_bank.transfer_dialogs import QuestionImportDialog
+from lms_desktop.views.screen.page import Route
+from lms_desktop.views.shell.window import AppWindow
+from tests.views.barrier import wait_for_render
+from tests.views.camera import Camera
+
+
+async def item_bank_screens(camera: Camera, window: AppWindow) -> None:
+    assert window.shell is not None
+    context = window.shell.context
+    course = next(
+        row.course for row in await list_courses(context.session) if "Algorithms" in row.content.title
+    )
+    await camera.capture_page("bank-quizzes", window, Route("item_bank", course, "Quizzes"))
+    page = window.shell.page
+    assert isinstance(page, ItemBankPage)
+    page.tabs.setCurrentIndex(1)
+    page.browser.table.selectRow(3)
+    await wait_for_render(window)
+    camera.capture("bank-questions", window)
+    for row in page.bank.questions.values():
+        if (kind := row.item.body.kind()) in ("single_choice", "blanks"):
+            edit_question(page, context, page.bank, row)
+            await camera.capture_open_dialog(f"bank-edit-{kind}", window, "item_dialog")
+    record, *_others = await load_records(context.session, QuizDraft, course=course)
+    for tab, name in enumerate(("bank-quiz-editor", "bank-quiz-settings")):
+        dialog = QuizDialog(page, context, page.bank, record.content, record.row.slot)
+        dialog.tabs.setCurrentIndex(tab)
+        await camera.capture_dialog(name, window, dialog)
+    await camera.capture_dialog(
+        "bank-preview",
+        window,
+        QuizPreviewDialog(page, context, await build_key(page.bank, record.content.plan)),
+    )
+    export = Path(__file__).parents[1] / "assessment" / "exports" / "rexams_moodle_raw_key.xml"
+    await camera.capture_dialog("bank-import", window, QuestionImportDialog(page, context, page.bank, export))
