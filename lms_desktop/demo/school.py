@@ -14,7 +14,6 @@ from lms_desktop.client.concurrency import run_concurrently
 from lms_desktop.client.courses import course, sources
 from lms_desktop.client.errors import SignInError
 from lms_desktop.client.files.printouts import PrintableInvitation
-from lms_desktop.client.grading import grades
 from lms_desktop.client.machines import machines, setup
 from lms_desktop.client.people import cohorts, people
 from lms_desktop.client.people.people import NewPerson
@@ -25,6 +24,7 @@ from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.demo.gradebook import seed_gradebook
 from lms_desktop.demo.item_bank import seed_item_bank
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode, close_nodes, create_demo_nodes
+from lms_desktop.demo.rubric import grade_sample
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState
 from lms_desktop.resources import resource
@@ -265,24 +265,11 @@ class DemoSchool:
             for student, sample in zip(students, assignment["samples"], strict=False):
                 await submit_file(student, sent.record_id, resource("courses", sample))
             if number == 1 and index == 0:
-                await self._grade_sample(instructor, sent.record_id, students[0])
+                await grade_sample(instructor, course_id, sent.record_id, students[0].person.number)
         if number == 1:
             await seed_gradebook(instructor, course_id, student_ids)
             await seed_item_bank(instructor, course_id, due_in_days(14, "12:00"))
         return course_id, assignments[0]
-
-    async def _grade_sample(self, instructor: Session, assignment: int, student: Session) -> None:
-        roster = await grades.load_grading_roster(instructor, assignment=assignment)
-        row = next(row for row in roster.rows if row.student == student.person.number)
-        await grades.save_grade_draft(
-            instructor,
-            assignment=assignment,
-            row=row,
-            points=roster.row.content.points * 9 // 10,
-            feedback="A clear trace. In question 2 say why the loop ends.",
-        )
-        preview = await grades.preview_release(instructor, assignment=assignment)
-        await grades.release_grades(instructor, preview=preview)
 
     def _record_person(self, person: NewPerson, passphrase: str) -> None:
         self.people.append(DemoPerson(person.name, person.username, person.role, passphrase))

@@ -15,6 +15,7 @@ from lms_desktop.client.recovery import changes, restorer
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.assignments import list_assignments
 from lms_desktop.school.courses import Course
+from lms_desktop.school.people import get_person
 from tests.e2e.lab import DAY_MS, Classroom, eventually
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.rubrics import LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, STYLE, WEAK, apply_items
@@ -147,7 +148,8 @@ def test_records_follow_a_key_reset_a_course_copy_and_an_erasure(classroom: Clas
         await grade_everyone(classroom)
         await request_and_reply(classroom)
         assert await conversation(classroom, classroom.students[1]) == []
-        invitation = await people.reinvite(instructor, person=number)
+        (account,) = await instructor.query(get_person, number)
+        invitation = await people.reinvite(instructor, person=account)
         student = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
         assert await conversation(classroom, student) == []
         await Rewrapper(instructor).run()

@@ -109,5 +109,6 @@ def test_erasure_covers_pruned_versions_and_replays_identically(classroom: Class
     entries = tuple(row.position for row in audit.list_erasable_entries(world.db, classroom.ann) if row.own)
     assert len(entries) == len(marks)
     world.accept(ADMIN, audit.Purge(entries, "Left"))
-    assert visible(classroom, Mark, 0, history=True) == encrypted_blob_manifests(world.db) == []
+    assert visible(classroom, Mark, 0, history=True) == []
+    assert encrypted_blob_manifests(world.db) == []
     assert replay_with_tombstones(world, entries).tables() == world.tables()

@@ -13,6 +13,8 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
+from tests.screens.rubrics import rubric_screens
+
 os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 
 from msgspec.structs import replace
@@ -353,6 +355,7 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     await camera.capture_open_dialog("release", window, "release")
     await grading_screens(camera, window)
     await graded_file_screens(camera, window)
+    await rubric_screens(camera, school, window)
     rows = grading.list.rows.rows
     grading.list.select(next(row.student for row in rows if not row.versions))
     await wait_for_render(window)

@@ -1,0 +1,65 @@
+"""The demo's rubric, and a grade that was given with it."""
+
+from lms_desktop.assessment.rubrics import (
+    Criterion,
+    CriterionKind,
+    Rubric,
+    RubricItem,
+    Scores,
+    Selection,
+    set_score,
+)
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.grading import grades, regrade_requests, rubrics
+from lms_desktop.client.grading.rubric_scores import rescore_grade
+from lms_desktop.client.session import Session
+
+REGRADE_WINDOW_MS = 7 * 24 * 3_600_000
+SAMPLE_RUBRIC = Rubric(
+    (
+        Criterion(
+            1,
+            "Trace",
+            CriterionKind.LEVELS,
+            1000,
+            (
+                RubricItem(1, "Every step is correct", 1000),
+                RubricItem(2, "One slip", 700),
+                RubricItem(3, "Steps are missing", 300),
+            ),
+        ),
+        Criterion(
+            2,
+            "Explanation",
+            CriterionKind.DEDUCTIONS,
+            1000,
+            (RubricItem(4, "No reason why the loop ends", -200), RubricItem(5, "Wrong worst case", -300)),
+        ),
+    )
+)
+
+
+async def grade_sample(instructor: Session, course: int, assignment: int, student: int) -> None:
+    """Add the rubric to a 20-point assignment, release one grade and allow regrade requests."""
+    await rubrics.save_rubric(instructor, course=course, assignment=assignment, rubric=SAMPLE_RUBRIC)
+    roster = await grades.load_grading_roster(instructor, assignment=assignment)
+    row = next(row for row in roster.rows if row.student == student)
+    scores: Scores = ()
+    for criterion in SAMPLE_RUBRIC.criteria:
+        scores = set_score(
+            scores, criterion.id, instructor.person.number, Selection((criterion.items[0].id,))
+        )
+    grade = rescore_grade(GradeContent(), row.points, SAMPLE_RUBRIC, scores)
+    feedback = "A clear trace. In question 2 say why the loop ends."
+    await grades.save_grade_draft(
+        instructor,
+        assignment=assignment,
+        row=row,
+        points=grade.points,
+        feedback=feedback,
+        rubric=grade.rubric,
+    )
+    preview = await grades.preview_release(instructor, assignment=assignment)
+    await grades.release_grades(instructor, preview=preview)
+    until = row.due + REGRADE_WINDOW_MS
+    await regrade_requests.allow_regrade_requests(instructor, assignment=assignment, until=until)

@@ -1,0 +1,52 @@
+"""Screenshots of the rubric editor and of a regrade request from both sides."""
+
+from typing import Any
+
+from PySide6.QtWidgets import QLineEdit
+
+from lms_desktop.client.grading import grades, regrade_requests
+from lms_desktop.client.records import delete_records
+from lms_desktop.client.submissions.student_assignment import load_assignment_details
+from lms_desktop.demo.rubric import SAMPLE_RUBRIC
+from lms_desktop.demo.school import DemoSchool
+from lms_desktop.views.grading.regrade_requests import RegradeSettingsDialog
+from lms_desktop.views.grading.rubric_editor import RubricDialog
+from lms_desktop.views.shell.window import AppWindow
+from lms_desktop.views.submissions.rubric_card import RegradeRequestDialog
+from tests.views.barrier import wait_for_render
+from tests.views.camera import Camera
+from tests.views.school import current_page, open_session
+
+
+async def rubric_screens(camera: Camera, school: DemoSchool, window: AppWindow) -> None:
+    """Capture them on the grading page of the demo's graded assignment, which must be open."""
+    page: Any = current_page(window)
+    assignment, mia = page.assignment_id, await open_session(school, "mia")
+    grade = (await load_assignment_details(mia, assignment=assignment)).grade
+    assert grade is not None
+    await camera.capture_dialog("regrade-request", window, RegradeRequestDialog(window, page.context, grade))
+    await regrade_requests.request_regrade(
+        mia,
+        course=grade.row.course,
+        assignment=assignment,
+        criterion=SAMPLE_RUBRIC.criteria[1],
+        text="I explain it in the last line.",
+    )
+    await wait_for_render(window)
+    page.list.select(mia.person.number)
+    await wait_for_render(window)
+    camera.capture("grading-rubric", window)
+    page.form.reply_button.click()
+    await camera.capture_open_dialog("regrade-reply", window, "regrade_reply")
+    roster = await grades.load_grading_roster(page.session, assignment=assignment)
+    await camera.capture_dialog(
+        "regrade-settings", window, RegradeSettingsDialog(window, page.context, roster)
+    )
+    dialog = RubricDialog(window, page.context, roster)
+    dialog.open()
+    dialog.findChildren(QLineEdit, "rubric.2.1.points")[0].setText("-1")
+    await wait_for_render(window)
+    camera.capture("rubric-editor", window, dialog)
+    dialog.cancel_button.click()
+    await delete_records(mia, [thread.request.row for thread in roster.regrades.threads])
+    mia.sign_out()
