@@ -81,7 +81,7 @@ class Rubric(Record):
         return criteria(self) == criteria(earlier) and items(self) >= items(earlier)
 
 
-class Selection(Record):
+class RubricSelection(Record):
     """What a grader chose for a criterion. ``points``, if set, takes precedence over the items."""
 
     items: Annotated[tuple[RubricId, ...], Meta(max_length=MAX_ITEMS)] = ()
@@ -105,12 +105,12 @@ class Selection(Record):
         return _clamp(start + sum(chosen), criterion.points)
 
 
-def toggle_item(criterion: Criterion, selection: Selection | None, item: int) -> Selection | None:
+def toggle_item(criterion: Criterion, selection: RubricSelection | None, item: int) -> RubricSelection | None:
     """Apply an item, or remove it if it was applied. Removing a level leaves the criterion ungraded."""
     chosen = {applied.id for applied in selection.chosen_items(criterion)} if selection else set()
     if criterion.kind is CriterionKind.LEVELS:
-        return None if chosen == {item} else Selection((item,))
-    return Selection(tuple(sorted(chosen ^ {item})))
+        return None if chosen == {item} else RubricSelection((item,))
+    return RubricSelection(tuple(sorted(chosen ^ {item})))
 
 
 class CriterionScore(Record):
@@ -118,7 +118,7 @@ class CriterionScore(Record):
 
     criterion: RubricId
     grader: int
-    selection: Selection | None
+    selection: RubricSelection | None
     clock: Annotated[tuple[tuple[int, int], ...], Meta(max_length=256)]
 
     def supersedes(self, other: "CriterionScore") -> bool:
@@ -139,7 +139,7 @@ def merge_scores(scores: Iterable[CriterionScore]) -> Scores:
     return tuple(sorted(latest, key=encode))
 
 
-def set_score(scores: Scores, criterion: int, grader: int, selection: Selection | None) -> Scores:
+def set_score(scores: Scores, criterion: int, grader: int, selection: RubricSelection | None) -> Scores:
     """Return `scores` with a selection that supersedes all of those for the criterion."""
     clock = dict(sorted(entry for score in scores if score.criterion == criterion for entry in score.clock))
     clock[grader] = clock.get(grader, 0) + 1
@@ -159,12 +159,12 @@ class RubricAssessment(Record):
     adjustment: int = 0
     points: int | None = None
 
-    def selections(self, criterion: Criterion) -> list[Selection]:
+    def selections(self, criterion: Criterion) -> list[RubricSelection]:
         """Return the distinct selections for a criterion. There are several if graders disagree."""
         chosen = (score.selection for score in self.scores if score.criterion == criterion.id)
         return list(dict.fromkeys(filter(None, chosen)))
 
-    def selection(self, criterion: Criterion) -> Selection | None:
+    def selection(self, criterion: Criterion) -> RubricSelection | None:
         """Return the undisputed selection for a criterion, if there is one."""
         selections = self.selections(criterion)
         return selections[0] if len(selections) == 1 else None

@@ -5,8 +5,8 @@ from lms_desktop.assessment.rubrics import (
     CriterionKind,
     Rubric,
     RubricItem,
+    RubricSelection,
     Scores,
-    Selection,
     set_score,
 )
 from lms_desktop.client.encryption import GradeContent
@@ -47,7 +47,7 @@ async def grade_sample(instructor: Session, course: int, assignment: int, studen
     scores: Scores = ()
     for criterion in SAMPLE_RUBRIC.criteria:
         scores = set_score(
-            scores, criterion.id, instructor.person.number, Selection((criterion.items[0].id,))
+            scores, criterion.id, instructor.person.number, RubricSelection((criterion.items[0].id,))
         )
     grade = rescore_grade(GradeContent(), row.points, SAMPLE_RUBRIC, scores)
     feedback = "A clear trace. In question 2 say why the loop ends."

@@ -12,8 +12,8 @@ from lms_desktop.assessment.rubrics import (
     Rubric,
     RubricAssessment,
     RubricItem,
+    RubricSelection,
     Scores,
-    Selection,
     merge_scores,
     rescore,
     set_score,
@@ -22,11 +22,11 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.trust.wire import encode
 from tests.support.rubrics import ARGUMENT, LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, STYLE, WEAK
 
-Edits = list[tuple[int, Selection | None]]
-SELECTIONS = st.builds(Selection, st.lists(st.integers(1, 5), max_size=3, unique=True).map(tuple))
+Edits = list[tuple[int, RubricSelection | None]]
+SELECTIONS = st.builds(RubricSelection, st.lists(st.integers(1, 5), max_size=3, unique=True).map(tuple))
 EDITS = st.lists(st.tuples(st.integers(1, 2), st.none() | SELECTIONS), max_size=5)
 POINTS = st.integers(0, 2000)
-GRADED: Edits = [(ARGUMENT.id, Selection((WEAK.id,))), (STYLE.id, Selection((SPELLING.id,)))]
+GRADED: Edits = [(ARGUMENT.id, RubricSelection((WEAK.id,))), (STYLE.id, RubricSelection((SPELLING.id,)))]
 
 
 def edit(scores: Scores, grader: int, edits: Edits) -> Scores:
@@ -48,7 +48,7 @@ def test_merging_ignores_order_grouping_and_repetition(start: Edits, x: Edits, y
 
 @given(EDITS, EDITS, EDITS, SELECTIONS)
 def test_concurrent_choices_are_kept_until_someone_chooses_again(
-    start: Edits, x: Edits, y: Edits, final: Selection
+    start: Edits, x: Edits, y: Edits, final: RubricSelection
 ) -> None:
     base = edit((), 1, start)
     merged = merge_scores(edit(base, 1, x) + edit(base, 2, y))
@@ -61,7 +61,7 @@ def test_concurrent_choices_are_kept_until_someone_chooses_again(
     st.sampled_from(CriterionKind), POINTS, st.lists(st.integers(-3000, 3000), max_size=5), SELECTIONS, POINTS
 )
 def test_score_is_bounded_and_never_falls_when_items_gain_points(
-    kind: CriterionKind, maximum: int, values: list[int], selection: Selection, gain: int
+    kind: CriterionKind, maximum: int, values: list[int], selection: RubricSelection, gain: int
 ) -> None:
     def score(extra: int) -> int:
         items = tuple(RubricItem(number, "", value + extra) for number, value in enumerate(values, 1))
@@ -82,11 +82,11 @@ def test_rescoring_is_idempotent_and_reversible(edits: Edits, typed: int | None)
 
 @given(st.lists(st.integers(1, MAX_ID), max_size=MAX_ITEMS), st.none() | POINTS)
 def test_padded_size_does_not_depend_on_the_selection(items: list[int], points: int | None) -> None:
-    def grade(selection: Selection | None) -> GradeContent:
+    def grade(selection: RubricSelection | None) -> GradeContent:
         assessment, total = assess([(ARGUMENT.id, selection), (STYLE.id, selection)])
         return GradeContent(total, rubric=assessment)
 
-    chosen = grade(Selection(tuple(items), points))
+    chosen = grade(RubricSelection(tuple(items), points))
     assert len(encode(chosen)) <= chosen.padding_size == grade(None).padding_size
 
 

@@ -91,6 +91,8 @@ def test_two_graders_merge_different_criteria_and_must_settle_the_same_one(class
         assert merged.row.saved_grade is not None
         assert merged.row.saved_grade.feedback == "Good."
         assert (disputed.will_release, disputed.reason) == (False, "graders disagree")
+        with pytest.raises(InvalidInputError, match="incomplete"):
+            await grades.regrade(tom, assignment=assignment, row=disputed.row, points=1, feedback="")
         await apply_items(tom, disputed.row, WEAK)
         await release(classroom)
         assert [await released_points(classroom, student) for student in classroom.students] == [1850, 1100]

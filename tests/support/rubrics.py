@@ -2,7 +2,14 @@
 
 from msgspec.structs import replace
 
-from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricItem, Selection, set_score
+from lms_desktop.assessment.rubrics import (
+    Criterion,
+    CriterionKind,
+    Rubric,
+    RubricItem,
+    RubricSelection,
+    set_score,
+)
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading import grades
 from lms_desktop.client.grading.rubric_scores import rescore_grade
@@ -24,7 +31,7 @@ async def apply_items(
     scores = grade.scores
     for item in items:
         criterion = ARGUMENT if item in ARGUMENT.items else STYLE
-        scores = set_score(scores, criterion.id, session.person.number, Selection((item.id,)))
+        scores = set_score(scores, criterion.id, session.person.number, RubricSelection((item.id,)))
     grade = rescore_grade(grade, row.points, RUBRIC, scores)
     await grades.save_grade_draft(
         session,

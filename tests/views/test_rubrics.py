@@ -69,6 +69,8 @@ def test_new_rubric_is_validated_autosaved_and_exported(grader: Actor, tmp_path:
     grader.wait_until_closed("rubric")
     grader.press("grading.criterion.1.1")
     assert grader.page.form.points.text() == "7.5"
+    press(grader, "G Tab")
+    assert grader.page.form.feedback.hasFocus()
 
 
 def test_keys_grade_and_an_edit_rescores_after_a_preview(omar: Actor, scenario: GradingScenario) -> None:

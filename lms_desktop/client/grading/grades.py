@@ -535,6 +535,10 @@ async def _send_regrade(
     local_draft: LocalGradeDraft | None,
 ) -> WriteResult:
     content = await _keep_scores(session, row, content)
+    if _rubric_withhold_reason(content):
+        raise InvalidInputError(
+            _("The rubric is incomplete."), location=row.name, hint=_("Grade every criterion first.")
+        )
     course, staff = await _validate_grade(session, assignment, row, content)
     replaces = await _grade_to_replace(session, assignment, row)
     if replaces is None:
@@ -629,8 +633,10 @@ def _withhold_reason(row: GradingRow) -> str:
         return _("cannot be opened")
     if not row.has_unreleased_changes:
         return _("already released")
-    if reason := _rubric_withhold_reason(row, row.saved_grade):
+    if reason := _rubric_withhold_reason(row.saved_grade):
         return reason
+    if row.is_rescored:
+        return _("rescoring has not synced yet")
     if row.saved_grade.points is None:
         return _("no points yet")
     if row.over_maximum:
@@ -642,12 +648,12 @@ def _withhold_reason(row: GradingRow) -> str:
     return ""
 
 
-def _rubric_withhold_reason(row: GradingRow, grade: GradeContent) -> str:
+def _rubric_withhold_reason(grade: GradeContent) -> str:
     if grade.rubric is not None and grade.rubric.is_disputed:
         return _("graders disagree")
     if grade.points is None and any(score.selection for score in grade.scores):
         return _("rubric incomplete")
-    return _("rescoring has not synced yet") if row.is_rescored else ""
+    return ""
 
 
 async def _members_with_keys(session: Session, course: int) -> list[MemberRow]:

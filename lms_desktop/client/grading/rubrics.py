@@ -14,7 +14,7 @@ from lms_desktop.assessment.rubrics import (
     MAX_TEXT_LENGTH,
     Criterion,
     Rubric,
-    Selection,
+    RubricSelection,
     set_score,
 )
 from lms_desktop.client.courses.course import get_assignment
@@ -101,7 +101,7 @@ async def save_criterion_scores(
     grade = row.latest_grade or GradeContent()
     merged = grade.scores
     for criterion, (points, comment) in scores.items():
-        selection = Selection((), points, comment[:MAX_TEXT_LENGTH])
+        selection = RubricSelection((), points, comment[:MAX_TEXT_LENGTH])
         if {score.selection for score in merged if score.criterion == criterion} != {selection}:
             merged = set_score(merged, criterion, session.person.number, selection)
     grade = rescore_grade(grade, row.points, rubric, merged)

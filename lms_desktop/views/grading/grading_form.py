@@ -149,8 +149,9 @@ class GradingForm(QWidget):
                 gap=10,
             )
         )
-        self.layout().setStretchFactor(self.rubric, 4)
+        self.layout().setStretchFactor(self.rubric, 2)
         self.layout().setStretchFactor(feedback_field, 1)
+        self.setTabOrder(self.points, self.feedback)
         self.points.textEdited.connect(self._on_edit)
         self.feedback.textChanged.connect(self._on_text)
         self.points.returnPressed.connect(self.feedback.setFocus)

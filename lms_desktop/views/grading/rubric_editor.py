@@ -130,7 +130,7 @@ class CriteriaEditor(QWidget):
                 self._field(row, _("Points"), item, "points"),
             )
             remove = icon_button(
-                "minus", f"{row}.remove", _("Delete item"), partial(self._remove, criterion.items, number - 1)
+                "close", f"{row}.remove", _("Delete item"), partial(self._remove, criterion.items, number - 1)
             )
             card.body.addLayout(hbox(12, label(str(number), "muted"), text, points, remove, stretch=2))
         add = button(

@@ -12,8 +12,8 @@ from lms_desktop.assessment.rubrics import (
     CriterionKind,
     Rubric,
     RubricAssessment,
+    RubricSelection,
     Scores,
-    Selection,
     set_score,
     toggle_item,
 )
@@ -54,14 +54,14 @@ class _ItemButton(RowButton):
 
 
 class _CriterionSection(QWidget):
-    """A criterion's heading and, while it is open, its items. Emits `selected(Selection or None)`."""
+    """A criterion's heading and, while it is open, its items. Emits `selected(RubricSelection or None)`."""
 
     selected = Signal(object)
 
     def __init__(self, criterion: Criterion, position: int) -> None:
         super().__init__()
         self.criterion = criterion
-        self._selection: Selection | None = None
+        self._selection: RubricSelection | None = None
         name = f"grading.criterion.{position}"
         self._score = label("", "muted")
         title = hbox(ElidedLabel(criterion.title, "strong"), self._score, margins=(4, 5, 8, 5), stretch=0)
@@ -94,7 +94,9 @@ class _CriterionSection(QWidget):
             self._points.setText(str(number))
             self._on_points(str(number))
         elif number == 0:
-            self.selected.emit(Selection() if 0 in self._buttons and self._selection != Selection() else None)
+            self.selected.emit(
+                RubricSelection() if 0 in self._buttons and self._selection != RubricSelection() else None
+            )
         elif number in self._buttons:
             self.selected.emit(
                 toggle_item(self.criterion, self._selection, self.criterion.items[number - 1].id)
@@ -106,7 +108,7 @@ class _CriterionSection(QWidget):
             points = parse_points(text, maximum=self.criterion.points)
         except InvalidInputError as error:
             problem = f"{error.message} {error.hint}"
-        self._selection = Selection((), points, self._selection.comment if self._selection else "")
+        self._selection = RubricSelection((), points, self._selection.comment if self._selection else "")
         self.selected.emit(self._selection)
         self._notice.set_message(problem, "danger")
 
@@ -122,7 +124,7 @@ class _CriterionSection(QWidget):
         chosen = selection.chosen_items(criterion) if selection else []
         for number, item_button in self._buttons.items():
             item_button.setChecked(
-                criterion.items[number - 1] in chosen if number else selection == Selection()
+                criterion.items[number - 1] in chosen if number else selection == RubricSelection()
             )
         self._comment.setText(selection.comment if selection else "")
         self._comment.setVisible(bool(self._comment.text()))
@@ -135,7 +137,7 @@ class _CriterionSection(QWidget):
         if notice != self._notice.text():
             self._notice.set_message(notice, "warning")
 
-    def _describe(self, selection: Selection) -> str:
+    def _describe(self, selection: RubricSelection) -> str:
         texts = ", ".join(item.text for item in selection.chosen_items(self.criterion))
         return texts or format_points(selection.score(self.criterion))
 
@@ -240,7 +242,7 @@ class RubricPanel(QWidget):
     def _on_scope_toggled(self) -> None:
         self.scope_changed.emit()
 
-    def _on_selected(self, criterion: Criterion, selection: Selection | None) -> None:
+    def _on_selected(self, criterion: Criterion, selection: RubricSelection | None) -> None:
         self.scored.emit(set_score(self._assessment.scores, criterion.id, self._grader, selection))
         if criterion.kind is CriterionKind.LEVELS and selection and self.pinned_criterion is None:
             self.step(1)
