@@ -1,6 +1,7 @@
 """Assignments: publishing, editing, closing and archiving."""
 
 from collections.abc import Sequence
+from enum import IntEnum
 from typing import Annotated, NamedTuple
 
 from msgspec import Meta
@@ -66,16 +67,34 @@ class RequiredFile(Record):
     count: Annotated[int, Meta(ge=1, le=MAX_FILES)] = 1
 
 
+class GradingType(IntEnum):
+    """How an assignment is scored. Any grade may consist of feedback alone."""
+
+    POINTS = 0
+    COMPLETION = 1
+    """Complete earns the points possible, and incomplete earns 0."""
+    UNGRADED = 2
+    """There are no points possible, and it does not count towards the course total."""
+
+
+class SubmissionType(IntEnum):
+    """What the app asks students for. A typed answer is submitted as a text file."""
+
+    FILES = 0
+    TEXT = 1
+
+
 class Assignment(Record):
     """The content of an assignment.
 
     Attributes:
-        due: The due date, as Unix time in ms.
+        due: The due date, as Unix time in ms, or `deadlines.NO_DUE_DATE`.
         zone: The time zone in which the due date was entered.
         points: Points possible, in hundredths.
         required_files: Checked by the app. The rules cannot check them, because file names are encrypted.
         required_files_only: The app accepts no other files.
         max_bytes: Maximum size of one submission.
+        section: The section that lists it. An unknown or removed section counts as none.
     """
 
     title: Title
@@ -89,6 +108,9 @@ class Assignment(Record):
     ] = ()
     required_files_only: bool = False
     max_bytes: Annotated[int, Meta(ge=1, le=limits.MAX_SUBMISSION_BYTES)] = limits.DEFAULT_SUBMISSION_BYTES
+    grading: GradingType = GradingType.POINTS
+    submission_type: SubmissionType = SubmissionType.FILES
+    section: Number | None = None
 
 
 class QuizDefinition(Record):

@@ -13,10 +13,13 @@ from enum import IntEnum
 from functools import cache
 
 from lms_desktop.i18n import _, format_short_date, ngettext
+from lms_desktop.school.limits import MAX_TIMESTAMP
 
 MINUTE = 60_000
 HOUR = 60 * MINUTE
 DAY = 24 * HOUR
+NO_DUE_DATE = MAX_TIMESTAMP
+"""The due date of an assignment that has none. Like PostgreSQL's ``infinity``, it never passes."""
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
@@ -169,6 +172,8 @@ def due_bucket(due: int, now: int, zone_name: str) -> DueBucket:
 
 def format_time_left(due: int, now: int, zone_name: str) -> str:
     """Describe a due date for a student, such as "3 days left" or "1 day overdue"."""
+    if due == NO_DUE_DATE:
+        return _("No due date")
     if has_passed(due, now):
         return _("{span} overdue").format(span=format_interval(due, now, zone_name))
     return _("{span} left").format(span=format_interval(now, due, zone_name))
@@ -176,6 +181,8 @@ def format_time_left(due: int, now: int, zone_name: str) -> str:
 
 def format_relative_due(due: int, now: int, zone_name: str) -> str:
     """Describe a due date for staff, such as "due in 3 days" or "was due 2 hours ago"."""
+    if due == NO_DUE_DATE:
+        return _("No due date")
     if has_passed(due, now):
         return _("was due {span} ago").format(span=format_interval(due, now, zone_name))
     return _("due in {span}").format(span=format_interval(now, due, zone_name))
@@ -202,6 +209,8 @@ def format_lateness(due: int, accepted: int) -> str:
 
 def format_time_with_zone(time: int, zone_name: str) -> str:
     """Format Unix time in ms as, for example, "Fri 3 Oct 2025, 23:59 (Europe/Oslo, UTC+02:00)"."""
+    if time == NO_DUE_DATE:
+        return _("No due date")
     moment = to_local(time, zone_name)
     offset = moment.strftime("%z")
     return _("{date}, {time} ({zone}, UTC{offset})").format(

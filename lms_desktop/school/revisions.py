@@ -35,6 +35,7 @@ CREATE TABLE IF NOT EXISTS school_revisions (
     due INTEGER,
     zone TEXT,
     points INTEGER,
+    grading INTEGER,
     max_bytes INTEGER,
     manifest BLOB,
     solves INTEGER,
@@ -46,7 +47,7 @@ CREATE TABLE IF NOT EXISTS school_revisions (
 CREATE INDEX IF NOT EXISTS school_revisions_item ON school_revisions (item);
 CREATE INDEX IF NOT EXISTS school_revisions_conflicting ON school_revisions (author) WHERE conflicting;
 """)
-_DENORMALISED_FIELDS = ("title", "code", "due", "zone", "points", "max_bytes")
+_DENORMALISED_FIELDS = ("title", "code", "due", "zone", "points", "grading", "max_bytes")
 """Content fields that are copied to columns of the same name for queries. NULL if the type lacks them."""
 
 C = TypeVar("C")

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from lms_desktop.school import deadlines
+from lms_desktop.school.assignments import GradingType
 from lms_desktop.school.courses import can_view_student_sql, teaches_student_sql
 from lms_desktop.school.overrides import ACCOMMODATIONS_CTE, Accommodations, encode_accommodations
 from lms_desktop.school.queries import Row, fetch_rows, id_list_sql, query
@@ -98,6 +99,7 @@ class SubmissionStatusRow(Row):
     seen_at: int | None
     closed: bool
     exempt: bool
+    grading: GradingType
 
     @property
     def deadline(self) -> deadlines.Deadline:
@@ -142,7 +144,7 @@ FIRST_ACCEPTED_SQL = (
 )
 """When submission ``s`` was accepted. For lost and resubmitted work, this is the original time."""
 _STATUSES = f"""{ACCOMMODATIONS_CTE}
-SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points,
+SELECT a.course, c.title AS course_title, a.assignment, r.title, r.points, r.grading,
     a.archived OR k.archived OR NOT e.active AS is_inactive, p.person AS student, p.name, p.username,
     r.due, u.until AS extended, t.submission,
     {FIRST_ACCEPTED_SQL} AS submitted, s.queued_at, {{grade}} AS graded_submission, t.released,

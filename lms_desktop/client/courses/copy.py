@@ -117,6 +117,8 @@ def shift_by_days(due_ms: int, days: int, zone: str) -> tuple[int, bool]:
         The new timestamp in ms UTC, and whether it fell in a daylight saving gap. If so, it is moved forward
         by the length of the gap.
     """
+    if due_ms == deadlines.NO_DUE_DATE:
+        return due_ms, False
     wall_time = deadlines.to_local(due_ms, zone).replace(tzinfo=None) + timedelta(days=days)
     shifted_ms = int(wall_time.replace(tzinfo=deadlines.load_zone(zone)).timestamp()) * 1000
     return shifted_ms, deadlines.to_local(shifted_ms, zone).replace(tzinfo=None) != wall_time

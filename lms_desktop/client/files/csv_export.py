@@ -64,7 +64,7 @@ async def save_csv(path: Path, headings: Sequence[str], rows: Iterable[Sequence[
 
 def format_iso_time(time_ms: int | None, zone: str) -> str:
     """Format Unix milliseconds in an IANA time zone as "2026-11-27T17:05:00+01:00", or None as ""."""
-    if time_ms is None:
+    if time_ms is None or time_ms == deadlines.NO_DUE_DATE:
         return ""
     local_time: datetime = deadlines.to_local(time_ms, zone)
     return local_time.isoformat(timespec="seconds")

@@ -5,6 +5,7 @@ import re
 from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.i18n import _, decimal_separator
 from lms_desktop.school import limits
+from lms_desktop.school.assignments import Assignment, GradingType
 
 
 def parse_points(text: str, *, maximum: int) -> int | None:
@@ -60,3 +61,22 @@ def format_points(points: int | None) -> str:
     sign, magnitude = ("-", -points) if points < 0 else ("", points)
     whole, fraction = divmod(magnitude, 100)
     return f"{sign}{whole}" + (f"{decimal_separator()}{fraction:02}".rstrip("0") if fraction else "")
+
+
+def format_grade(points: int | None, grading: GradingType) -> str:
+    """Format a grade, in hundredths of a point, as "7.5", "Complete", "Incomplete" or "Feedback"."""
+    if points is None or grading is GradingType.UNGRADED:
+        return _("Feedback")
+    if grading is GradingType.COMPLETION:
+        return _("Complete") if points else _("Incomplete")
+    return format_points(points)
+
+
+def format_grading(content: Assignment) -> str:
+    """Describe how an assignment is scored, such as "10 points" or "ungraded"."""
+    if content.grading is GradingType.UNGRADED:
+        return _("ungraded")
+    points = _("{points} points").format(points=format_points(content.points))
+    if content.grading is GradingType.COMPLETION:
+        return _("complete/incomplete, {points}").format(points=points)
+    return points

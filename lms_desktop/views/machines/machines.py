@@ -434,7 +434,8 @@ class MachinesPage(Page):
             if storage_node
             else _("Stop using {name} for storage?").format(name=machine.name)
         )
-        confirm(self, "machines.storage_node_ask", ConfirmPrompt(title, text, _("&Yes")), self.messages, work)
+        action = _("&Use for storage") if storage_node else _("&Stop using for storage")
+        confirm(self, "machines.storage_node_ask", ConfirmPrompt(title, text, action), self.messages, work)
 
     def _confirm_gpu_host(self) -> None:
         machine = self.table.selected_row()
@@ -462,7 +463,8 @@ class MachinesPage(Page):
             if enabled
             else _("Stop using {name} as a GPU host?").format(name=machine.name)
         )
-        confirm(self, "machines.gpu_ask", ConfirmPrompt(title, text, _("&Yes")), self.messages, work)
+        action = _("&Use as GPU host") if enabled else _("&Stop using as GPU host")
+        confirm(self, "machines.gpu_ask", ConfirmPrompt(title, text, action), self.messages, work)
 
     def _confirm_remove(self) -> None:
         machine = self.table.selected_row()

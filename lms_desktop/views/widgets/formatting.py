@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from lms_desktop.i18n import _, format_decimal, format_long_date, format_short_date, ngettext
-from lms_desktop.school.deadlines import to_local
+from lms_desktop.school.deadlines import NO_DUE_DATE, to_local
 
 MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS
@@ -38,7 +38,16 @@ def format_full_date(ms: int, zone: str) -> str:
 
 def format_datetime(ms: int, zone: str, now_ms: int) -> str:
     """Format a timestamp like "today, 17:05" or "Fri 27 Nov, 17:05"."""
+    if ms == NO_DUE_DATE:
+        return _("No due date")
     return _("{day}, {time}").format(day=format_day(ms, zone, now_ms), time=f"{to_local(ms, zone):%H:%M}")
+
+
+def format_due(ms: int, zone: str, now_ms: int) -> str:
+    """Format a due date for a summary line: "due today, 17:05" or "no due date"."""
+    if ms == NO_DUE_DATE:
+        return _("no due date")
+    return _("due {time}").format(time=format_datetime(ms, zone, now_ms))
 
 
 def format_period(start_ms: int, end_ms: int, zone: str, now_ms: int) -> str:
