@@ -402,7 +402,6 @@ class Node:
         try:
             if self._needs_snapshot:
                 assert self._provisioning is not None
-                self._storage.commit()  # A failed installation must not roll back the empty tables.
                 await SnapshotInstaller(
                     LocalMachine(self._folder, self.identity, cluster),
                     self._provisioning,

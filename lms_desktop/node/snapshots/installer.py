@@ -36,7 +36,6 @@ MAX_ATTEMPTS: Final = 3
 DOWNLOAD_WINDOW: Final = 3
 """Chunks in flight. Thirty guests then stay within the request timeout on a shared 100 Mbit/s link."""
 RETRY_DELAY_S: Final = 0.2
-LOAD_CACHE_KIB: Final = 32 << 10
 _log = logging.getLogger(__name__)
 
 
@@ -166,9 +165,7 @@ class SnapshotInstaller:
 
     async def _install(self, manifest: SnapshotManifest, sources: set[int]) -> None:
         storage, db = self._storage, self._storage.db
-        (cache_size,) = db.execute("PRAGMA cache_size").fetchone()
-        db.execute(f"PRAGMA cache_size=-{LOAD_CACHE_KIB}")
-        try:
+        with storage.bulk_transaction():
             statements = rows.prepare_load(db)
             await self._load_chunks(manifest, sources)
             for statement in statements:
@@ -182,12 +179,6 @@ class SnapshotInstaller:
             storage.start_from_snapshot(
                 manifest.position, manifest.configuration_index, manifest.configuration
             )
-            storage.commit()
-        except BaseException:  # Includes cancellation, since closing the storage would commit.
-            storage.rollback()
-            raise
-        finally:
-            db.execute(f"PRAGMA cache_size={cache_size}")
         self._ledger.reload()
 
     async def _load_chunks(self, manifest: SnapshotManifest, sources: set[int]) -> None:

@@ -6,7 +6,7 @@ fsync and begins the next. State machine changes are committed together with the
 
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -37,6 +37,8 @@ from lms_desktop.protocol.consensus import (
 )
 from lms_desktop.trust.envelope import payload_hash
 from lms_desktop.trust.errors import TrustError
+
+BULK_CACHE_KIB = 64 << 10
 
 
 class LogStorage:
@@ -139,6 +141,40 @@ class LogStorage:
         self.segments.remove_files()
 
     # --- Writing ---
+
+    @contextmanager
+    def bulk_transaction(self) -> Iterator[None]:
+        """Fill a nearly empty database in one transaction, which any exception rolls back.
+
+        It uses a rollback journal, because the write-ahead log would write every new page twice. The page
+        cache stays enlarged afterwards, for the entries that are replayed next.
+
+        Raises:
+            DiskFullError: The transaction was rolled back.
+            NodeError: The database must be reopened.
+        """
+        self.commit()
+        try:
+            with suppress(sqlite3.OperationalError):  # Another process has the database open.
+                self._configure(f"cache_size=-{BULK_CACHE_KIB}", "temp_store=MEMORY", "journal_mode=TRUNCATE")
+            yield
+            self.commit()
+        finally:
+            self.rollback()
+            try:
+                self._configure("journal_mode=WAL")
+            except sqlite3.OperationalError as error:
+                raise NodeError(
+                    f"The database cannot return to write-ahead logging: {error}", location=str(self.path)
+                ) from error
+
+    def _configure(self, *pragmas: str) -> None:
+        self.db.execute("COMMIT")
+        try:
+            for pragma in pragmas:
+                self.db.execute(f"PRAGMA {pragma}").fetchall()
+        finally:
+            self.db.execute("BEGIN IMMEDIATE")
 
     def start_from_snapshot(
         self, position: Position, configuration_index: int, configuration: Configuration

@@ -320,6 +320,7 @@ async def test_interrupted_installation_leaves_an_empty_ledger(lab: SnapshotLab)
     with closing(LogStorage.open(image)) as crashed:
         for storage in (crashed, guest.storage):
             assert (storage.last_index, dump_tables(storage.db)) == (0, empty)
+            assert storage.db.execute("PRAGMA journal_mode").fetchone() == ("wal",)
     assert await guest.install()
     lab.assert_catches_up(guest)
 
