@@ -127,6 +127,12 @@ class _Ledger:
     def digest_at(self, index: int) -> bytes:
         return self._node.disk.log[index - 1].head if index else ZERO_HEAD
 
+    def position_at(self, index: int) -> tuple[bytes, int] | None:
+        return (self.digest_at(index), 0) if 0 < index <= self.applied else None
+
+    def is_guest(self, machine: int) -> bool:
+        return False
+
     def storage_nodes(self) -> tuple[int, ...]:
         return self._node.raft.voters
 
