@@ -48,6 +48,8 @@ FULL_TIER_PACKAGES = {
     # Real windows on a virtual display
     "xvfb": "/usr/bin/Xvfb",
     "xdotool": "/usr/bin/xdotool",
+    # A second PDF renderer
+    "poppler-utils": "/usr/bin/pdftoppm",
     # Network and disk faults
     "iproute2": "/sbin/tc",
     "iptables": "/usr/sbin/iptables",

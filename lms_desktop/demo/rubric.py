@@ -13,6 +13,7 @@ from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.grading import grades, regrade_requests, rubrics
 from lms_desktop.client.grading.rubric_scores import rescore_grade
 from lms_desktop.client.session import Session
+from lms_desktop.demo.annotations import annotate_sample
 
 REGRADE_WINDOW_MS = 7 * 24 * 3_600_000
 SAMPLE_RUBRIC = Rubric(
@@ -59,6 +60,7 @@ async def grade_sample(instructor: Session, course: int, assignment: int, studen
         feedback=feedback,
         rubric=grade.rubric,
     )
+    await annotate_sample(instructor, row)
     preview = await grades.preview_release(instructor, assignment=assignment)
     await grades.release_grades(instructor, preview=preview)
     until = row.due + REGRADE_WINDOW_MS

@@ -36,6 +36,11 @@ def merge_pdfs(parts: Sequence[Path], destination: Path) -> None:
     merged.write(destination)
 
 
+def load_pdf(data: bytes) -> PdfReader:
+    """Open a PDF with pypdf after PDFium has repaired and decrypted it. Raises `PdfiumError`."""
+    return _load(_rewrite_with_pdfium(data))
+
+
 def _append(merged: PdfWriter, part: Path, number: int) -> PdfReader:
     try:
         document = _load(_rewrite_with_pdfium(part))
@@ -63,7 +68,7 @@ def _load(buffer: io.BytesIO) -> PdfReader:
     return document
 
 
-def _rewrite_with_pdfium(part: Path, *, pages_only: bool = False) -> io.BytesIO:
+def _rewrite_with_pdfium(part: Path | bytes, *, pages_only: bool = False) -> io.BytesIO:
     """Return the document without encryption, or only its pages and their annotations."""
     import pypdfium2
     from pypdfium2 import raw

@@ -8,11 +8,13 @@ from __future__ import annotations
 import os
 import sys
 import unicodedata
+from collections.abc import Mapping, Sequence
 from functools import cache
 from pathlib import Path
 
 from PySide6.QtCore import QIODevice, QMarginsF, QPointF, QRectF, Qt
 from PySide6.QtGui import (
+    QColor,
     QFont,
     QFontDatabase,
     QFontMetricsF,
@@ -34,6 +36,7 @@ FOOTER_MM = 8.0
 TEXT_FONT_PT, CODE_FONT_PT = 11.0, 9.0
 LEADING = 1.25  # multiple of the font height
 MAX_LAYOUT_CHARS = 4_000  # Qt's layout time is superlinear in the line length
+NOTE_BACKGROUND = "#fff1b8"
 TEXT_FONTS = ("DejaVu Sans",)
 CODE_FONTS = ("DejaVu Sans Mono",)
 BIDI_CONTROLS = (*range(0x202A, 0x202F), *range(0x2066, 0x206A), 0x200E, 0x200F)
@@ -124,17 +127,20 @@ class Typesetter:
         self.pages = 1
         self._draw_footer()
 
-    def add_text(self, text: str) -> None:
-        """Typeset the text. Raises `TooManyPagesError` at the page limit."""
+    def add_text(self, text: str, notes: Mapping[int, Sequence[str]] | None = None) -> None:
+        """Typeset the text, with shaded `notes` below their 1-based lines. Raises `TooManyPagesError`."""
         for number, line in enumerate(text.split("\n"), 1):
             for start in range(0, max(len(line), 1), MAX_LAYOUT_CHARS):
                 self._draw_line(line[start : start + MAX_LAYOUT_CHARS], number if start == 0 else 0)
+            for note in (notes or {}).get(number, ()):
+                for note_line in note.split("\n"):
+                    self._draw_line(note_line, 0, shaded=True)
 
     def finish(self) -> None:
         """Stop painting and complete the PDF."""
         self._painter.end()
 
-    def _draw_line(self, line: str, number: int) -> None:
+    def _draw_line(self, line: str, number: int, *, shaded: bool = False) -> None:
         layout = QTextLayout(line, self._font, self._writer)
         option = QTextOption()
         option.setWrapMode(QTextOption.WrapMode.WrapAtWordBoundaryOrAnywhere)
@@ -151,6 +157,9 @@ class Typesetter:
             indent = 0.0 if first else self._indent
             part.setLineWidth(width - indent)
             self._break_page_if_full()
+            if shaded:
+                box = QRectF(self._gutter, self._y, width, self._line_height)
+                self._painter.fillRect(box, QColor(NOTE_BACKGROUND))
             if first and number and self._code:
                 self._draw_line_number(number)
             rise = (self._line_height - part.height()) / 2

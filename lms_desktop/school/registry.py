@@ -1,6 +1,7 @@
 """Imports every domain module so that all commands, tables and queries are registered."""
 
 from lms_desktop.school import (  # noqa: F401
+    annotations,
     announcements,
     assignments,
     audit,

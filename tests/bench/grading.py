@@ -1,7 +1,7 @@
 """Time from a key press to the next prefetched submission appearing on the grading page.
 
 Uses a real offscreen window, a real node and each file type in turn. A file counts as shown once the viewer's
-pixels stop changing.
+pixels stop changing. In builds that support them, every submission has rubric scores and 20 annotations.
 """
 
 import asyncio
@@ -14,6 +14,7 @@ import tempfile
 import time
 import zipfile
 from collections.abc import Mapping
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -62,6 +63,10 @@ async def _measure(folder: Path, count: int) -> dict[str, float]:
     async with temporary_classroom(folder, ("A",)) as classroom:
         for number, student in enumerate(await enrol_students(classroom, count)):
             await submit_file(student, classroom.assignment, _sample_file(folder, number))
+        if find_spec("lms_desktop.client.grading.annotation_store"):
+            from tests.bench.grading_marks import mark_submissions
+
+            await mark_submissions(classroom)
         window = open_window(classroom.school, "A", intervals=Intervals())
         try:
             return await _grade(classroom, window, count)

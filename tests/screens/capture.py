@@ -357,6 +357,10 @@ async def capture_instructor(camera: Camera, school: DemoSchool) -> None:
     await graded_file_screens(camera, window)
     await rubric_screens(camera, school, window)
     rows = grading.list.rows.rows
+    grading.list.select(next(row.student for row in rows if row.released))
+    await wait_for_render(window)
+    grading.annotated.select(grading.annotated.annotations[0])
+    camera.capture("grading-annotations", window)
     grading.list.select(next(row.student for row in rows if not row.versions))
     await wait_for_render(window)
     camera.capture("grading-not-submitted", window)

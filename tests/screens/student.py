@@ -97,9 +97,13 @@ async def feedback_file_screens(camera: Camera, window: AppWindow) -> None:
     await wait_for_render(window)
     camera.capture("returned", window)
 
-    stored = await submit.open_own_submission(page.session, version=page._details.current_version)
+    version = page._details.current_version
+    stored = await submit.open_own_submission(page.session, version=version)
 
     async def fetch() -> StoredFiles:
         return stored
 
     await camera.capture_page("returned-file", window, Route("returned", 0, "reefs.pdf", fetch))
+    await camera.capture_page(
+        "annotated-submission", window, Route("version", version.submission, version.title, version)
+    )

@@ -6,18 +6,21 @@ import os
 from dataclasses import dataclass
 from pathlib import Path
 
+from lms_desktop.assessment.annotations import Annotation
 from lms_desktop.client.courses.course import get_assignment, open_assignment
 from lms_desktop.client.courses.overrides import get_own_permit, load_overrides
 from lms_desktop.client.encryption import GradeContent
 from lms_desktop.client.errors import CommandRejectedError, FileWriteError, InvalidInputError
 from lms_desktop.client.files.download import save_all
 from lms_desktop.client.files.file_names import portable_name
+from lms_desktop.client.records import load_records
 from lms_desktop.client.session import Session, WriteResult
 from lms_desktop.client.submissions.decryption import decrypt_own_grade, find_conflicting_version
 from lms_desktop.client.submissions.due_dates import StudentDeadline
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import GetEnvelope, OutboxItem
 from lms_desktop.school import deadlines
+from lms_desktop.school.annotations import AnnotationBatch
 from lms_desktop.school.assignments import AssignmentRow
 from lms_desktop.school.grades import GradeRow, GradeSeen, list_released_grade_history
 from lms_desktop.school.outcomes import Outcome
@@ -41,12 +44,14 @@ class ReleasedGrade:
     Attributes:
         content: If the grade cannot be decrypted, this has no points and its feedback explains why.
         is_regraded: The grade replaces one that was released earlier for the same submission.
+        annotated_versions: The submissions that have released annotations, newest first.
     """
 
     row: GradeRow
     content: GradeContent
     max_points: int
     is_regraded: bool
+    annotated_versions: tuple[SubmissionRow, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -141,9 +146,27 @@ async def load_released_grade(session: Session, status: SubmissionStatusRow) -> 
         if row.grade == status.released:
             has_earlier_grade = any(grade.submission == row.submission for grade in history[position + 1 :])
             return ReleasedGrade(
-                row, decrypt_own_grade(session, row), status.points, row.correction or has_earlier_grade
+                row,
+                decrypt_own_grade(session, row),
+                status.points,
+                row.correction or has_earlier_grade,
+                await _annotated_versions(session, status),
             )
     return None
+
+
+async def load_released_annotations(session: Session, *, course: int, assignment: int) -> list[Annotation]:
+    """Return the annotations on all of the student's versions, skipping any that await a rewrap."""
+    records = await load_records(session, AnnotationBatch, course=course, assignment=assignment)
+    return [annotation for record in records for annotation in record.content.annotations]
+
+
+async def _annotated_versions(session: Session, status: SubmissionStatusRow) -> tuple[SubmissionRow, ...]:
+    annotations = await load_released_annotations(session, course=status.course, assignment=status.assignment)
+    if not (annotated := {annotation.submission for annotation in annotations}):
+        return ()
+    versions = await session.query(list_submission_versions, status.assignment, status.student, ())
+    return tuple(version for version in versions if version.submission in annotated)
 
 
 async def _pending_submissions(

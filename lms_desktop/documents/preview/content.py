@@ -100,7 +100,7 @@ RichTextPart: TypeAlias = Markup | PlainText | TextOutput | ImageOutput | Omitte
 
 
 class RichText(_Record, frozen=True):
-    """A Jupyter notebook, or a Markdown or HTML document. Only HTML files include their `source`."""
+    """A Jupyter notebook, or a Markdown or HTML document. Notebooks have no `source`."""
 
     parts: tuple[RichTextPart, ...]
     is_truncated: bool = False

@@ -98,10 +98,9 @@ def decode_content(name: str, data: bytes) -> PreviewContent:
                 return _decode_notebook(json.loads(text))
             case FileType.TABLE:
                 return _decode_csv(text, is_truncated)
-            case FileType.MARKDOWN:
-                return render_markdown(text, _EmbeddedImages().from_url)
-            case FileType.HTML:
-                page = render_html(text, _EmbeddedImages().from_url)
+            case FileType.MARKDOWN | FileType.HTML as kind:
+                render = render_html if kind is FileType.HTML else render_markdown
+                page = render(text, _EmbeddedImages().from_url)
                 return RichText(page.parts, is_truncated or page.is_truncated, _plain_text(name, text))
     except (ValueError, TypeError, LookupError, AttributeError, RecursionError, csv.Error):
         pass  # the content does not match the extension, so show it as plain text

@@ -39,14 +39,14 @@ class PreviewDocument:
     def __init__(self, data: bytes, name: str = "") -> None:
         self.name = name
         self._data: bytes | None = data
-        self._rotations: Counter[int] = Counter()
+        self.rotations: Counter[int] = Counter()
         self._lock = threading.Lock()
         self._closed = threading.Event()
         self._process: LimitedProcess | None = None
 
     def rotate(self, pages: Iterable[int]) -> None:
         """Rotate these 0-based pages by 90 degrees. Takes effect at the next `open`."""
-        self._rotations.update(pages)
+        self.rotations.update(pages)
 
     def open(self) -> OpenResult:
         """Open or reopen the file. Blocks, and raises `ResourceLimitError` if the subprocess fails."""
@@ -61,7 +61,7 @@ class PreviewDocument:
         """
         with self._lock:
             if self._process is None or self._data is None:
-                self._open()
+                self._open(keep_process=True)
             return self._call(request, response_type)
 
     def close(self) -> None:
@@ -71,7 +71,7 @@ class PreviewDocument:
         if self._process is not None:
             self._process.close()
 
-    def _open(self) -> OpenResult:
+    def _open(self, *, keep_process: bool = False) -> OpenResult:
         if (data := self._data) is not None and needs_conversion(self.name, data):
             try:
                 converted = convert_document(self.name, data, self._closed)
@@ -84,15 +84,16 @@ class PreviewDocument:
             raise ResourceLimitError
         if self._process is None:
             self._process = _acquire_process()
-        opened: OpenResult = self._call(OpenRequest(self.name, self._data, dict(self._rotations)), OpenResult)
-        if not opened.sizes and not isinstance(opened.content, ArchiveListing):
+        opened: OpenResult = self._call(OpenRequest(self.name, self._data, dict(self.rotations)), OpenResult)
+        if not keep_process and not opened.sizes and not isinstance(opened.content, ArchiveListing):
             self._process.close()
             self._process = None
         prewarm_preview(self.name)
         return opened
 
     def _call(self, request: PreviewRequest, response_type: Any) -> Any:
-        assert self._process is not None
+        if self._process is None:  # the conversion failed
+            raise ResourceLimitError
         try:
             return msgspec.msgpack.decode(
                 self._process.call(msgspec.msgpack.encode(request)), type=response_type

@@ -70,6 +70,12 @@ class EmbedRequest(msgspec.Struct, tag=True):
     embed: Formula | CodeBlock
 
 
+class ExportRequest(msgspec.Struct, tag=True):
+    """Export the file with an encoded list of `Annotation`. The response is a PDF, as `bytes`."""
+
+    annotations: bytes
+
+
 PreviewRequest = (
     OpenRequest
     | RenderRequest
@@ -79,6 +85,7 @@ PreviewRequest = (
     | SelectRequest
     | ExtractRequest
     | EmbedRequest
+    | ExportRequest
 )
 
 
@@ -93,6 +100,7 @@ class OpenResult(msgspec.Struct):
             type).
         is_image: The file is a single image.
         content: The decoded content of a file that has no pages.
+        margins: By page, how much of its width is a margin added for the PDF's own comments.
     """
 
     sizes: list[tuple[float, float]] = []
@@ -101,6 +109,7 @@ class OpenResult(msgspec.Struct):
     problem: str = ""
     is_image: bool = False
     content: PreviewContent | None = None
+    margins: dict[int, float] = {}
 
 
 class RenderedPage(msgspec.Struct):

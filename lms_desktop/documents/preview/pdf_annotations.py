@@ -63,6 +63,11 @@ class PageTransform:
         self._x = (across_x - self._left) / _PROBE_DISTANCE, (up_x - self._left) / _PROBE_DISTANCE
         self._y = (across_y - self._top) / _PROBE_DISTANCE, (up_y - self._top) / _PROBE_DISTANCE
 
+    @property
+    def matrix(self) -> tuple[float, float, float, float, float, float]:
+        """The transform as a PDF matrix (a, b, c, d, e, f)."""
+        return self._x[0], self._y[0], self._x[1], self._y[1], self._left, self._top
+
     def map_point(self, x: float, y: float) -> tuple[float, float]:
         """Convert a point in user space to display coordinates, in points."""
         return self._left + self._x[0] * x + self._x[1] * y, self._top + self._y[0] * x + self._y[1] * y

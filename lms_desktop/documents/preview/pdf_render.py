@@ -68,10 +68,11 @@ class PdfHandler:
     def describe(self) -> OpenResult:
         """Return the page sizes, including any margins for comments, and the document's metadata."""
         deadline = time.monotonic() + NOTE_SCAN_BUDGET_S
+        margins = {}
         for number in range(len(self._document)):
             size = raw.FS_SIZEF()
             raw.FPDF_GetPageSizeByIndexF(self._document, number, size)
-            margin = (
+            margin = margins[number] = (
                 NOTE_MARGIN_PT
                 if time.monotonic() < deadline and sorted_notes(self._page_annotations(number))
                 else 0.0
@@ -87,6 +88,7 @@ class PdfHandler:
                 if (name := self._document.get_attachment(number).get_name()) != TEXT_ATTACHMENT
             ],
             "" if self._sizes else "damaged",
+            margins=margins,
         )
 
     def handle(self, request: PreviewRequest) -> Any:

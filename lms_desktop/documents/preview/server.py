@@ -14,6 +14,7 @@ from pypdfium2 import raw
 from lms_desktop.documents.preview.content import CodeBlock, Formula, FormulaImage, Markup
 from lms_desktop.documents.preview.messages import (
     EmbedRequest,
+    ExportRequest,
     OpenRequest,
     OpenResult,
     PreviewError,
@@ -45,14 +46,19 @@ def main(preload_suffix: str = "") -> int:
     if preload_suffix not in ("", ".pdf"):
         _open(OpenRequest(f"next{preload_suffix}", b"pass", {}))
     handler: Any = None
+    file, result = OpenRequest("", b"", {}), OpenResult()
 
     def handle(request: PreviewRequest) -> Any:
-        nonlocal handler
+        nonlocal handler, file, result
+        if isinstance(request, ExportRequest):
+            from lms_desktop.documents.preview.annotated_export import export_annotated
+
+            return export_annotated(file, handler, result, request)
         if isinstance(request, EmbedRequest):
             return _render_embed(request.embed)
         if not isinstance(request, OpenRequest):
             return handler.handle(request)
-        handler = None  # free the previous file's memory first
+        handler, file = None, request  # free the previous file's memory first
         handler, result = _open(request)
         return result
 

@@ -7,7 +7,6 @@ until grades are released, which is a separate step with a preview.
 from __future__ import annotations
 
 import asyncio
-from collections import OrderedDict
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
@@ -17,7 +16,6 @@ from PySide6.QtGui import QAction
 from PySide6.QtWidgets import QWidget
 
 from lms_desktop.assessment.rubrics import Criterion
-from lms_desktop.client.courses.course import get_assignment
 from lms_desktop.client.errors import ClientError, InvalidInputError
 from lms_desktop.client.files import preflight
 from lms_desktop.client.files.blobs import FileEntry, StoredFiles
@@ -26,9 +24,8 @@ from lms_desktop.client.grading import grade_csv, returned_files
 from lms_desktop.client.grading import grades as api
 from lms_desktop.client.grading.bulk_download import student_folder_name
 from lms_desktop.client.grading.comment_bank import Comment, apply_points_adjustment
-from lms_desktop.client.grading.grades import GradingRoster, GradingRow, open_submission
+from lms_desktop.client.grading.grades import GradingRoster, GradingRow
 from lms_desktop.client.grading.points import format_points
-from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import claims as claims_api
 from lms_desktop.client.submissions import working_copies
 from lms_desktop.client.submissions.decryption import DecryptedSubmission
@@ -36,6 +33,8 @@ from lms_desktop.i18n import N_, _
 from lms_desktop.school.changes import ChangeSet
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.views.annotations.annotated_view import AnnotatedView
+from lms_desktop.views.annotations.editor import AnnotationEditor
 from lms_desktop.views.grading.autosave import GradeAutosaver, grade_content
 from lms_desktop.views.grading.bulk_download import BulkDownloadDialog
 from lms_desktop.views.grading.comment_bank import CommentBankDialog, EditCommentDialog
@@ -45,6 +44,8 @@ from lms_desktop.views.grading.grading_form import GradingForm
 from lms_desktop.views.grading.release_dialogs import GradeHistoryDialog, RegradeDialog, ReleaseDialog
 from lms_desktop.views.grading.return_dialog import ReturnFilesDialog
 from lms_desktop.views.grading.rubric_actions import RubricActions
+from lms_desktop.views.grading.student_list import create_student_list
+from lms_desktop.views.grading.submission_cache import MAX_PREFETCH_BYTES, SubmissionCache
 from lms_desktop.views.screen.page import Page, PageContext, Route
 from lms_desktop.views.viewer.file_actions import FileActions
 from lms_desktop.views.viewer.file_pages import FileChooser, default_file
@@ -61,7 +62,6 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import choose_file, choose_files, choose_folder, choose_save_path
-from lms_desktop.views.widgets.tables import Column, Table
 
 PREFETCH_COUNT = 3
 
@@ -104,11 +104,14 @@ class GradingPage(Page):
     """Lets staff grade one assignment. The route's item, if any, is the student to select first."""
 
     reload_on = Changes.SUBMISSIONS | Changes.GRADES | Changes.ASSIGNMENTS
+    needs_full_width = True
     shortcut_help = (
         (N_("J / K"), N_("Next or previous student")),
         ("Z", N_("Next ungraded")),
         ("1 – 9", N_("Apply a rubric item (0: none)")),
         ("[ / ]", N_("Previous or next criterion")),
+        ("V / H / N / D", N_("Select, highlight, comment or draw")),
+        ("Shift+N", N_("Add a comment without the mouse")),
         ("G", N_("Points")),
         ("C", N_("Feedback")),
         ("Ctrl+Enter", N_("Save and go to the next student")),
@@ -141,48 +144,21 @@ class GradingPage(Page):
             on_click=self.next_ungraded,
         )
         self.menu = GradingMenu(self, self._save_form, self.open_comment_bank)
-        self.list: Table[GradingRow] = Table(
-            "grading.students",
-            _("Students"),
-            [
-                Column(
-                    _("Student"), lambda student: student.name, strong=True, key=lambda student: student.name
-                ),
-                Column(
-                    "",
-                    lambda student: grading_badge(student)[0],
-                    138,
-                    tone=lambda item: grading_badge(item)[1],
-                ),
-            ],
-            identity=lambda student: student.student,
-        )
+        self.list = create_student_list(grading_badge)
         self.list.row_selected.connect(self._on_select)
         self._open_files: StoredFiles | None = None  # The set that the displayed file belongs to.
         self._failed_version: SubmissionRow | None = None  # The row as it was when opening failed.
         self._working_copy: tuple[FileEntry, Path] | None = None  # of the submitted file that is shown
         self._upload_lock = asyncio.Lock()
-        self._file_actions = files = FileActions(self, context, self.tasks, lambda: self.file.siblings())
-        more = files.menu(
-            "grading.file", lambda: self.file.export_name, lambda: self.file.data(), _("File actions")
-        )
-        self.chooser = FileChooser("grading.files")
-        self.chooser.chosen.connect(lambda file: self.tasks.start(self._show_file(file), key="open"))
-        self.file = FileView(
-            "grading.pdf",
-            self.tasks,
-            tools=(more,),
-            on_open_externally=lambda: files.open(self.file.export_name, self.file.data),
-        )
-        self.reader = self.file.reader
+        viewer = self._build_viewer()
         self.form = GradingForm(context.zone, self.session.person.number)
         self.list.row_activated.connect(lambda _row: self.form.focus_score())
         self._connect_form()
-        panes = (self.list, wrap_layout(vbox(self.chooser, self.file, stretch=1)), self.form)
-        for pane, min_width in zip(panes, (230, 300, 250), strict=True):
+        panes = (self.list, viewer, self.form)
+        for pane, min_width in zip(panes, (130, 400, 250), strict=True):
             pane.setMinimumWidth(min_width)
         name = _("Students, submission and grade")
-        splitter = make_splitter("grading.split", name, *panes, sizes=[264, 500, 290], gap=12)
+        splitter = make_splitter("grading.split", name, *panes, sizes=[176, 836, 310], gap=10)
         splitter.setStretchFactor(1, 1)
         self._claims = Banner("", "accent")
         self._duplicates_banner = DuplicateFilesBanner(context)
@@ -196,7 +172,7 @@ class GradingPage(Page):
                 self._duplicates_banner,
                 splitter,
                 gap=12,
-                margins=(20, 16, 20, 16),
+                margins=(12, 10, 12, 10),
                 stretch=3,
             )
         )
@@ -212,10 +188,33 @@ class GradingPage(Page):
             "/": self.open_comment_bank,
             "Ctrl+/": self.open_comment_bank,
             "Ctrl+Shift+K": self.add_selection_to_bank,
-            "Ctrl+Z": self.undo,
+            "Ctrl+Z": self._undo_in_focused_pane,
             "M": self.menu.button.showMenu,
         }.items():
             shortcut(self, key, action)
+
+    def _build_viewer(self) -> QWidget:
+        self._file_actions = files = FileActions(self, self.context, self.tasks, lambda: self.file.siblings())
+        self.chooser = FileChooser("grading.files")
+        self.chooser.chosen.connect(lambda file: self.tasks.start(self._show_file(file), key="open"))
+        self.file: FileView = FileView(
+            "grading.pdf",
+            self.tasks,
+            on_open_externally=lambda: files.open(self.file.export_name, self.file.data),
+        )
+        self.reader = self.file.reader
+        self.annotated = AnnotatedView(
+            self.file, self.tasks, lambda name: self._show_file(self.chooser.select(name)), editable=True
+        )
+        self.annotator = AnnotationEditor(self, self.annotated, self._assignment)
+        self.file.add_tool(self.annotator)
+        exports = self.annotated.export_entries(files)
+        self.file.add_tool(
+            files.menu(
+                "grading.file", lambda: self.file.export_name, self.file.data, _("File actions"), exports
+            )
+        )
+        return wrap_layout(vbox(self.chooser, self.annotated, self.annotator.notice, gap=4, stretch=1))
 
     def _connect_form(self) -> None:
         self._rubric_actions = RubricActions(self, self.form, self.menu.button.menu())
@@ -288,6 +287,7 @@ class GradingPage(Page):
         if current is None or shown is None or current.student != shown.student:
             return
         busy = self.form.is_dirty or self.autosaver.is_saving or not self.autosaver.is_flushed
+        busy = busy or self.annotated.selected is not None
         if busy:  # The draft must refer to the grade and version that the grader saw.
             current = replace(current, grade=shown.grade, submission=shown.submission)
         self._row = current
@@ -295,6 +295,7 @@ class GradingPage(Page):
             self.form.show_row(current)
             self._check_for_conflict(current)
         self.form.update_row(current)
+        self.annotator.show_student(current)
         if current.submission != shown.submission:
             self._show_version(current.current_version)
             if current.current_version is not None:
@@ -347,6 +348,7 @@ class GradingPage(Page):
         self._row = self.autosaver.with_local_edits(student)
         self.form.show_row(self._row)
         self._duplicates_banner.show_student(self._row)
+        self.annotator.show_student(student)
         self._show_version(student.current_version)
         self._check_for_conflict(student)
 
@@ -423,6 +425,12 @@ class GradingPage(Page):
             return False
         self.form.show_conflict(conflict)
         return True
+
+    def _undo_in_focused_pane(self) -> None:
+        if self.annotated.isAncestorOf(self.focusWidget() or self):
+            self.annotator.undo()
+        else:
+            self.undo()
 
     def undo(self) -> None:
         """Undo the latest grade change and select its student."""
@@ -613,6 +621,7 @@ class GradingPage(Page):
             for row in unsent:
                 if row.student != saved:
                     await self.autosaver.save(row, grade_content(row))
+        await self.annotator.store.send()
         preview = await api.preview_release(self.session, assignment=self._assignment)
         already_released = {
             row.student for row in rows if row.released is not None and not row.has_unreleased_changes
@@ -638,6 +647,7 @@ class GradingPage(Page):
 
     def on_leave(self) -> None:
         """Save the current draft before navigating away."""
+        self.annotator.send()
         self._save_form()
 
     def close_page(self) -> None:
@@ -724,81 +734,4 @@ class GradingMenu:
                 lambda path: GradeImportDialog(
                     page, page.context, roster.row.assignment, path, page.refresh
                 ).open(),
-            )
-
-
-MAX_CACHE_BYTES = 256_000_000
-MAX_PREFETCH_BYTES = 32_000_000
-
-
-CachedSubmission = tuple[DecryptedSubmission, FileEntry, bytes]
-"""A decrypted submission, the file to show first, and that file's content."""
-
-
-class SubmissionCache:
-    """A size-limited LRU cache of decrypted submissions. Concurrent requests share one fetch."""
-
-    def __init__(self, session: Session) -> None:
-        self._session = session
-        self._entries: OrderedDict[int, CachedSubmission] = OrderedDict()
-        self._in_flight: dict[int, asyncio.Task[CachedSubmission]] = {}
-
-    def peek(self, version: SubmissionRow) -> CachedSubmission | None:
-        """Return the submission if it is cached, without fetching it."""
-        return self._entries.get(version.submission)
-
-    async def get(self, version: SubmissionRow) -> CachedSubmission:
-        """Return a submission, fetching it if necessary.
-
-        Raises CannotDecryptError, NodeRequestError or NodeUnreachableError.
-        """
-        cached = self._entries.get(version.submission)
-        if cached is not None:
-            self._entries.move_to_end(version.submission)
-            return cached
-        return await asyncio.shield(self._fetch(version))
-
-    def prefetch(self, versions: Sequence[SubmissionRow]) -> None:
-        """Start fetching submissions in order. Failures are reported only by `get`."""
-        for version in versions:
-            if version.submission not in self._entries:
-                self._fetch(version)
-
-    def clear(self) -> None:
-        """Cancel all fetches and empty the cache."""
-        for task in self._in_flight.values():
-            task.cancel()
-        self._in_flight.clear()
-        self._entries.clear()
-
-    def _fetch(self, version: SubmissionRow) -> asyncio.Task[CachedSubmission]:
-        task = self._in_flight.get(version.submission)
-        if task is None:
-            task = asyncio.get_event_loop().create_task(self._load(version))
-            self._in_flight[version.submission] = task
-            task.add_done_callback(lambda done: self._on_loaded(version, done))
-        return task
-
-    async def _load(self, version: SubmissionRow) -> CachedSubmission:
-        submission = await open_submission(self._session, version=version)
-        required = (await get_assignment(self._session, version.assignment)).content.required_files
-        first = await asyncio.to_thread(default_file, submission.files, required)
-        return submission, first, await submission.read(first)
-
-    def _on_loaded(self, version: SubmissionRow, task: asyncio.Task[CachedSubmission]) -> None:
-        if self._in_flight.get(version.submission) is task:
-            del self._in_flight[version.submission]
-        if task.cancelled():
-            return
-        error = task.exception()
-        if error is None:
-            self._entries[version.submission] = task.result()
-            while (
-                len(self._entries) > 1
-                and sum(len(data) for *_, data in self._entries.values()) > MAX_CACHE_BYTES
-            ):
-                self._entries.popitem(last=False)
-        elif not isinstance(error, ClientError):
-            asyncio.get_event_loop().call_exception_handler(
-                {"message": "could not open a submission", "exception": error}
             )

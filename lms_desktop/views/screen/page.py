@@ -82,10 +82,12 @@ class Page(QWidget):
         course_id: If set, changes in other courses are ignored.
         assignment_id: If set, changes to other assignments are ignored.
         shortcut_help: (keys, description) of the page's shortcuts, for the help overlay.
+        needs_full_width: Whether the sidebar collapses into a menu button on this page.
     """
 
     reload_on: ClassVar[Changes] = Changes(0)
     shortcut_help: ClassVar[tuple[tuple[str, str], ...]] = ()
+    needs_full_width: ClassVar[bool] = False
     course_id: int | None = None
     assignment_id: int | None = None
 

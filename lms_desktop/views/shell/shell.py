@@ -293,6 +293,7 @@ class Shell(QWidget):
         self._title.set_full_text(route.title)
         self._back.setVisible(bool(self._history))
         self.sidebar.set_current(route)
+        self._fit_sidebar()
         self.page.refresh()
 
     def _update_title(self) -> None:
@@ -323,7 +324,7 @@ class Shell(QWidget):
         self._fit_sidebar()
 
     def _fit_sidebar(self) -> None:
-        narrow = self.width() < NARROW_WIDTH
+        narrow = self.width() < NARROW_WIDTH or (self.page is not None and self.page.needs_full_width)
         shown = (not narrow or self._menu.isChecked()) and self._exam.route is None
         if not shown and self.page is not None and self.sidebar.isAncestorOf(self.focusWidget() or self):
             self.page.setFocus()

@@ -42,7 +42,7 @@ PAGES = {
     "revision": ("courses.versions", "RevisionPage"),
     "material": ("viewer.file_pages", "MaterialPage"),
     "attachments": ("viewer.file_pages", "AssignmentFilesPage"),
-    "version": ("viewer.file_pages", "SubmissionFilesPage"),
+    "version": ("submissions.submission_files", "SubmissionFilesPage"),
     "returned": ("viewer.file_pages", "ReturnedFilesPage"),
     "assignment": ("submissions.assignment_page", "AssignmentPage"),
     "attempt": ("quizzes.attempt_page", "AttemptPage"),

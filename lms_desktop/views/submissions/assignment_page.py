@@ -368,6 +368,15 @@ def grade_card(grade: ReleasedGrade, context: PageContext, files: FileActions) -
     )
     feedback = RichTextLabel("grade.feedback", _("Feedback"), content.feedback or _("No written feedback."))
     card = Card(header, ProseLayout(feedback), label(byline, "small"), gap=8)
+    for version in grade.annotated_versions:
+        text = _("View annotations") if version.is_current else _("View annotations on version {number}")
+        annotations_button = button(
+            text.format(number=version.number),
+            f"grade.annotations.{version.number}",
+            icon_name="highlighter",
+            on_click=partial(context.navigate, Route("version", version.submission, version.title, version)),
+        )
+        card.body.addLayout(hbox(annotations_button, None))
     returned = content.returned
     if returned is not None:
         name = summarize_names(returned.names)

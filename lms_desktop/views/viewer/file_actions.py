@@ -191,14 +191,21 @@ class FileActions:
             for key, symbol, text, callback in self._menu_entries(name, fetch)
         )
 
-    def menu(self, area: str, name: FileLabel, fetch: FetchBytes, accessible_name: str = "") -> QPushButton:
-        """Return a button with the actions in a menu, for use in list rows."""
+    def menu(
+        self,
+        area: str,
+        name: FileLabel,
+        fetch: FetchBytes,
+        accessible_name: str = "",
+        extra: tuple[MenuEntry, ...] = (),
+    ) -> QPushButton:
+        """Return a button with the actions and any `extra` ones in a menu, for use in list rows."""
         menu_button = icon_button(
             "more",
             f"{area}.more",
             accessible_name or _("More actions for {name}").format(name=portable_file_name(_resolve(name))),
         )
-        return attach_menu(menu_button, area, self._menu_entries(name, fetch))
+        return attach_menu(menu_button, area, self._menu_entries(name, fetch) + extra)
 
     def _menu_entries(self, name: FileLabel, fetch: FetchBytes) -> tuple[MenuEntry, ...]:
         return (

@@ -12,7 +12,6 @@ from lms_desktop.client.files.blobs import FileEntry, StoredFiles
 from lms_desktop.client.files.generated_files import classify_paths, display_order_key
 from lms_desktop.client.files.integrity import name_problem
 from lms_desktop.client.session import Role
-from lms_desktop.client.submissions import submit as submit_api
 from lms_desktop.i18n import N_, _
 from lms_desktop.school.assignments import RequiredFile
 from lms_desktop.views.screen.page import Page, PageContext, Route
@@ -171,17 +170,6 @@ class AssignmentFilesPage(FilesPage):
         return await courses_api.open_assignment(self.session, assignment=self.route.key)
 
 
-class SubmissionFilesPage(FilesPage):
-    """Shows the stored copy of one of the student's submissions. `route.item` is the version."""
-
-    async def open_files(self) -> StoredFiles:
-        """Decrypt the submission and show the student's note."""
-        work = await submit_api.open_own_submission(self.session, version=self.route.item)
-        self.note.setText(_("Your note: {note}").format(note=work.note))
-        self.note.setVisible(bool(work.note))
-        return work
-
-
 class ReturnedFilesPage(FilesPage):
     """Shows the files returned with a grade. `route.item` is an async function that loads them."""
 
@@ -202,6 +190,14 @@ class FileChooser(DropDown):
         self.setMinimumContentsLength(12)
         self.activated.connect(lambda number: self.chosen.emit(self.itemData(number)))
         self.hide()
+
+    def select(self, name: str) -> FileEntry:
+        """Select the file with this name, if there is one, and return the selected file."""
+        for index in range(self.count()):
+            if self.itemData(index).name == name:
+                self.setCurrentIndex(index)
+        selected: FileEntry = self.currentData()
+        return selected
 
     def show_files(self, files: Sequence[FileEntry], current: FileEntry | None = None) -> None:
         """List the files, generated ones last, and select `current` or else the `default_file`."""

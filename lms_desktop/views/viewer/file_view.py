@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from PySide6.QtCore import Signal
 from PySide6.QtWidgets import QStackedWidget, QWidget
 
 from lms_desktop.client.errors import InvalidInputError
@@ -73,6 +74,8 @@ class FileView(QWidget):
         on_open_externally: Opens a file that cannot be previewed in another program.
     """
 
+    file_changed = Signal()
+
     def __init__(
         self,
         area: str,
@@ -87,8 +90,9 @@ class FileView(QWidget):
         self._open_files: list[_OpenFile] = []  # enclosing archives, then the displayed file
         self._document: PreviewDocument | None = None  # set only for unpaginated content
         self._preloaded: tuple[bytes, asyncio.Task[tuple[PreviewDocument, OpenResult]]] | None = None
+        self._archive: ArchiveListing | None = None  # set while its listing is displayed
         self._font_offset_pt = 0
-        self._shows_source = False  # of HTML files; carries over to the next file
+        self._shows_source = False  # of HTML and Markdown files; carries over to the next file
         self._tools = wrap_layout(hbox(*tools, gap=2))
         self._pdf_tools_slot = wrap_layout(hbox(self._tools))
         external_button = None
@@ -110,6 +114,21 @@ class FileView(QWidget):
     def export_name(self) -> str | FileEntry:
         """The name for saved copies of the current file, or "" if no file is open."""
         return self._open_files[-1].export_name if self._open_files else ""
+
+    @property
+    def path(self) -> tuple[str, ...]:
+        """The names of the enclosing archives and of the current file. Empty if no file is open."""
+        return tuple(file.name for file in self._open_files)
+
+    @property
+    def stored_files(self) -> StoredFiles | None:
+        """The set that the current file, or its outermost archive, belongs to."""
+        container = self._open_files[0].container if self._open_files else None
+        return container if isinstance(container, StoredFiles) else None
+
+    def add_tool(self, tool: QWidget) -> None:
+        """Append a widget to the toolbar for every file type."""
+        self._tools.layout().addWidget(tool)
 
     async def data(self) -> bytes:
         """Return the content of the current file. Raises `InvalidInputError` if no file is open."""
@@ -203,6 +222,18 @@ class FileView(QWidget):
         if len(self._open_files) > 1:
             self._tasks.start(self._show(self._open_files[:-1]), key="open")
 
+    async def open_member(self, name: str) -> None:
+        """Show a file from the displayed archive, if it has one with this name."""
+        if self._document is not None and self._archive is not None:
+            member = next((file for file in self._archive.files if file.name == name), None)
+            if member is not None:
+                await self._open_member(self._document, self._archive, member)
+
+    async def show_source(self) -> None:
+        """Show the current file's source instead of its rendering, if it has both."""
+        self._shows_source = True
+        await self._show(self._open_files)
+
     async def _open_member(
         self, document: PreviewDocument, archive: ArchiveListing, file: ArchiveMember
     ) -> None:
@@ -250,6 +281,7 @@ class FileView(QWidget):
         self.reader.close_document()
         self._switch_to(wrap_layout(vbox(*bars, view, gap=8, stretch=len(bars))), view, tools_slot)
         self._document = document
+        self._archive = content if isinstance(content, ArchiveListing) else None
         if not isinstance(view, ArchiveView):
             self._add_zoom_controls(view, tools)  # only now has the view inherited its font
 
@@ -302,7 +334,7 @@ class FileView(QWidget):
         """Replace the current panel, moving the shared tools and the keyboard focus to the new one."""
         if self._document is not None:
             self._document.close()
-            self._document = None
+            self._document = self._archive = None
         old = self._stack.currentWidget()
         focused = self.window().focusWidget()
         had_focus = focused is not None and self._stack.isAncestorOf(focused)
@@ -319,6 +351,7 @@ class FileView(QWidget):
         self._back_button.setVisible(bool(archive_name))
         if had_focus:
             view.setFocus()
+        self.file_changed.emit()
 
 
 async def _read_all(stored: StoredFiles, paths: Sequence[str]) -> AsyncIterator[tuple[str, bytes]]:

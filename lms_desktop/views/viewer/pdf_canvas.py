@@ -19,6 +19,7 @@ from PySide6.QtGui import (
     QPaintEvent,
     QPen,
     QResizeEvent,
+    QTransform,
 )
 from PySide6.QtWidgets import QAbstractScrollArea, QFrame
 
@@ -60,6 +61,9 @@ class PdfCanvas(QAbstractScrollArea):
         super().__init__()
         self.page = 0
         self.zoom = 1.0
+        self.overlay: Callable[[QPainter], None] = lambda _painter: None  # paints over the pages
+        self._margins: Mapping[int, float] = {}
+        self._rotations: Mapping[int, int] = {}
         self.sizes: Sequence[QSizeF] = ()
         self._document: PreviewDocument | None = None
         self._page_rects: list[QRect] = []  # in content pixels
@@ -77,9 +81,13 @@ class PdfCanvas(QAbstractScrollArea):
         shortcut(self, QKeySequence(QKeySequence.StandardKey.Copy).toString(), self.copy, inside=True)
 
     def show_document(
-        self, document: PreviewDocument | None, sizes: Iterable[tuple[float, float]] = ()
+        self,
+        document: PreviewDocument | None,
+        sizes: Iterable[tuple[float, float]] = (),
+        margins: Mapping[int, float] | None = None,
     ) -> None:
-        """Replace the document and cancel any work on the old one. `sizes` are the page sizes in points."""
+        """Replace the document and cancel any work on the old one. See `OpenResult` for the arguments."""
+        self._margins, self._rotations = margins or {}, dict(document.rotations) if document else {}
         self._render_task.stop()
         self._selection_task.stop()
         self._document, self.sizes = document, [QSizeF(*size) for size in sizes]
@@ -128,7 +136,7 @@ class PdfCanvas(QAbstractScrollArea):
     def _lay_out(self) -> None:
         """Position the pages, keeping the same content at the top of the viewport."""
         top = self.verticalScrollBar().value()
-        first = next(iter(self._visible_pages()), 0)
+        first = next(iter(self.visible_pages()), 0)
         fraction = (
             (top - self._page_rects[first].top()) / self._page_rects[first].height()
             if self._page_rects
@@ -163,7 +171,23 @@ class PdfCanvas(QAbstractScrollArea):
         left, top, width, height = (part * self._scale() for part in rect)
         return QRectF(QPointF(self._page_rect(page).topLeft()) + QPointF(left, top), QSizeF(width, height))
 
-    def _visible_pages(self) -> range:
+    def paper_rect(self, page: int) -> QRectF:
+        """Return a page's rectangle in viewport pixels, without any margin for the PDF's own comments."""
+        return QRectF(self._page_rect(page)).adjusted(0, 0, -self._margins.get(page, 0) * self._scale(), 0)
+
+    def page_transform(self, page: int) -> QTransform:
+        """Return the map from points on the page, before the user rotated it, to viewport pixels."""
+        origin, scale = self._page_rect(page).topLeft(), self._scale()
+        return self._rotation(page) * QTransform(scale, 0, 0, scale, origin.x(), origin.y())
+
+    def _rotation(self, page: int) -> QTransform:
+        width, height = self.sizes[page].width() - self._margins.get(page, 0), self.sizes[page].height()
+        quarters = self._rotations.get(page, 0) % 4
+        corner = ((0, 0), (width, 0), (width, height), (0, height))[quarters]
+        return QTransform.fromTranslate(*corner).rotate(90 * quarters)
+
+    def visible_pages(self) -> range:
+        """Return the pages that are at least partly in the viewport."""
         top = self.verticalScrollBar().value()
         bottom = top + self.viewport().height()
         return range(
@@ -179,7 +203,7 @@ class PdfCanvas(QAbstractScrollArea):
         self.viewport().update()
         if not self._is_auto_scrolling:
             line = round(self.viewport().height() * CURRENT_PAGE_LINE)
-            reached = (page for page in self._visible_pages() if self._page_rect(page).bottom() >= line)
+            reached = (page for page in self.visible_pages() if self._page_rect(page).bottom() >= line)
             self._set_page(next(reached, self.page))
 
     # Highlights
@@ -214,7 +238,7 @@ class PdfCanvas(QAbstractScrollArea):
         painter = QPainter(self.viewport())
         painter.setRenderHints(QPainter.RenderHint.Antialiasing | QPainter.RenderHint.SmoothPixmapTransform)
         painter.fillRect(event.rect(), self.palette().dark())
-        for page in self._visible_pages():
+        for page in self.visible_pages():
             rect = self._page_rect(page)
             painter.fillRect(rect, Qt.GlobalColor.white)
             if page in self._failed_pages:
@@ -234,6 +258,7 @@ class PdfCanvas(QAbstractScrollArea):
         painter.setPen(QPen(UNDERLINE_COLOUR, 2))  # so that the highlight does not rely on colour
         for line in self.viewport_highlights():
             painter.drawLine(line.bottomLeft(), line.bottomRight())
+        self.overlay(painter)
         painter.end()
         if self._next_page_to_render() is not None and not self._render_task.is_running:
             self._render_task.start(self._render_pages())
@@ -259,7 +284,7 @@ class PdfCanvas(QAbstractScrollArea):
 
     def _next_page_to_render(self) -> int | None:
         """Return a visible page that needs rendering or, failing that, a neighbouring one."""
-        visible = self._visible_pages()
+        visible = self.visible_pages()
         if not visible or self._document is None:
             return None
         for page in (*visible, visible.stop, visible.start - 1):
@@ -281,7 +306,7 @@ class PdfCanvas(QAbstractScrollArea):
             else:
                 image = QImage(rendered.pixels, *size.toTuple(), 4 * size.width(), QImage.Format.Format_RGB32)
                 self._rendered[page] = image, rendered  # keeps alive the buffer that the image shares
-            visible = self._visible_pages()
+            visible = self.visible_pages()
             near = range(visible.start - 1, visible.stop + 1)
             self._rendered = {page: self._rendered[page] for page in self._rendered if page in near}
             self.viewport().update()
@@ -291,7 +316,7 @@ class PdfCanvas(QAbstractScrollArea):
     def _hit_test(self, event: QMouseEvent) -> tuple[int, tuple[float, float]] | None:
         """Return the page under the pointer and the position on it in points."""
         position = event.position()
-        for page in self._visible_pages():
+        for page in self.visible_pages():
             rect = self._page_rect(page)
             if rect.contains(position.toPoint()):
                 return page, ((position - QPointF(rect.topLeft())) / self._scale()).toTuple()
@@ -337,6 +362,18 @@ class PdfCanvas(QAbstractScrollArea):
             return
         self._selected = request.page, span
         self.viewport().update()
+
+    async def text_lines_between(self, page: int, first: QPointF, last: QPointF) -> list[QRectF]:
+        """Return the lines of text between two positions, all in points on the unrotated page."""
+        if page >= len(self.sizes):
+            return []
+        rotation = self._rotation(page)
+        request = SelectRequest(page, rotation.map(first).toTuple(), rotation.map(last).toTuple())
+        try:
+            span = await asyncio.to_thread(self._document.request, request, TextSpan)
+        except ResourceLimitError:
+            return []
+        return [rotation.inverted()[0].mapRect(QRectF(*line)) for line in span.lines]
 
     def copy(self) -> None:
         """Put the selected text on the clipboard."""

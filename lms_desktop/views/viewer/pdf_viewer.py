@@ -215,7 +215,7 @@ class PdfViewer(QWidget):
         """Display the current document after it has been opened or rotated."""
         self._is_image = result.is_image
         had_focus = self._stack.currentWidget().hasFocus()
-        self.view.show_document(self._document, () if result.problem else result.sizes)
+        self.view.show_document(self._document, () if result.problem else result.sizes, result.margins)
         self.find_bar.set_document(self._document, self.pages)
         if self.pages:
             self._stack.setCurrentWidget(self.view)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
-from PySide6.QtCore import QMimeData, QRect, Qt
+from PySide6.QtCore import QMimeData, QPoint, QRect, Qt, Signal
 from PySide6.QtGui import (
     QColor,
     QFont,
+    QMouseEvent,
     QPainter,
     QPaintEvent,
     QResizeEvent,
@@ -39,6 +40,8 @@ TOKEN_ROLES = {
 class TextView(QPlainTextEdit):
     """A read-only text view. Long lines wrap and keep a single line number."""
 
+    line_number_clicked = Signal()  # after the cursor has moved to that line
+
     def __init__(self, area: str, content: PlainText) -> None:
         super().__init__()
         named(self, f"{area}.text", _("File contents"))
@@ -46,6 +49,7 @@ class TextView(QPlainTextEdit):
         self.setTextInteractionFlags(flags.TextSelectableByMouse | flags.TextSelectableByKeyboard)
         self.setUndoRedoEnabled(False)
         self.setTabChangesFocus(True)
+        self.overlay: Callable[[QPainter], None] = lambda _painter: None  # paints over the text
         self._highlights = content.highlights
         self._theme_version = 0  # a block is up to date if its user state equals this
         self._numbers = _LineNumbers(self)
@@ -66,6 +70,16 @@ class TextView(QPlainTextEdit):
         digits = max(len(str(self.blockCount())), 3)
         self.setViewportMargins(digits * self.fontMetrics().horizontalAdvance("9") + 20, 0, 0, 0)
 
+    def paintEvent(self, event: QPaintEvent) -> None:
+        super().paintEvent(event)
+        painter = QPainter(self.viewport())
+        self.overlay(painter)
+        painter.end()
+
+    def scrollContentsBy(self, dx: int, dy: int) -> None:
+        super().scrollContentsBy(dx, dy)
+        self.viewport().update()  # parts of the overlay stay in view
+
     def resizeEvent(self, event: QResizeEvent) -> None:
         super().resizeEvent(event)
         inner = self.contentsRect()
@@ -75,7 +89,7 @@ class TextView(QPlainTextEdit):
         self._theme_version += 1
         self._highlight_visible()
 
-    def _visible_blocks(self) -> Iterator[tuple[QTextBlock, float]]:
+    def visible_blocks(self) -> Iterator[tuple[QTextBlock, float]]:
         """Yield each visible line and its y coordinate."""
         block = self.firstVisibleBlock()
         while block.isValid():
@@ -87,7 +101,7 @@ class TextView(QPlainTextEdit):
 
     def _highlight_visible(self) -> None:
         """Highlight only the visible lines, since a file can have thousands."""
-        for block, _top in self._visible_blocks():
+        for block, _top in self.visible_blocks():
             if block.userState() != self._theme_version and block.blockNumber() < len(self._highlights):
                 block.setUserState(self._theme_version)
                 apply_highlights(block, self._highlights[block.blockNumber()])
@@ -97,7 +111,7 @@ class TextView(QPlainTextEdit):
         """Paint the visible line numbers in a gutter that is `width` pixels wide."""
         painter.setFont(self.font())
         painter.setPen(QColor(theme.palette.muted))
-        for block, top in self._visible_blocks():
+        for block, top in self.visible_blocks():
             rect = QRect(0, round(top), width - 8, self.fontMetrics().height())
             painter.drawText(rect, Qt.AlignmentFlag.AlignRight, str(block.blockNumber() + 1))
 
@@ -108,6 +122,10 @@ class _LineNumbers(QWidget):
     def __init__(self, view: TextView) -> None:
         super().__init__(view)
         self._view = view
+
+    def mousePressEvent(self, event: QMouseEvent) -> None:
+        self._view.setTextCursor(self._view.cursorForPosition(QPoint(0, round(event.position().y()))))
+        self._view.line_number_clicked.emit()
 
     def paintEvent(self, event: QPaintEvent) -> None:
         painter = QPainter(self)

@@ -1,0 +1,1 @@
+"""Showing and editing annotations on top of the file viewer."""

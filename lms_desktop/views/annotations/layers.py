@@ -1,0 +1,335 @@
+"""Layers that paint annotations over a view and turn pointer input into new ones."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+
+from msgspec.structs import replace
+from PySide6.QtCore import QEvent, QLineF, QObject, QPointF, QRectF, Qt, Signal
+from PySide6.QtGui import QColor, QHelpEvent, QMouseEvent, QPainter, QPainterPathStroker, QPen, QTextCursor
+from PySide6.QtWidgets import QToolTip
+from shiboken6 import isValid
+
+from lms_desktop.assessment.annotations import MAX_POINTS, UNITS_PER_POINT, Annotation, AnnotationKind, Point
+from lms_desktop.documents import annotation_shapes as shapes
+from lms_desktop.views.viewer.pdf_canvas import PdfCanvas
+from lms_desktop.views.viewer.text_view import TextView
+from lms_desktop.views.widgets.common import plain_tooltip
+from lms_desktop.views.widgets.tasks import LatestTask
+from lms_desktop.views.widgets.theme import theme
+
+PIN_RADIUS_PX = 10
+CLICK_TOLERANCE_PX = 4
+MIN_INK_STEP_PX = 2
+MIN_HIGHLIGHT_PT = 12
+
+
+class AnnotationLayer(QObject):
+    """Base class of layers. Positions are in the pixels of the view's viewport.
+
+    Attributes:
+        created: Emitted with a new annotation.
+        clicked: Emitted with the annotation under a click, or None.
+        moved: Emitted when the view scrolls or zooms.
+        tool: What the pointer draws, or None to select.
+        new_annotation: Returns a blank annotation for the open file. None makes the layer read-only.
+    """
+
+    created = Signal(object)
+    clicked = Signal(object)
+    moved = Signal()
+
+    def __init__(self, view: PdfCanvas | TextView) -> None:
+        super().__init__(view)
+        self.viewport = view.viewport()
+        self.tool: AnnotationKind | None = None
+        self.new_annotation: Callable[[AnnotationKind], Annotation] | None = None
+        self._numbered: Sequence[tuple[int, Annotation]] = ()
+        self._selected = 0
+        self._pressed_at = QPointF()
+        for bar in (view.horizontalScrollBar(), view.verticalScrollBar()):
+            bar.valueChanged.connect(self.moved)
+            bar.rangeChanged.connect(self.moved)
+        view.overlay = self._paint
+        self.viewport.installEventFilter(self)
+
+    def set_annotations(self, numbered: Sequence[tuple[int, Annotation]], selected: int = 0) -> None:
+        """Show annotations with their comment numbers, and outline the one whose ID is `selected`."""
+        self._numbered, self._selected = numbered, selected
+        self.viewport.update()
+
+    def bounds(self, annotation: Annotation) -> QRectF:
+        """Return the area that an annotation covers."""
+        raise NotImplementedError
+
+    def scroll_to(self, annotation: Annotation) -> None:
+        """Bring an annotation into view."""
+        raise NotImplementedError
+
+    def add_comment(self) -> None:
+        """Start a comment at the keyboard's position."""
+        raise NotImplementedError
+
+    def _paint(self, painter: QPainter) -> None:
+        raise NotImplementedError
+
+    def _annotation_at(self, position: QPointF) -> Annotation | None:
+        raise NotImplementedError
+
+    def _on_mouse(self, event: QMouseEvent) -> bool:
+        if event.type() == QEvent.Type.MouseButtonRelease and self._is_click(event):
+            self.clicked.emit(self._annotation_at(event.position()))
+        return False
+
+    def _is_click(self, event: QMouseEvent) -> bool:
+        return QLineF(self._pressed_at, event.position()).length() < CLICK_TOLERANCE_PX
+
+    def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        """Handle the left button, and show comments as tooltips."""
+        if isinstance(event, QMouseEvent) and event.button() in (
+            Qt.MouseButton.LeftButton,
+            Qt.MouseButton.NoButton,
+        ):
+            if _is_press(event):
+                self._pressed_at = event.position()
+            return self._on_mouse(event)
+        if isinstance(event, QHelpEvent):
+            annotation = self._annotation_at(QPointF(event.pos()))
+            QToolTip.showText(event.globalPos(), plain_tooltip(annotation.text if annotation else ""))
+            return True
+        return False
+
+
+def _is_press(event: QMouseEvent) -> bool:
+    return event.type() in (QEvent.Type.MouseButtonPress, QEvent.Type.MouseButtonDblClick)
+
+
+class PageLayer(AnnotationLayer):
+    """Highlights, comments and ink on the pages of a PDF, office document or image."""
+
+    def __init__(self, canvas: PdfCanvas) -> None:
+        self._canvas = canvas
+        self._drawing: Annotation | None = None
+        self._last_position = QPointF()
+        self._snap_task = LatestTask(canvas)
+        super().__init__(canvas)
+
+    def cancel_drawing(self) -> None:
+        """Abandon the gesture in progress."""
+        self._drawing = None
+
+    def bounds(self, annotation: Annotation) -> QRectF:
+        """Return the area of an annotation, or an empty one if its page does not exist."""
+        if annotation.page >= len(self._canvas.sizes):
+            return QRectF()
+        pad = 3 + (PIN_RADIUS_PX if annotation.kind is AnnotationKind.COMMENT else 0)
+        box = shapes.annotation_path(annotation).boundingRect()
+        return self._canvas.page_transform(annotation.page).mapRect(box).adjusted(-pad, -pad, pad, pad)
+
+    def scroll_to(self, annotation: Annotation) -> None:
+        """Scroll unless the annotation is already visible."""
+        box = self.bounds(annotation).toRect()
+        if not box.isEmpty() and not self.viewport.rect().contains(box):
+            offset = box.center() - self.viewport.rect().center()
+            bars = self._canvas.horizontalScrollBar(), self._canvas.verticalScrollBar()
+            for bar, distance in zip(bars, (offset.x(), offset.y()), strict=True):
+                bar.setValue(bar.value() + distance)
+
+    def add_comment(self) -> None:
+        """Start a comment at the top left of the visible part of the current page."""
+        if self.new_annotation is not None:
+            page, step = self._canvas.page, 3 * PIN_RADIUS_PX
+            position = (self._canvas.paper_rect(page) & QRectF(self.viewport.rect())).topLeft()
+            position += QPointF(step, step)
+            while self._pin_at(position) is not None:
+                position += QPointF(0, step)
+            blank = self.new_annotation(AnnotationKind.COMMENT)
+            self.created.emit(replace(blank, page=page, points=self._to_page(page, [position])))
+
+    def _visible(self) -> list[tuple[int, Annotation]]:
+        pages = self._canvas.visible_pages()
+        return [entry for entry in self._numbered if entry[1].page in pages]
+
+    def _pin(self, annotation: Annotation) -> QPointF:
+        return self._canvas.page_transform(annotation.page).map(shapes.pin_position(annotation))
+
+    def _paint(self, painter: QPainter) -> None:
+        visible = self._visible()
+        for _number, annotation in visible + ([(0, self._drawing)] if self._drawing else []):
+            painter.setTransform(self._canvas.page_transform(annotation.page))
+            shapes.draw_shape(painter, annotation)
+        painter.resetTransform()
+        for number, annotation in visible:
+            if annotation.id == self._selected:
+                painter.setPen(QPen(shapes.ink_colour(annotation.colour), 1, Qt.PenStyle.DashLine))
+                painter.drawRoundedRect(self.bounds(annotation), 3, 3)
+            if number:
+                shapes.draw_pin(painter, self._pin(annotation), PIN_RADIUS_PX, number, annotation.colour)
+
+    def _pin_at(self, position: QPointF) -> Annotation | None:
+        for number, annotation in reversed(self._visible()):
+            if number and QLineF(self._pin(annotation), position).length() <= PIN_RADIUS_PX:
+                return annotation
+        return None
+
+    def _annotation_at(self, position: QPointF) -> Annotation | None:
+        stroker = QPainterPathStroker()
+        stroker.setWidth(3 * CLICK_TOLERANCE_PX)
+        hits = []
+        for _number, annotation in self._visible():
+            path = self._canvas.page_transform(annotation.page).map(shapes.annotation_path(annotation))
+            if (stroker.createStroke(path) if annotation.kind is AnnotationKind.INK else path).contains(
+                position
+            ):
+                hits.append(annotation)
+        return self._pin_at(position) or (hits[-1] if hits else None)
+
+    def _to_page(self, page: int, positions: Iterable[QPointF]) -> tuple[Point, ...]:
+        """Convert viewport positions to stored coordinates, clamped to the paper."""
+        paper, inverse = self._canvas.paper_rect(page), self._canvas.page_transform(page).inverted()[0]
+        points = []
+        for position in positions:
+            x = min(max(position.x(), paper.left()), paper.right())
+            y = min(max(position.y(), paper.top()), paper.bottom())
+            point = inverse.map(QPointF(x, y)) * UNITS_PER_POINT
+            points.append((round(point.x()), round(point.y())))
+        return tuple(points)
+
+    def _on_mouse(self, event: QMouseEvent) -> bool:
+        if self.tool is None or self.new_annotation is None:
+            return super()._on_mouse(event)
+        self.viewport.setCursor(Qt.CursorShape.CrossCursor)
+        position = event.position()
+        if _is_press(event):
+            self._canvas.setFocus()
+            pin = None if self.tool is AnnotationKind.INK else self._pin_at(position)
+            self.clicked.emit(pin)
+            for page in self._canvas.visible_pages():
+                if pin is None and self._canvas.paper_rect(page).contains(position):
+                    points, self._last_position = self._to_page(page, [position]), position
+                    self._drawing = replace(self.new_annotation(self.tool), page=page, points=points)
+        elif self._drawing is not None:
+            drawing = self._drawing = self._extend(self._drawing, position)
+            if event.type() == QEvent.Type.MouseButtonRelease:
+                self._drawing = None
+                self._finish(drawing, event)
+            elif len(drawing.points) == MAX_POINTS:
+                self.created.emit(drawing)
+                self._drawing = replace(
+                    drawing, id=self.new_annotation(drawing.kind).id, points=drawing.points[-1:]
+                )
+            self.viewport.update()
+        return True
+
+    def _extend(self, drawing: Annotation, position: QPointF) -> Annotation:
+        point = self._to_page(drawing.page, [position])
+        if drawing.kind is AnnotationKind.HIGHLIGHT:
+            return replace(drawing, points=drawing.points[:1] + point)
+        if (
+            drawing.kind is AnnotationKind.INK
+            and QLineF(self._last_position, position).length() >= MIN_INK_STEP_PX
+        ):
+            self._last_position = position
+            return replace(drawing, points=drawing.points + point)
+        return drawing
+
+    def _finish(self, drawing: Annotation, event: QMouseEvent) -> None:
+        if drawing.kind is not AnnotationKind.HIGHLIGHT:
+            self.created.emit(drawing)
+        elif self._is_click(event):
+            self.clicked.emit(self._annotation_at(event.position()))
+        else:
+            self._snap_task.start(self._snap_to_text(drawing))
+
+    async def _snap_to_text(self, drawing: Annotation) -> None:
+        """Highlight whole lines if the drag began on text, and otherwise its area, as on a scan."""
+        first, last = (QPointF(*point) / UNITS_PER_POINT for point in drawing.points)
+        area = QRectF(first, last).normalized()
+        pad_x, pad_y = (max(MIN_HIGHLIGHT_PT - side, 0) / 2 for side in (area.width(), area.height()))
+        boxes = [area.adjusted(-pad_x, -pad_y, pad_x, pad_y)]
+        try:
+            lines = await self._canvas.text_lines_between(drawing.page, first, last)
+            if any(
+                line.adjusted(-MIN_HIGHLIGHT_PT, -3, MIN_HIGHLIGHT_PT, 3).contains(first) for line in lines
+            ):
+                boxes = lines[: MAX_POINTS // 2]
+        finally:  # keep the area even if the next highlight cancels this task
+            corners = [
+                corner * UNITS_PER_POINT for box in boxes for corner in (box.topLeft(), box.bottomRight())
+            ]
+            if isValid(self):
+                self.created.emit(
+                    replace(drawing, points=tuple((round(c.x()), round(c.y())) for c in corners))
+                )
+
+
+class LineLayer(AnnotationLayer):
+    """Comments on lines of code or text. The start of each is shown beside its first line."""
+
+    def __init__(self, view: TextView) -> None:
+        self._view = view
+        super().__init__(view)
+        view.line_number_clicked.connect(self.add_comment)
+
+    def bounds(self, annotation: Annotation) -> QRectF:
+        """Return the area of the annotation's visible lines."""
+        first, last = annotation.lines
+        area = QRectF()
+        for block, top in self._view.visible_blocks():
+            if first <= block.blockNumber() <= last:
+                area |= QRectF(0, top, self.viewport.width(), self._view.blockBoundingRect(block).height())
+        return area
+
+    def scroll_to(self, annotation: Annotation) -> None:
+        """Scroll unless the annotation is already visible."""
+        block = self._view.document().findBlockByNumber(annotation.lines[0])
+        if block.isValid() and self.bounds(annotation).isEmpty():
+            self._view.setTextCursor(QTextCursor(block))
+            self._view.centerCursor()
+
+    def add_comment(self) -> None:
+        """Start a comment on the selected lines, or on the cursor's line."""
+        if self.new_annotation is not None:
+            cursor, document = self._view.textCursor(), self._view.document()
+            start = cursor.selectionStart()
+            first, last = (
+                document.findBlock(at).blockNumber() for at in (start, max(cursor.selectionEnd() - 1, start))
+            )
+            cursor.clearSelection()
+            self._view.setTextCursor(cursor)
+            self.created.emit(replace(self.new_annotation(AnnotationKind.LINES), lines=(first, last)))
+
+    def _layout(self) -> list[tuple[int, Annotation, QRectF, QPointF]]:
+        """Return the visible annotations with their areas and pins. Pins on one line sit side by side."""
+        lines = [block.blockNumber() for block, _top in self._view.visible_blocks()] if self._numbered else []
+        placed: list[tuple[int, Annotation, QRectF, QPointF]] = []
+        for number, annotation in self._numbered:
+            if lines and annotation.lines[0] <= lines[-1] and annotation.lines[1] >= lines[0]:
+                area = self.bounds(annotation)
+                earlier = sum(other.top() == area.top() for _, _, other, _ in placed)
+                offset = QPointF(-(2 * earlier + 1.4) * PIN_RADIUS_PX, self._view.fontMetrics().height() / 2)
+                placed.append((number, annotation, area, area.topRight() + offset))
+        return placed
+
+    def _paint(self, painter: QPainter) -> None:
+        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+        font = self._view.font()
+        font.setItalic(True)
+        painter.setPen(QColor(theme.palette.text))
+        placed = self._layout()
+        for _number, annotation, area, _pin in placed:
+            painter.fillRect(area, shapes.highlight_colour(annotation.colour))
+        for number, annotation, _area, pin in placed:
+            shapes.draw_pin(painter, pin, PIN_RADIUS_PX - 1, number, annotation.colour)
+        painter.setFont(font)
+        for _number, annotation, area, pin in {entry[2].top(): entry for entry in placed}.values():
+            block = self._view.cursorForPosition(pin.toPoint()).block()
+            left = block.layout().lineAt(0).naturalTextWidth() + 3 * PIN_RADIUS_PX
+            box = QRectF(left, area.top(), pin.x() - 1.5 * PIN_RADIUS_PX - left, 2 * (pin.y() - area.top()))
+            text = " ".join(annotation.text.split())
+            text = painter.fontMetrics().elidedText(text, Qt.TextElideMode.ElideRight, int(box.width()))
+            painter.drawText(box, Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter, text)
+
+    def _annotation_at(self, position: QPointF) -> Annotation | None:
+        hits = [entry for entry in self._layout() if entry[2].contains(position)]
+        return min(hits, key=lambda entry: QLineF(entry[3], position).length())[1] if hits else None

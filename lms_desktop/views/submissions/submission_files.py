@@ -1,0 +1,58 @@
+"""The page on which a student reads one of their submissions, with its released annotations."""
+
+from __future__ import annotations
+
+from lms_desktop.assessment.annotations import number_annotations
+from lms_desktop.client.files.blobs import StoredFiles
+from lms_desktop.client.submissions.student_assignment import load_released_annotations
+from lms_desktop.client.submissions.submit import open_own_submission
+from lms_desktop.i18n import _
+from lms_desktop.school.outcomes import Changes
+from lms_desktop.school.submissions import SubmissionRow
+from lms_desktop.views.annotations.annotated_view import AnnotatedView
+from lms_desktop.views.screen.page import PageContext, Route
+from lms_desktop.views.viewer.file_pages import FilesPage
+from lms_desktop.views.widgets.common import menu_button
+
+
+class SubmissionFilesPage(FilesPage):
+    """Shows the stored copy of a submission. `route.item` is the version."""
+
+    reload_on = Changes.GRADES
+
+    def __init__(self, context: PageContext, route: Route) -> None:
+        super().__init__(context, route)
+        self._version: SubmissionRow = route.item
+        self.assignment_id = self._version.assignment
+        self.body.removeWidget(self.file)
+        self.annotated = AnnotatedView(
+            self.file, self.tasks, lambda name: self._show(self.chooser.select(name))
+        )
+        self.body.addWidget(self.annotated, 1)
+        self._export = menu_button("annotations", _("&Export"), self.annotated.export_entries(self.files))
+        self._export.hide()
+        self.file.add_tool(self._export)
+        self.annotated.layer_changed.connect(
+            lambda: self._export.setEnabled(self.annotated.layer is not None)
+        )
+
+    async def open_files(self) -> StoredFiles:
+        """Decrypt the submission and show the student's note."""
+        work = await open_own_submission(self.session, version=self._version)
+        self.note.setText(_("Your note: {note}").format(note=work.note))
+        self.note.setVisible(bool(work.note))
+        return work
+
+    async def load(self) -> None:
+        """Load the annotations and, the first time, open an annotated file."""
+        version = self._version
+        released = await load_released_annotations(
+            self.session, course=version.course, assignment=version.assignment
+        )
+        annotations = [annotation for annotation in released if annotation.submission == version.submission]
+        self.annotated.set_annotations(annotations)
+        self.annotated.list.setVisible(bool(annotations))
+        self._export.setVisible(bool(annotations))
+        await super().load()
+        if annotations and not self.is_loaded:
+            await self.annotated.open_file_of(number_annotations(annotations)[0][1])
