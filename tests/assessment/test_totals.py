@@ -38,12 +38,14 @@ deterministic = settings(derandomize=True, deadline=None, max_examples=100)
 def entry(
     earned: int | None, possible: int, category: int | None = 0, *, extra: bool = False, **fields: Any
 ) -> GradeEntry:
-    return GradeEntry(GradeItemRule(1, category, extra), possible * 100, earned and earned * 100, **fields: Any)
+    return GradeEntry(GradeItemRule(1, category, extra), possible * 100, earned and earned * 100, **fields)
 
 
 @deterministic
 @given(schemes, entry_lists, points)
-def test_more_points_never_lower_the_total(scheme: GradingScheme, entries: list[GradeEntry], gain: int) -> None:
+def test_more_points_never_lower_the_total(
+    scheme: GradingScheme, entries: list[GradeEntry], gain: int
+) -> None:
     before = compute_total(scheme, entries).percent or 0
     for index, old in enumerate(entries):
         raised = [*entries[:index], old._replace(points=(old.points or 0) + gain), *entries[index + 1 :]]
@@ -52,7 +54,9 @@ def test_more_points_never_lower_the_total(scheme: GradingScheme, entries: list[
 
 @deterministic
 @given(schemes, entry_lists)
-def test_drops_give_the_best_possible_total_in_any_order(scheme: GradingScheme, entries: list[GradeEntry]) -> None:
+def test_drops_give_the_best_possible_total_in_any_order(
+    scheme: GradingScheme, entries: list[GradeEntry]
+) -> None:
     plain = replace(scheme, categories=tuple(replace(c, drop_lowest=0) for c in scheme.categories))
     parts, choices = compute_total(plain, entries).contributions, []
     for number, category in enumerate(scheme.categories):
