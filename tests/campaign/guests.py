@@ -14,7 +14,7 @@ from lms_desktop.node.storage.database import LEDGER_FILE
 from lms_desktop.protocol.alarms import Alarm
 from lms_desktop.protocol.local import NodeStatus
 from tests.campaign.lab import HEAL_TIMEOUT_S, POLL_INTERVAL_S, STATUS_TIMEOUT_S, Lab, ViolationError, seed_of
-from tests.campaign.machines import Machine
+from tests.campaign.machines import SNAPSHOT_INTERVAL, Machine
 from tests.node.log_builder import dump_tables
 
 UPTIME_S = 4.0
@@ -38,7 +38,12 @@ class RebootingGuest:
         self.states: list[NodeStatus] = []
         self.from_snapshot = self.crashes = 0
 
-    async def add_token(self) -> None:
+    async def prepare(self) -> None:
+        """Admit guests, and extend the log to its first snapshot, which a short campaign might not reach."""
+        while self._file is None or (await self._admin.status()).applied < SNAPSHOT_INTERVAL:
+            await self._add_token()
+
+    async def _add_token(self) -> None:
         """Register a guest token, which makes the voters take a snapshot. Only the first is used."""
         path = await create_provisioning_file(
             self._admin, destination=self._lab.folder / "room.json", guests=True
@@ -57,7 +62,7 @@ class RebootingGuest:
             ViolationError: No snapshot was used, or the guest's state ever differed from the voter's.
         """
         earlier = self.from_snapshot
-        await self.add_token()
+        await self._add_token()
         await self._lab.wait_converged()
         await self._boot(crash=False)
         if self.from_snapshot == earlier:

@@ -138,7 +138,7 @@ class Campaign:
     async def _run(self, lab: Lab, guest_machine: Machine, faults: Sequence[Fault]) -> CampaignReport:
         users = await lab.open(students=2)
         guest = RebootingGuest(lab, guest_machine, users.admin, self._seed)
-        await guest.add_token()
+        await guest.prepare()
         load = Workload(users.admin, lab.machines, History(SCHOOL), self._folder, self._seed)
         load.start(CLIENTS, users.students)
         random = Random(self._seed)
