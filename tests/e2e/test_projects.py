@@ -7,6 +7,7 @@ from pathlib import Path
 from lms_desktop.cli import verify
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.grading import bulk_download, grades, returned_files
+from lms_desktop.client.grading.duplicates import DuplicateIndex
 from lms_desktop.client.submissions import claims, history, receipts, submit
 from lms_desktop.client.submissions.student_assignment import download_starter_files, load_assignment_details
 from lms_desktop.trust.receipts import MAX_FILES, FileReceipt
@@ -115,7 +116,7 @@ def test_project_settings_are_not_reported_as_duplicates(classroom: Classroom, t
             await submit_file(student, classroom.assignment, project)
         roster = await grades.load_grading_roster(classroom.instructor, assignment=classroom.assignment)
         assert [
-            duplicate.own.name for duplicate in grades.DuplicateIndex(roster).find_duplicates(roster.rows[0])
+            duplicate.own.name for duplicate in DuplicateIndex(roster).find_duplicates(roster.rows[0])
         ] == ["p/Assets/A.cs"]
 
     asyncio.run(run())

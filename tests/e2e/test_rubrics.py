@@ -1,6 +1,7 @@
 """Rubrics and regrade requests on a real node: two graders, rescoring, key resets, copies and recovery."""
 
 import asyncio
+from typing import Any
 
 import pytest
 
@@ -15,7 +16,9 @@ from lms_desktop.client.recovery import changes, restorer
 from lms_desktop.client.session import Role, Session
 from lms_desktop.school.assignments import list_assignments
 from lms_desktop.school.courses import Course
+from lms_desktop.school.grades import list_assignment_grades
 from lms_desktop.school.people import get_person
+from lms_desktop.school.submission_status import list_assignment_statuses
 from tests.e2e.lab import DAY_MS, Classroom, eventually
 from tests.support.orphans import abandoned_history, session_at
 from tests.support.rubrics import LENIENT, RUBRIC, SOURCES, SPELLING, STRONG, STYLE, WEAK, apply_items
@@ -187,5 +190,26 @@ def test_records_lost_in_a_disaster_recovery_are_restored(classroom: Classroom) 
         assert await load_rubric(student, **key(classroom)) == RUBRIC
         assert await released_points(classroom, student) == 1250
         assert await conversation(classroom, student) == ["Why?", "Page 2."]
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.parametrize("interrupted", [list_assignment_grades, list_assignment_statuses])
+def test_grade_saved_while_the_roster_loads_is_never_shown_as_blank(
+    classroom: Classroom, monkeypatch: pytest.MonkeyPatch, interrupted: object
+) -> None:
+    session, run_query = classroom.instructor, classroom.instructor.query
+
+    async def query_then_save(query: Any, *arguments: Any) -> Any:
+        result = await run_query(query, *arguments)
+        if query is interrupted:
+            monkeypatch.setattr(session, "query", run_query)
+            await apply_items(session, (await rows(classroom))[0], STRONG)
+        return result
+
+    async def scenario() -> None:
+        await apply_items(session, (await rows(classroom))[0], WEAK)
+        monkeypatch.setattr(session, "query", query_then_save)
+        assert (await rows(classroom))[0].saved_grade is not None
 
     asyncio.run(scenario())

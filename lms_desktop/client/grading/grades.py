@@ -223,14 +223,12 @@ async def load_grading_roster(
     row = await get_assignment(session, assignment)
     course = await get_course(session, row.course)
     grader, student_allowances = session.person.number, await load_accommodations(session)
+    statuses = await session.query(list_assignment_statuses, assignment, grader, student_allowances)
+    statuses = [status for status in statuses if students is None or status.student in students]
     versions: dict[int, list[SubmissionRow]] = {}
     for version in await session.query(list_assignment_submissions, assignment, student_allowances):
         versions.setdefault(version.student, []).append(version)
-    grades = {
-        grade.grade: grade
-        for grade in await session.query(list_assignment_grades, assignment)
-        if students is None or grade.student in students
-    }
+    grades = await _load_grade_rows(session, assignment, statuses)
     decrypted = await session.decryptor.decrypt_all_as_staff(list(grades.values()), GradeContent)
     errors = {
         key: str(result)
@@ -241,8 +239,6 @@ async def load_grading_roster(
     members = {member.person for member in await _members_with_keys(session, row.course)}
     uncommitted = await session.uncommitted_ids()
     rows = []
-    statuses = await session.query(list_assignment_statuses, assignment, grader, student_allowances)
-    statuses = [status for status in statuses if students is None or status.student in students]
     current_submissions = {status.submission for status in statuses}
     files = dict(previous.files) if previous is not None else {}
     new = current_submissions - files.keys()
@@ -287,6 +283,20 @@ async def load_grading_roster(
         )
         rows.append(student)
     return GradingRoster(row, course, tuple(rows), files, generated, rubric, regrades)
+
+
+async def _load_grade_rows(
+    session: Session, assignment: int, statuses: Sequence[SubmissionStatusRow]
+) -> dict[int, GradeRow]:
+    """Return the grades that `statuses` name, by ID, even if one has been replaced since they were read."""
+    rows = {row.grade: row for row in await session.query(list_assignment_grades, assignment)}
+    students = {
+        grade: status.student for status in statuses for grade in (status.grade, status.released) if grade
+    }
+    for grade, student in students.items():
+        if grade not in rows:
+            rows |= {row.grade: row for row in await session.query(list_grade_history, assignment, student)}
+    return {grade: row for grade, row in rows.items() if grade in students}
 
 
 async def load_file_lists(
@@ -773,40 +783,3 @@ async def resolve_grade_conflict(
     async with _grade_lock(session, assignment, row) as local_draft:
         replaces = await _grade_to_replace(session, assignment, replace(row, grade=conflict.current))
         return await _send_draft(session, assignment, row, content, replaces, local_draft)
-
-
-@dataclass(frozen=True, slots=True)
-class DuplicateFile:
-    """A student's file, with the other students' identical files."""
-
-    own: FileEntry
-    others: tuple[tuple[GradingRow, FileEntry], ...]
-
-
-class DuplicateIndex:
-    """Finds identical files in current submissions, ignoring empty, starter and generated files."""
-
-    def __init__(self, roster: GradingRoster) -> None:
-        self._files = roster.files
-        self._generated = roster.generated
-        self._by_hash: dict[bytes, list[tuple[GradingRow, FileEntry]]] = {}
-        starter_files = roster.row.content.files
-        starter_hashes = {file.sha256 for file in starter_files.files} if starter_files is not None else set()
-        for student in roster.rows:
-            for file in {file.sha256: file for file in self._files_of(student)}.values():
-                if file.size and file.sha256 not in starter_hashes:
-                    self._by_hash.setdefault(file.sha256, []).append((student, file))
-
-    def find_duplicates(self, student: GradingRow) -> tuple[DuplicateFile, ...]:
-        """Return the student's files that others also submitted."""
-        duplicates = []
-        for own in self._files_of(student):
-            matches = self._by_hash.get(own.sha256, ())
-            others = tuple(match for match in matches if match[0].student != student.student)
-            if others:
-                duplicates.append(DuplicateFile(own, others))
-        return tuple(duplicates)
-
-    def _files_of(self, student: GradingRow) -> tuple[FileEntry, ...]:
-        generated = self._generated.get(student.submission or 0, ())
-        return tuple(f for f in self._files.get(student.submission or 0, ()) if f.name not in generated)

@@ -8,9 +8,8 @@ from PySide6.QtWidgets import QWidget
 
 from lms_desktop.client.files.blobs import FileEntry
 from lms_desktop.client.files.file_names import summarize_names
+from lms_desktop.client.grading.duplicates import DuplicateFile, DuplicateIndex
 from lms_desktop.client.grading.grades import (
-    DuplicateFile,
-    DuplicateIndex,
     GradingRoster,
     GradingRow,
     open_submission,

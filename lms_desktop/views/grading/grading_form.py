@@ -119,7 +119,7 @@ class GradingForm(QWidget):
             on_click=self.history_requested.emit,
         )
         self._create_rubric_widgets(grader)
-        points_line = wrap_layout(hbox(self.points, self._maximum_label, None, self.rubric_button))
+        points_line = wrap_layout(hbox(self.points, self._maximum_label, None))
         points_field = form_field(_("Points (&G)"), points_line)
         points_field.findChild(type(self._maximum_label)).setBuddy(self.points)
         feedback_field = form_field(_("Feedback (&C)"), self.feedback)
@@ -142,7 +142,7 @@ class GradingForm(QWidget):
                 self.error_banner,
                 feedback_field,
                 hbox(self.return_edited, None),
-                hbox(self.attach_button, None),
+                hbox(self.attach_button, None, self.rubric_button),
                 hbox(self._open_returned, self._remove_returned, None),
                 self._save_status,
                 self.regrade_button,
@@ -151,7 +151,6 @@ class GradingForm(QWidget):
         )
         self.layout().setStretchFactor(self.rubric, 2)
         self.layout().setStretchFactor(feedback_field, 1)
-        self.setTabOrder(self.points, self.feedback)
         self.points.textEdited.connect(self._on_edit)
         self.feedback.textChanged.connect(self._on_text)
         self.points.returnPressed.connect(self.feedback.setFocus)
