@@ -391,7 +391,8 @@ class Table(QTableView, Generic[Row]):
 
     def selected_rows(self) -> list[Row]:
         """Return the selected rows in display order."""
-        spans = self.selectionModel().selection()  # `selectedRows` would call the model for every cell
+        selection = self.selectionModel().selection()  # `selectedRows` would call the model for every cell
+        spans = map(selection.at, range(selection.count()))
         numbers = sorted(
             {number for span in spans if span.isValid() for number in range(span.top(), span.bottom() + 1)}
         )
