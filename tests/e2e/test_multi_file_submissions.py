@@ -10,7 +10,6 @@ from lms_desktop.client.errors import InvalidInputError
 from lms_desktop.client.files.blobs import StoredFiles
 from lms_desktop.client.grading import bulk_download, grades, returned_files
 from lms_desktop.client.grading.duplicates import DuplicateIndex
-from lms_desktop.client.grading.grades import DuplicateIndex
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import receipts, submit
 from lms_desktop.client.submissions.student_assignment import load_assignment_details
