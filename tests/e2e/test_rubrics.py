@@ -17,7 +17,6 @@ from lms_desktop.client.session import Role, Session
 from lms_desktop.school.assignments import list_assignments
 from lms_desktop.school.courses import Course
 from lms_desktop.school.grades import list_assignment_grades
-from lms_desktop.school.people import get_person
 from lms_desktop.school.submission_status import list_assignment_statuses
 from tests.e2e.lab import DAY_MS, Classroom, eventually
 from tests.support.orphans import abandoned_history, session_at
@@ -153,7 +152,7 @@ def test_records_follow_a_key_reset_a_course_copy_and_an_erasure(classroom: Clas
         await grade_everyone(classroom)
         await request_and_reply(classroom)
         assert await conversation(classroom, classroom.students[1]) == []
-        (account,) = await instructor.query(get_person, number)
+        (account,) = (row for row in await people.list_accounts(instructor) if row.person == number)
         invitation = await people.reinvite(instructor, person=account)
         student = await classroom.school.first_sign_in(classroom.school.nodes[0], invitation)
         assert await conversation(classroom, student) == []

@@ -49,7 +49,7 @@ class LaterEnvelope(Envelope):
 
 
 class LaterGrade(GradeContent):
-    rubric: tuple[int, ...] = ()
+    badges: tuple[int, ...] = ()
 
 
 def test_older_records_without_new_fields_stay_valid() -> None:
@@ -57,7 +57,7 @@ def test_older_records_without_new_fields_stay_valid() -> None:
     assert envelope.device == "unknown"
     assert envelope.verify(CLUSTER, KEY.public), "the signature covers the original bytes"
     grade = decode(LaterGrade, vector("encrypted_grade"))
-    assert (grade.points, grade.feedback, grade.rubric) == (750, "Well done", ())
+    assert (grade.points, grade.feedback, grade.badges) == (750, "Well done", ())
     assert decode(GradeContent, encode((750, "Well done"))) == GradeContent(750, "Well done")
 
 

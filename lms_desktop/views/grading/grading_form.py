@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from textwrap import shorten
+from typing import cast
 
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QObject, QSize, Qt, Signal
 from PySide6.QtGui import QKeyEvent, QKeySequence, QResizeEvent
-from PySide6.QtWidgets import QLineEdit, QPlainTextEdit, QWidget
+from PySide6.QtWidgets import QBoxLayout, QLineEdit, QPlainTextEdit, QWidget
 
 from lms_desktop.assessment.rubrics import RubricAssessment, Scores
 from lms_desktop.client.courses.file_requirements import format_requirements
@@ -149,8 +150,9 @@ class GradingForm(QWidget):
                 gap=10,
             )
         )
-        self.layout().setStretchFactor(self.rubric, 2)
-        self.layout().setStretchFactor(feedback_field, 1)
+        column = cast(QBoxLayout, self.layout())
+        column.setStretchFactor(self.rubric, 2)
+        column.setStretchFactor(feedback_field, 1)
         self.points.textEdited.connect(self._on_edit)
         self.feedback.textChanged.connect(self._on_text)
         self.points.returnPressed.connect(self.feedback.setFocus)
