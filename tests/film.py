@@ -119,7 +119,7 @@ class Lesson:
         self._people: list[Actor] = []
 
     async def run(self) -> None:
-        await self.school.seed(lambda _: None)
+        await self.school.seed(lambda _step: None, with_quizzes=False)
         launcher = DemoLauncherWindow(self.school)
         launcher.resize(*WINDOW_SIZE)
         launcher.show()

@@ -24,6 +24,7 @@ from lms_desktop.client.timeouts import UNATTENDED, ClientTimeouts
 from lms_desktop.demo.gradebook import seed_gradebook
 from lms_desktop.demo.item_bank import seed_item_bank
 from lms_desktop.demo.nodes import DEMO_TIMEOUT_S, DemoError, DemoNode, close_nodes, create_demo_nodes
+from lms_desktop.demo.quizzes import seed_quizzes
 from lms_desktop.demo.rubric import grade_sample
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import ItemState
@@ -140,7 +141,7 @@ class DemoSchool:
         await asyncio.gather(*joined)
         await wait_for_voters(self.nodes)
 
-    async def seed(self, on_progress: Callable[[str], None]) -> None:
+    async def seed(self, on_progress: Callable[[str], None], *, with_quizzes: bool = True) -> None:
         """Create the school with sample people, courses, submissions and grades.
 
         Each person can sign in as soon as they appear in `people`. The other nodes start late to leave CPU
@@ -148,6 +149,7 @@ class DemoSchool:
 
         Args:
             on_progress: Receives a description of each stage.
+            with_quizzes: Also publish a quiz with results, and an exam that is ready to start.
 
         Raises:
             ClientError: A step failed or timed out.
@@ -169,6 +171,8 @@ class DemoSchool:
             members = [student.person.number for student in students]
             cohort = await cohorts.save_cohort(administrator, title="10A", added=members)
             await cohorts.link_cohort(instructor, course=seeded[1][0], cohort=cohort)
+            if with_quizzes:
+                await seed_quizzes(instructor, students[1:], seeded[1][0], due_in_days(6, "17:00"))
             await joining
             on_progress(_("Indexing materials and adding sample discussions"))
             await seed_discussions(instructor, students, *seeded[1], self.index_timeout_s)

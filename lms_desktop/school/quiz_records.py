@@ -4,6 +4,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta
 
+from lms_desktop.assessment.attempt_scores import ResponseMark
 from lms_desktop.i18n import N_
 from lms_desktop.school.outcomes import Changes
 from lms_desktop.school.records import Readers, RecordBlob, RecordContent, RecordPolicy, Writers
@@ -74,3 +75,42 @@ class AttemptCheckpoint(RecordContent):
     )
 
     autosave: Annotated[bytes, Meta(max_length=MAX_CHECKPOINT_BYTES)]
+
+
+class QuizMark(RecordContent):
+    """A grader's mark for one response. Its slot is a keyed hash of the response."""
+
+    TYPE = "quiz-mark"
+    POLICY = RecordPolicy(
+        label=N_("Points for a quiz answer"),
+        changes=Changes.GRADES,
+        per_student=True,
+        writers=Writers.GRADERS,
+        audited=False,
+    )
+
+    mark: ResponseMark
+
+    @property
+    def padding_size(self) -> int:
+        """An upper bound on the encoded size that does not depend on the points."""
+        return len(self.mark.comment.encode()) + 32
+
+
+class QuizReview(RecordContent):
+    """The results of a student's counted attempt, question by question. `digest` is their hash."""
+
+    TYPE = "quiz-review"
+    POLICY = RecordPolicy(
+        label=N_("Quiz results"),
+        changes=Changes.GRADES,
+        per_student=True,
+        writers=Writers.GRADERS,
+        readers=Readers.WITH_GRADE,
+        versions=2,
+        max_slots=1,
+        audited=False,
+    )
+
+    blob: RecordBlob
+    digest: Hash

@@ -29,7 +29,7 @@ INTERVALS = Intervals(sidebar_debounce_ms=60)
 async def _seed(school: DemoSchool) -> None:
     """Seed the school and let the tutor index it, so that a copy starts no worker to catch up."""
     school.index_timeout_s = SEED_TIMEOUT_S
-    await school.seed(lambda _step: None)
+    await school.seed(lambda _step: None, with_quizzes=False)
     session = await open_session(school, "omar")
     for row in await list_courses(session):
         while (await tutor.get_tutor_state(session, course=row.course)).state != "ready":  # noqa: ASYNC110

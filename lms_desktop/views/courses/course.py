@@ -276,7 +276,7 @@ class AssignmentsTab(CourseTab):
     def _open(self, item: AssignmentRow) -> None:
         if self.details is None or not (self.details.row.teaches or self.details.row.is_student):
             return
-        screen = "grading" if self.details.row.teaches else "assignment"
+        screen = ("quiz" if item.quiz else "grading") if self.details.row.teaches else "assignment"
         self.context.navigate(Route(screen, item.assignment, self.details.row.content.title))
 
     def new_assignment(self) -> None:

@@ -187,7 +187,7 @@ class GradingForm(QWidget):
     def set_roster(self, roster: GradingRoster) -> None:
         """Set the assignment's rubric and regrade requests."""
         self._regrades = roster.regrades
-        self.rubric_button.setVisible(roster.course.is_staff)
+        self.rubric_button.setVisible(roster.row.quiz is None and roster.course.is_staff)
         if roster.rubric != self.rubric.rubric:
             self.rubric.set_rubric(roster.rubric)
             relabel(self.rubric_button, _("Edit rubric") if roster.rubric else _("Add rubric"))

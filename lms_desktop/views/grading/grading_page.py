@@ -41,6 +41,7 @@ from lms_desktop.views.grading.comment_bank import CommentBankDialog, EditCommen
 from lms_desktop.views.grading.duplicate_files import DuplicateFilesBanner
 from lms_desktop.views.grading.grade_import import GradeImportDialog
 from lms_desktop.views.grading.grading_form import GradingForm
+from lms_desktop.views.grading.quiz_answers import QuizAnswersPane
 from lms_desktop.views.grading.release_dialogs import GradeHistoryDialog, RegradeDialog, ReleaseDialog
 from lms_desktop.views.grading.return_dialog import ReturnFilesDialog
 from lms_desktop.views.grading.rubric_actions import RubricActions
@@ -103,7 +104,7 @@ def needs_grading(student: GradingRow, criterion: Criterion | None = None) -> bo
 class GradingPage(Page):
     """Lets staff grade one assignment. The route's item, if any, is the student to select first."""
 
-    reload_on = Changes.SUBMISSIONS | Changes.GRADES | Changes.ASSIGNMENTS
+    reload_on = Changes.SUBMISSIONS | Changes.GRADES | Changes.ASSIGNMENTS | Changes.QUIZZES
     needs_full_width = True
     shortcut_help = (
         (N_("J / K"), N_("Next or previous student")),
@@ -152,7 +153,7 @@ class GradingPage(Page):
         self._upload_lock = asyncio.Lock()
         viewer = self._build_viewer()
         self.form = GradingForm(context.zone, self.session.person.number)
-        self.list.row_activated.connect(lambda _row: self.form.focus_score())
+        self.list.row_activated.connect(lambda _row: self._focus_score())
         self._connect_form()
         panes = (self.list, viewer, self.form)
         for pane, min_width in zip(panes, (130, 400, 250), strict=True):
@@ -214,7 +215,22 @@ class GradingPage(Page):
                 "grading.file", lambda: self.file.export_name, self.file.data, _("File actions"), exports
             )
         )
-        return wrap_layout(vbox(self.chooser, self.annotated, self.annotator.notice, gap=4, stretch=1))
+        self.quiz: QuizAnswersPane | None = None
+        self._files_pane = wrap_layout(
+            vbox(self.chooser, self.annotated, self.annotator.notice, gap=4, stretch=1)
+        )
+        self._viewer = vbox(self._files_pane)
+        return wrap_layout(self._viewer)
+
+    def _score_quiz(self) -> None:
+        if self.quiz is None:
+            self.quiz = QuizAnswersPane(self, self._assignment)
+            self._viewer.addWidget(self.quiz)
+            self._files_pane.hide()
+        self.quiz.scoring.request()
+
+    def _focus_score(self) -> None:
+        (self.quiz or self.form).focus_score()
 
     def _connect_form(self) -> None:
         self._rubric_actions = RubricActions(self, self.form, self.menu.button.menu())
@@ -238,6 +254,8 @@ class GradingPage(Page):
             self.session, assignment=self._assignment, previous=self._roster
         )
         self.menu.set_roster(roster)
+        if roster.row.quiz is not None:
+            self._score_quiz()
         roster = await self._rubric_actions.prepare(roster)
         self.show_roster(roster, is_stale=saves_before != self.autosaver.completed_saves)
         self._duplicates_banner.set_roster(roster, self._row)
@@ -298,7 +316,7 @@ class GradingPage(Page):
         self.annotator.show_student(current)
         if current.submission != shown.submission:
             self._show_version(current.current_version)
-            if current.current_version is not None:
+            if current.current_version is not None and not current.current_version.is_collected:
                 text = _("{name} has resubmitted. Now showing version {number}.")
                 self.messages.info(text.format(name=current.name, number=current.current_version.number))
         # Its key has since been rewrapped for this user.
@@ -322,7 +340,7 @@ class GradingPage(Page):
         if self._row is before:
             self._save_form()
             self.messages.info(_("You have reached the last student"))
-        self.form.focus_score()
+        self._focus_score()
 
     def next_ungraded(self) -> None:
         """Select the next student who needs grading, wrapping around at the end."""
@@ -335,7 +353,7 @@ class GradingPage(Page):
                 self._row is None or item.student != self._row.student
             ):
                 self.list.select(item.student)
-                self.form.focus_score()
+                self._focus_score()
                 return
         self.messages.info(_("No more submissions to grade"))
 
@@ -358,6 +376,11 @@ class GradingPage(Page):
 
     async def _open(self, version: SubmissionRow | None) -> None:
         self._failed_version = None
+        if self.quiz is not None and self._row is not None:
+            self._show_no_file("")
+            self._files_pane.hide()
+            await self.quiz.show_submission(version, is_current=version == self._row.current_version)
+            return
         if version is None:
             self._show_no_file(_("No submission"))
             return
@@ -571,6 +594,7 @@ class GradingPage(Page):
 
     async def _open_returned(self) -> None:
         if self.form.returned is not None:
+            self._files_pane.show()
             self._open_files = await returned_files.open_returned_files(self.session, self.form.returned)
             self.chooser.show_files(self._open_files.files)
             await self._show_file(default_file(self._open_files.files))
@@ -622,11 +646,16 @@ class GradingPage(Page):
                 if row.student != saved:
                     await self.autosaver.save(row, grade_content(row))
         await self.annotator.store.send()
+        if self.quiz is not None:
+            await self.quiz.finish()
         preview = await api.preview_release(self.session, assignment=self._assignment)
         already_released = {
             row.student for row in rows if row.released is not None and not row.has_unreleased_changes
         }
-        ReleaseDialog(self, self.context, preview, already_released, self.refresh).open()
+        dialog = ReleaseDialog(self, self.context, preview, already_released, self.refresh)
+        if self.quiz is not None:
+            await self.quiz.scoring.add_warnings(dialog)
+        dialog.open()
 
     def _regrade(self) -> None:
         student, content = self._row, self.form.value()
@@ -647,6 +676,8 @@ class GradingPage(Page):
 
     def on_leave(self) -> None:
         """Save the current draft before navigating away."""
+        if self.quiz is not None:
+            self.quiz.flush()
         self.annotator.send()
         self._save_form()
 

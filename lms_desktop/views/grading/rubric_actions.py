@@ -50,8 +50,8 @@ class RubricActions:
         if self._roster is None:
             stored = await run_draft_io(self._page.session.drafts.load, self._setting, TextDraft)
             self._hide.setChecked(stored is not None)
-        for action in (self._edit, self._regrades):
-            action.setVisible(roster.course.is_staff)
+        self._edit.setVisible(roster.course.is_staff and roster.row.quiz is None)
+        self._regrades.setVisible(roster.course.is_staff)
         self._roster = hide_names(roster) if self._hide.isChecked() else roster
         return self._roster
 

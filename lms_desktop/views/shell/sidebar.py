@@ -46,6 +46,8 @@ PAGES = {
     "returned": ("viewer.file_pages", "ReturnedFilesPage"),
     "assignment": ("submissions.assignment_page", "AssignmentPage"),
     "attempt": ("quizzes.attempt_page", "AttemptPage"),
+    "quiz_review": ("quizzes.review", "QuizReviewPage"),
+    "quiz": ("quiz_monitor.page", "QuizMonitorPage"),
     "grades": ("submissions.grades", "GradesPage"),
     "my_submissions": ("submissions.history", "SubmissionHistoryPage"),
     "grading": ("grading.grading_page", "GradingPage"),

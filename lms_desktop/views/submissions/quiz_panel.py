@@ -7,8 +7,10 @@ from PySide6.QtWidgets import QWidget
 from lms_desktop.client.quizzes.publishing import load_quiz
 from lms_desktop.client.quizzes.submitting import list_queued_attempts
 from lms_desktop.client.quizzes.timing import load_extra_time
+from lms_desktop.client.records import load_records
 from lms_desktop.client.submissions.student_assignment import AssignmentDetails
 from lms_desktop.i18n import _, ngettext
+from lms_desktop.school.quiz_records import QuizReview
 from lms_desktop.school.quizzes import QuizRow, allowed_minutes, list_attempts
 from lms_desktop.school.submissions import SubmissionRow
 from lms_desktop.views.screen.page import PageContext, Route
@@ -38,8 +40,18 @@ class QuizPanel(Card):
         self._heading, self._facts, self._attempts = label("", "section"), vbox(), vbox(gap=0)
         self._notice = Banner()
         self._start = button("", "quiz.start", kind="primary", on_click=lambda: context.navigate(self._route))
+        self._review = button(
+            _("Review answers"),
+            "quiz.review",
+            on_click=lambda: context.navigate(Route("quiz_review", self._route.key, self._route.title)),
+        )
         super().__init__(
-            self._heading, self._facts, self._notice, hbox(self._start, None), self._attempts, gap=12
+            self._heading,
+            self._facts,
+            self._notice,
+            hbox(self._start, self._review, None),
+            self._attempts,
+            gap=12,
         )
         self.hide()
 
@@ -49,6 +61,9 @@ class QuizPanel(Card):
         quiz = await load_quiz(session, details.row.assignment)
         rows = await session.query(list_attempts, quiz.assignment, student)
         extra = (await load_extra_time(session, quiz.course, student)).get(student, 0)
+        reviews = await load_records(
+            session, QuizReview, course=quiz.course, assignment=quiz.assignment, student=student
+        )
         open_attempts = {row.attempt for row in rows if row.submission is None}
         settings, obstacle = quiz.settings, ""
         if open_attempts & await list_queued_attempts(session):
@@ -70,6 +85,7 @@ class QuizPanel(Card):
         self._notice.set_message(obstacle)
         relabel(self._start, _("&Continue attempt") if open_attempts else _("&Start attempt"))
         self._start.setVisible(not obstacle)
+        self._review.setVisible(bool(reviews))
         clear_layout(self._facts)
         for icon_name, text in _conditions(quiz, len(rows), extra):
             self._facts.addLayout(hbox(IconLabel(icon_name, "muted", 18), label(text, wrap=True), stretch=1))

@@ -1,0 +1,80 @@
+"""The score of a whole attempt: the answer key, graders' marks and withdrawn questions combined."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Annotated, Final
+
+from msgspec import Meta
+from msgspec.structs import replace
+
+from lms_desktop.assessment.items import ItemReview, QuizItem
+from lms_desktop.assessment.prompts import ItemPoints, ItemPrompt, Response
+from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.assessment.types.base import FULL_CREDIT
+from lms_desktop.trust.wire import Record
+
+MAX_COMMENT_LENGTH: Final = 5_000
+MarkComment = Annotated[str, Meta(max_length=MAX_COMMENT_LENGTH)]
+
+
+class ResponseMark(Record):
+    """What a grader gave one response. `points`, if set, takes precedence over the answer key."""
+
+    points: ItemPoints | None = None
+    comment: MarkComment = ""
+
+
+class ResponseResult(Record):
+    """The outcome of one response, as it is released to the student."""
+
+    review: ItemReview
+    comment: MarkComment = ""
+    is_withdrawn: bool = False
+
+    def without_answers(self) -> "ResponseResult":
+        """Keep the points and the grader's comment, but nothing from the answer key."""
+        return replace(self, review=ItemReview(self.review.item, self.review.credit, self.review.points))
+
+
+@dataclass(frozen=True, slots=True)
+class ScoredResponse:
+    """One question of an attempt. `is_manual` means that the answer key cannot score its response."""
+
+    prompt: ItemPrompt
+    response: Response
+    result: ResponseResult
+    is_manual: bool = False
+
+    @property
+    def points(self) -> int | None:
+        """Hundredths earned, or None until staff grade it. A withdrawn question earns full points."""
+        return self.prompt.points if self.result.is_withdrawn else self.result.review.points
+
+
+def score_response(
+    item: QuizItem, prompt: ItemPrompt, response: Response, mark: ResponseMark, *, is_withdrawn: bool = False
+) -> ScoredResponse:
+    """Score one response. An unanswered essay or upload gets 0 without waiting for a grader."""
+    review = item.review(response, prompt.points)
+    is_manual = review.points is None and response.is_answered and bool(prompt.fields)
+    if mark.points is not None:
+        points = min(mark.points, prompt.points)
+        review = replace(review, points=points, credit=FULL_CREDIT * points // max(prompt.points, 1))
+    elif review.points is None and not is_manual:
+        review = replace(review, points=0, credit=0)
+    elif not prompt.points:
+        review = replace(review, points=0)
+    return ScoredResponse(prompt, response, ResponseResult(review, mark.comment, is_withdrawn), is_manual)
+
+
+def attempt_total(responses: Sequence[ScoredResponse]) -> int | None:
+    """Return an attempt's points in hundredths, at least 0, or None while a response is ungraded."""
+    points = [response.points for response in responses]
+    return None if None in points else max(0, sum(filter(None, points)))
+
+
+def counted_attempt(totals: Sequence[int | None], settings: QuizSettings) -> int:
+    """Return the index of the attempt that gives the grade, or of one that must be graded to find out."""
+    if settings.counted_attempt == "latest":
+        return len(totals) - 1
+    return max(range(len(totals)), key=lambda index: (totals[index] is None, totals[index] or 0, index))

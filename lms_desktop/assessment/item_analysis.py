@@ -1,0 +1,85 @@
+"""Classical item analysis (Crocker and Algina, 1986, "Introduction to Classical and Modern Test Theory")."""
+
+from collections import Counter, defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass
+from statistics import correlation, fmean
+from typing import Final
+
+from lms_desktop.assessment.attempt_scores import ScoredResponse
+from lms_desktop.assessment.prompts import AnswerField
+from lms_desktop.assessment.types.base import FULL_CREDIT
+
+MIN_STUDENTS: Final = 5
+"""With fewer, no discrimination is reported."""
+
+
+@dataclass(frozen=True, slots=True)
+class ItemStatistics:
+    """How the students who were given a question did on it.
+
+    Attributes:
+        difficulty: The mean share of its points earned (the p-value: higher is easier), or None if ungraded.
+        discrimination: Pearson's correlation of its score with the score on the other questions, from -1
+            to 1. None if there are too few students or either score does not vary.
+    """
+
+    responses: tuple[ScoredResponse, ...] = ()
+    difficulty: float | None = None
+    discrimination: float | None = None
+
+    def option_counts(self, field: AnswerField, position: int) -> Counter[int]:
+        """Count how often each option ID of the field at `position` was chosen."""
+        return Counter(
+            option
+            for scored in self.responses
+            for option in scored.response.chosen(len(field.options), position)
+        )
+
+    def answer_counts(self, position: int) -> Counter[tuple[str, bool]]:
+        """Count each (text, whether it is fully correct) that was typed into a field."""
+        counts: Counter[tuple[str, bool]] = Counter()
+        for scored in self.responses:
+            review = scored.result.review
+            if text := scored.response.value(position).strip():
+                counts[text, (review.parts[position] if review.parts else review.credit) == FULL_CREDIT] += 1
+        return counts
+
+
+def analyse_items(attempts: Sequence[Sequence[ScoredResponse]]) -> dict[int, ItemStatistics]:
+    """Return statistics by `ItemPrompt.item`, given one attempt per student.
+
+    Withdrawn and partly graded questions are left out of the score on the other questions.
+    """
+    left_out = {
+        scored.prompt.item
+        for attempt in attempts
+        for scored in attempt
+        if scored.points is None or scored.result.is_withdrawn
+    }
+    responses, scores, rests = defaultdict(list), defaultdict(list), defaultdict(list)
+    for attempt in attempts:
+        points = {
+            scored.prompt.item: scored.points or 0 for scored in attempt if scored.prompt.item not in left_out
+        }
+        total = sum(points.values())
+        for scored in attempt:
+            item, credit = scored.prompt.item, scored.result.review.credit
+            responses[item].append(scored)
+            if credit is not None:
+                scores[item].append(credit)
+                rests[item].append(total - points.get(item, 0))
+    return {
+        item: ItemStatistics(
+            tuple(given),
+            fmean(scores[item]) / FULL_CREDIT if scores[item] else None,
+            _discrimination(scores[item], rests[item]),
+        )
+        for item, given in responses.items()
+    }
+
+
+def _discrimination(scores: Sequence[int], rests: Sequence[int]) -> float | None:
+    if len(scores) < MIN_STUDENTS or len(set(scores)) == 1 or len(set(rests)) == 1:
+        return None
+    return correlation(scores, rests)

@@ -1,0 +1,305 @@
+"""Turns submitted quiz attempts into draft grades, in a staff member's app.
+
+Scores are always derived from the signed answers, the current key and the graders' marks, so scoring can be
+interrupted and repeated. A grade holds the score as its only criterion: points that a grader adds by hand
+are then an adjustment, which survives regrading.
+"""
+
+import asyncio
+import hashlib
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+from typing import Final
+
+from lms_desktop.assessment.attempt_scores import (
+    ResponseMark,
+    ScoredResponse,
+    attempt_total,
+    counted_attempt,
+    score_response,
+)
+from lms_desktop.assessment.item_analysis import ItemStatistics, analyse_items
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.quiz import QuizKey
+from lms_desktop.assessment.rubrics import Criterion, CriterionKind, Rubric, RubricSelection, set_score
+from lms_desktop.client.encryption import GradeContent
+from lms_desktop.client.grading.grades import GradingRoster, GradingRow, load_grading_roster, save_grade_draft
+from lms_desktop.client.grading.rubric_scores import rescore_grade
+from lms_desktop.client.grading.rubrics import RescoreLine
+from lms_desktop.client.quizzes.collecting import (
+    AttemptHistory,
+    AttemptVersion,
+    collect_attempts,
+    load_attempt_histories,
+)
+from lms_desktop.client.quizzes.publishing import QuizPaper, load_quiz, load_staff_paper
+from lms_desktop.client.quizzes.review import encode_review
+from lms_desktop.client.records import load_records, save_record, upload_blob
+from lms_desktop.client.session import Session, WriteResult
+from lms_desktop.i18n import _
+from lms_desktop.school.quiz_records import QuizAnswerKey, QuizMark, QuizReview
+from lms_desktop.school.quizzes import QuizRow
+from lms_desktop.trust.primitives import domain_tag, keyed_hash
+from lms_desktop.trust.wire import encode
+
+_CRITERION: Final = 1
+_MARK_TAG: Final = domain_tag("quiz-mark")
+_MAX_SINGLE_READS: Final = 8
+
+
+@dataclass(frozen=True, slots=True)
+class ScoredAttempt:
+    """One version of an attempt, with its questions in the order that the student saw."""
+
+    history: AttemptHistory
+    version: AttemptVersion
+    responses: tuple[ScoredResponse, ...]
+
+    @property
+    def total(self) -> int | None:
+        """Hundredths earned, or None while a response is ungraded."""
+        return attempt_total(self.responses)
+
+    @property
+    def graded_total(self) -> int:
+        """Hundredths earned so far."""
+        return max(0, sum(scored.points or 0 for scored in self.responses))
+
+
+@dataclass(frozen=True, slots=True, repr=False)
+class QuizResults:
+    """Everything that scores depend on. Call the methods that cover the whole class in a thread.
+
+    Attributes:
+        histories: The submitted attempts by student, oldest first.
+        marks: By (student, slot).
+    """
+
+    quiz: QuizRow
+    paper: QuizPaper
+    key: QuizKey
+    roster: GradingRoster
+    histories: Mapping[int, list[AttemptHistory]]
+    marks: Mapping[tuple[int, int], ResponseMark]
+
+    def mark(self, version: AttemptVersion, response: Response) -> ResponseMark:
+        """Return a response's mark, which is empty if no grader has set one."""
+        return self.marks.get(_mark_address(version, response), ResponseMark())
+
+    def score(self, history: AttemptHistory, version: AttemptVersion) -> ScoredAttempt:
+        """Score one version of an attempt."""
+        given, scored = {response.item: response for response in version.save.answers.responses}, []
+        for prompt in history.prompts(self.paper):
+            response = given.get(prompt.item, Response(prompt.item))
+            item, mark = self.key.items[prompt.item], self.mark(version, response)
+            scored.append(
+                score_response(item, prompt, response, mark, is_withdrawn=prompt.item in self.quiz.withdrawn)
+            )
+        return ScoredAttempt(history, version, tuple(scored))
+
+    def counted(self, student: int) -> ScoredAttempt | None:
+        """Return the attempt that gives a student's grade, or None if they have none or one is unreadable."""
+        histories = self.histories.get(student, [])
+        attempts = [self.score(history, history.submitted) for history in histories if history.submitted]
+        if not attempts or len(attempts) < len(histories):
+            return None
+        return attempts[counted_attempt([attempt.total for attempt in attempts], self.quiz.settings)]
+
+    def all_counted(self) -> dict[int, ScoredAttempt]:
+        """Return each student's counted attempt."""
+        return {student: attempt for student in self.histories if (attempt := self.counted(student))}
+
+    def analyse(self) -> dict[int, ItemStatistics]:
+        """Analyse first attempts, because later ones are not independent of them."""
+        first = [histories[0] for histories in self.histories.values() if histories]
+        return analyse_items(
+            [self.score(history, history.submitted).responses for history in first if history.submitted]
+        )
+
+    def preview_key(self, key: QuizKey) -> list[RescoreLine]:
+        """Return the students whose points another key would change. Ungraded responses count as 0."""
+        before, after = self.all_counted(), replace(self, key=key).all_counted()
+
+        def points(row: GradingRow, attempt: ScoredAttempt) -> int | None:
+            return _grade_with(row, attempt.graded_total, grader=0).points
+
+        lines = [
+            RescoreLine(row, points(row, before[row.student]), points(row, after[row.student]))
+            for row in self.roster.rows
+            if row.student in before
+        ]
+        return [line for line in lines if line.before != line.after]
+
+
+def _mark_address(version: AttemptVersion, response: Response) -> tuple[int, int]:
+    """A mark follows its response into other versions of the attempt, and never applies to another text."""
+    return version.save.value.author, int.from_bytes(
+        keyed_hash(version.save.key, _MARK_TAG, encode(response))[:6]
+    )
+
+
+def _grade_with(row: GradingRow, total: int | None, grader: int) -> GradeContent:
+    grade = row.latest_grade or GradeContent()
+    rubric = Rubric((Criterion(_CRITERION, _("Quiz questions"), CriterionKind.POINTS, row.points),))
+    return rescore_grade(
+        grade, row.points, rubric, set_score(grade.scores, _CRITERION, grader, RubricSelection((), total))
+    )
+
+
+def _has_total(row: GradingRow, total: int | None) -> bool:
+    scores = row.saved_grade.scores if row.saved_grade and not row.is_outdated else ()
+    return {score.selection for score in scores if score.criterion == _CRITERION} == {
+        RubricSelection((), total)
+    }
+
+
+class QuizScorer:
+    """Loads and scores one quiz for the students whom the user teaches. It caches the key and the answers."""
+
+    def __init__(self, session: Session, assignment: int) -> None:
+        self._session, self._assignment = session, assignment
+        self._results: QuizResults | None = None
+        self._key_versions: list[int] = []
+        self._queued_marks: dict[tuple[int, int], tuple[int, ResponseMark]] = {}
+        self._load_lock, self._score_lock = asyncio.Lock(), asyncio.Lock()
+
+    async def load(self, *, reread: bool = False) -> QuizResults:
+        """Return the current results. Raises like `load_staff_paper`.
+
+        Args:
+            reread: Also look for autosaves that have turned up since their attempt was read.
+        """
+        async with self._load_lock:
+            session, last = self._session, self._results
+            quiz = await load_quiz(session, self._assignment)
+            keys = await load_records(session, QuizAnswerKey, course=quiz.course, assignment=quiz.assignment)
+            versions = [record.row.item for record in keys]
+            paper = (
+                last.paper
+                if last and versions == self._key_versions
+                else await load_staff_paper(session, quiz)
+            )
+            assert paper.answer_key is not None
+            roster = await load_grading_roster(
+                session, assignment=quiz.assignment, previous=last.roster if last else None
+            )
+            histories = await self._load_histories(quiz, roster, None if reread else last)
+            self._results = QuizResults(
+                quiz, paper, paper.answer_key, roster, histories, await self._load_marks(quiz)
+            )
+            self._key_versions = versions
+            return self._results
+
+    async def _load_histories(
+        self, quiz: QuizRow, roster: GradingRoster, last: QuizResults | None
+    ) -> dict[int, list[AttemptHistory]]:
+        counts = {row.student: len(row.versions) for row in last.roster.rows} if last else {}
+        histories: dict[int, list[AttemptHistory]] = {}
+        for row in roster.rows:
+            if row.versions:
+                known = (
+                    last.histories[row.student]
+                    if last and counts.get(row.student) == len(row.versions)
+                    else []
+                )
+                histories[row.student] = [] if any(history.error for history in known) else known
+        stale = {student for student, known in histories.items() if not known}
+        for student in stale if len(stale) <= _MAX_SINGLE_READS else {0}:
+            for history in await load_attempt_histories(self._session, quiz, student):
+                if history.row.student in stale and history.row.submission is not None:
+                    histories[history.row.student].append(history)
+        return histories
+
+    async def _load_marks(self, quiz: QuizRow) -> dict[tuple[int, int], ResponseMark]:
+        uncommitted = await self._session.uncommitted_ids()
+        records = await load_records(self._session, QuizMark, course=quiz.course, assignment=quiz.assignment)
+        marks = {(record.row.student, record.row.slot): record.content.mark for record in records}
+        return marks | {
+            address: mark for address, (sent, mark) in self._queued_marks.items() if sent in uncommitted
+        }
+
+    async def save_mark(self, attempt: ScoredAttempt, response: Response, mark: ResponseMark) -> WriteResult:
+        """Queue a mark. The next `score` includes it in the grade."""
+        student, slot = _mark_address(attempt.version, response)
+        sent = await save_record(
+            self._session,
+            QuizMark(mark),
+            course=attempt.history.row.course,
+            assignment=self._assignment,
+            student=student,
+            slot=slot,
+            wait_s=0,
+        )
+        self._queued_marks[student, slot] = sent.record_id, mark
+        return sent
+
+    async def score(
+        self, on_progress: Callable[[int, int], None] = lambda done, total: None, *, reread: bool = False
+    ) -> bool:
+        """Commit forked versions, and save the draft grades and reviews that are out of date.
+
+        Returns:
+            False if it stopped for lack of a quorum. Call it again later.
+        """
+        async with self._score_lock:
+            session, results = self._session, await self.load(reread=reread)
+            quiz = results.quiz
+            rows = [row for row in results.roster.rows if row.versions and not row.is_inactive]
+            if quiz.settings.practice or not rows:
+                return True
+            if not (await session.status()).quorum:
+                return False
+            await collect_attempts(
+                session, quiz, [history for row in rows for history in results.histories[row.student]]
+            )
+            reviews = await load_records(session, QuizReview, course=quiz.course, assignment=quiz.assignment)
+            digests = {record.row.student: record.content.digest for record in reviews}
+            for done, row in enumerate(rows):
+                if (outcome := await asyncio.to_thread(_total_and_review, results, row.student)) is None:
+                    continue
+                total, review, digest = outcome
+                if digest == digests.get(row.student) and _has_total(row, total):
+                    continue
+                on_progress(done, len(rows))
+                if digest != digests.get(row.student):
+                    record = QuizReview(await upload_blob(session, review), digest)
+                    sent = await save_record(
+                        session, record, course=quiz.course, assignment=quiz.assignment, student=row.student
+                    )
+                    if sent.is_pending:
+                        return False
+                if not await self._save_grade(results.roster, row, total):
+                    return False
+            return True
+
+    async def _save_grade(self, roster: GradingRoster, scored: GradingRow, total: int | None) -> bool:
+        """Save a new draft even if the total is the same, so that a changed review can be released."""
+        session, assignment = self._session, self._assignment
+        # A grader may have typed feedback since the roster was loaded.
+        roster = await load_grading_roster(
+            session, assignment=assignment, previous=roster, students={scored.student}
+        )
+        for row in roster.rows:
+            if row.submission == scored.submission and not row.decryption_error:
+                grade = _grade_with(row, total, session.person.number)
+                sent = await save_grade_draft(
+                    session,
+                    assignment=assignment,
+                    row=row,
+                    points=grade.points,
+                    feedback=grade.feedback,
+                    returned=grade.returned,
+                    rubric=grade.rubric,
+                )
+                return sent is None or not sent.is_pending
+        return True
+
+
+def _total_and_review(results: QuizResults, student: int) -> tuple[int | None, bytes, bytes] | None:
+    attempt = results.counted(student)
+    if attempt is None:
+        return None
+    row = attempt.history.row
+    number = attempt.version.save.answers.number if attempt.history.is_start_missing else row.number
+    review = encode_review(results.key, row.attempt, number, attempt.responses)
+    return attempt.total, review, hashlib.sha256(review).digest()

@@ -1,0 +1,84 @@
+"""The question-by-question results that are released to a student with their grade."""
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from lms_desktop.assessment.attempt_scores import ResponseResult, ScoredResponse
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.quiz import MAX_QUESTIONS, MAX_QUIZ_BYTES, QuizKey
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.files.blobs import hash_mismatch_error
+from lms_desktop.client.quizzes.publishing import load_student_paper
+from lms_desktop.client.records import load_record, read_blob
+from lms_desktop.client.session import Session
+from lms_desktop.i18n import _
+from lms_desktop.school.quiz_records import QuizReview
+from lms_desktop.school.quizzes import QuizRow
+from lms_desktop.school.submissions import SubmissionRow, list_assignment_submissions
+from lms_desktop.trust.errors import TrustError
+from lms_desktop.trust.item_encryption import pad, unpad
+from lms_desktop.trust.wire import Count, Record, decode, encode
+
+_SCORE_BYTES: Final = 64
+
+
+class _ReviewContent(Record):
+    attempt: Count
+    number: Count
+    results: Annotated[tuple[tuple[Response, ResponseResult], ...], Meta(max_length=MAX_QUESTIONS)]
+
+
+@dataclass(frozen=True, slots=True)
+class ReviewedAttempt:
+    """A student's counted attempt. `submission` holds its uploaded files."""
+
+    number: int
+    responses: tuple[ScoredResponse, ...]
+    submission: SubmissionRow | None
+
+
+def encode_review(key: QuizKey, attempt: int, number: int, responses: Sequence[ScoredResponse]) -> bytes:
+    """Return the plaintext of a `QuizReview`, padded so that its size does not show which feedback applies."""
+    results, size = [], _SCORE_BYTES
+    for scored in responses:
+        result, prompt = scored.result, scored.prompt
+        results.append((scored.response, result if key.settings.show_answers else result.without_answers()))
+        size += len(encode((key.items[prompt.item], scored.response, result.comment))) + _SCORE_BYTES
+        size -= sum(len(image.data) for image in prompt.images)
+    return pad(encode(_ReviewContent(attempt, number, tuple(results))), size)
+
+
+async def load_own_review(session: Session, quiz: QuizRow) -> ReviewedAttempt:
+    """Return the signed-in student's released results.
+
+    Raises:
+        InvalidInputError: None have been released.
+        CannotDecryptError: They are damaged, or staff have yet to restore access after a passphrase reset.
+        NodeRequestError: No computer that stores them is reachable.
+    """
+    student = session.person.number
+    record = await load_record(
+        session, QuizReview, course=quiz.course, assignment=quiz.assignment, student=student
+    )
+    if record is None:
+        raise InvalidInputError(
+            _("Your results are not available yet."),
+            hint=_("They appear when your instructor releases them."),
+        )
+    paper, data = await load_student_paper(session, quiz), await read_blob(session, record.content.blob)
+    try:
+        content = await asyncio.to_thread(lambda: decode(_ReviewContent, unpad(data), limit=MAX_QUIZ_BYTES))
+    except TrustError as error:
+        raise hash_mismatch_error() from error
+    results = {response.item: (response, result) for response, result in content.results}
+    prompts = [prompt for prompt in paper.draw(student, content.number) if prompt.item in results]
+    submissions = await session.query(list_assignment_submissions, quiz.assignment)
+    return ReviewedAttempt(
+        content.number,
+        tuple(ScoredResponse(prompt, *results[prompt.item]) for prompt in prompts),
+        next((row for row in submissions if row.attempt == content.attempt and not row.conflicting), None),
+    )

@@ -1,0 +1,47 @@
+"""The demo's published quizzes."""
+
+from collections.abc import Sequence
+
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.quiz import FixedQuestion, QuizPlan, QuizSettings
+from lms_desktop.client.grading.quiz_scoring import QuizScorer
+from lms_desktop.client.item_bank.bank import ItemBank
+from lms_desktop.client.item_bank.quiz_drafts import build_key
+from lms_desktop.client.quizzes.attempt import start_attempt
+from lms_desktop.client.quizzes.publishing import publish_quiz
+from lms_desktop.client.session import Session
+from lms_desktop.client.submissions.submit import wait_for_submission
+from lms_desktop.protocol.local import ItemState
+from lms_desktop.school.assignments import Assignment
+
+ESSAYS = (
+    "When you search the same list many times. You pay for sorting once, and every later search is fast.",
+    "When the list is long.",
+)
+
+
+async def seed_quizzes(
+    instructor: Session, students: Sequence[Session], course: int, due: int
+) -> tuple[int, int]:
+    """Publish an exam, and a quiz that two `students` then take. Return the IDs of the exam and the quiz."""
+    bank = ItemBank(instructor, course)
+    await bank.load()
+    published = []
+    for title, settings in (
+        ("Exam: searching and sorting", QuizSettings(minutes=20, exam_mode=True, shuffle_questions=True)),
+        ("Quiz: check your understanding", QuizSettings(minutes=15)),
+    ):
+        key = await build_key(bank, QuizPlan(tuple(map(FixedQuestion, bank.items)), settings))
+        content = Assignment(title, "Answer all questions on your own.", None, due, instructor.zone, 0)
+        published.append(await publish_quiz(instructor, course, content, key))
+    exam, quiz = published
+    for mistakes, (student, essay) in enumerate(zip(students, ESSAYS, strict=True), 1):
+        attempt = await start_attempt(student, quiz)
+        for position, prompt in enumerate(attempt.prompts):
+            values = key.items[prompt.item].body.solution() or (essay,)
+            if position in (2, 0)[:mistakes] and prompt.kind != "essay":
+                values = ("0" if values[0] == "1" else "1", *values[1:])
+            attempt.answer(Response(prompt.item, values))
+        await wait_for_submission(student, item=await attempt.submit(), until=ItemState.ACCEPTED)
+    await QuizScorer(instructor, quiz).score()
+    return exam, quiz

@@ -1,0 +1,180 @@
+"""Running, grading, regrading and reviewing a quiz in real windows."""
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from lms_desktop.assessment.prompts import Response
+from lms_desktop.assessment.quiz import QuizSettings
+from lms_desktop.client.courses.course import list_courses
+from lms_desktop.client.errors import InvalidInputError
+from lms_desktop.client.grading.grades import load_grade_history
+from lms_desktop.client.quizzes.attempt import QuizAttempt, resume_attempt, start_attempt
+from lms_desktop.client.quizzes.review import load_own_review
+from lms_desktop.client.quizzes.submitting import upload_response_file
+from lms_desktop.client.session import Session
+from lms_desktop.school.quizzes import QuizRow
+from lms_desktop.views.quiz_monitor.students import MonitorRow
+from lms_desktop.views.screen.page import Route
+from tests.support.exams import EXAM, open_exam
+from tests.support.quiz_items import sample_quiz
+from tests.views.actor import Actor
+from tests.views.school import open_session
+
+
+@pytest.fixture
+def omar(open_app: Callable[..., Actor]) -> Actor:
+    return open_app("A").sign_in("omar")
+
+
+@pytest.fixture
+def mia(school, run) -> Session:
+    return run(open_session(school, "mia"))
+
+
+def publish(omar: Actor, *kinds: str, settings: QuizSettings | None = None) -> QuizRow:
+    staff = omar.window.session
+    quiz = omar.run(
+        open_exam(staff, omar.run(list_courses(staff))[0].course, key=sample_quiz(*kinds, settings=settings))
+    )
+    omar.window.shell.navigate(Route("quiz", quiz.assignment))
+    omar.settle()
+    return quiz
+
+
+def answer(attempt: QuizAttempt, *values: str) -> QuizAttempt:
+    for prompt, value in zip(attempt.prompts, values, strict=False):
+        attempt.answer(Response(prompt.item, (value,)))
+    return attempt
+
+
+def mias_row(omar: Actor) -> MonitorRow:
+    return next(row for row in omar.page.students.table.rows.rows if row.grading.username == "mia")
+
+
+def confirm(omar: Actor, dialog: str) -> None:
+    omar.press(f"{dialog}.ok")
+    omar.wait_until_closed(dialog)
+
+
+def released_points(omar: Actor, mia: Session, quiz: QuizRow) -> int | None:
+    return omar.run(load_grade_history(mia, assignment=quiz.assignment, student=mia.person.number))[
+        0
+    ].value.points
+
+
+def test_exam_is_started_extended_ended_and_collected(omar: Actor, mia: Session) -> None:
+    quiz = publish(omar, "short_answer", "essay", settings=EXAM)
+    table = omar.page.students.table
+    table.select(mia.person.number)
+    omar.press("monitor.extra_time")
+    omar.find("extra_time.percent").setValue(50)
+    confirm(omar, "extra_time")
+    omar.press("monitor.start")
+    confirm(omar, "start_exam")
+    assert [row.status[0] for row in table.rows.rows] == ["Not started", "Not admitted", "Not admitted"]
+    attempt = answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisbon")
+    attempt.set_away(True)
+    omar.run(attempt.tick())
+    omar.press("monitor.add_time")
+    confirm(omar, "add_time")
+    row = mias_row(omar)
+    assert (row.status[0], row.computer, row.progress) == ("Left the window", "A", "1 / 2")
+    assert row.live.deadline - row.live.row.started == 50 * 60_000
+    omar.run(attempt.close())
+    omar.press("monitor.end")
+    confirm(omar, "end_exam")
+    omar.wait_until(lambda: (mias_row(omar).status[0], mias_row(omar).points) == ("Collected", "2"))
+
+
+def test_essay_and_upload_are_graded_released_and_reviewed(
+    omar: Actor, mia: Session, open_app: Callable[..., Actor], tmp_path: Path
+) -> None:
+    quiz = publish(omar, "short_answer", "essay", "file_upload")
+    attempt = answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisbon", "The tilt")
+    (drawing := tmp_path / "cell.txt").write_text("a cell")
+    upload = attempt.prompts[2].item
+    attempt.answer(Response(upload, files=(omar.run(upload_response_file(mia, quiz, drawing, ())),)))
+    omar.run(attempt.submit())
+    omar.wait_until(lambda: mias_row(omar).points == "To grade")
+    omar.press("monitor.grade")
+    omar.press(f"item.{upload}.file.1.open")
+    assert not omar.dialog("upload_preview").error_banner.text()
+    confirm(omar, "upload_preview")
+    omar.type("grading.mark.2.points", "3")
+    omar.type("grading.mark.2.comment", "Say more")
+    omar.wait_for_text("exceeds the maximum")
+    omar.type("grading.mark.2.points", "1.5")
+    omar.type("grading.mark.3.points", "1")
+    omar.press("grading.release")
+    omar.wait_for_text("some students still have attempts left")
+    with pytest.raises(InvalidInputError, match="not available yet"):
+        omar.run(load_own_review(mia, quiz))
+    confirm(omar, "release")
+    assert released_points(omar, mia, quiz) == 450
+    student = open_app("B").sign_in("mia")
+    student.window.shell.navigate(Route("assignment", quiz.assignment))
+    student.press("quiz.review")
+    for text in ("4.5 of 6 points", "Partly correct: 1.5 / 2", "Say more"):
+        assert text in student.visible_text()
+
+
+def test_corrected_key_is_previewed_and_keeps_an_adjustment(omar: Actor, mia: Session) -> None:
+    quiz = publish(omar, "short_answer", "true_false", "numeric")
+    omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), "Lisboa").submit())
+    omar.wait_until(lambda: mias_row(omar).grading.saved_grade)
+    omar.press("monitor.grade")
+    omar.type("grading.points", "0.5")
+    omar.press("grading.release")
+    confirm(omar, "release")
+    omar.press("grading.quiz")
+    omar.page.tabs.setCurrentIndex(1)
+    assert omar.find("analysis.chart.0").bars[0][:2] == ("Lisboa", 1)
+    omar.press("analysis.correct")
+    omar.type("item_dialog.answers.1.text", "Lisboa")
+    for choice, points in (("cancel", "0.5"), ("ok", "2.5")):
+        omar.press("item_dialog.ok", settle=False)
+        assert [(line.before, line.after) for line in omar.find("key_change.lines").rows.rows] == [(50, 250)]
+        omar.press(f"key_change.{choice}")
+        assert mias_row(omar).points == points
+    omar.page.questions.table.selectRow(1)
+    omar.press("analysis.withdraw")
+    confirm(omar, "withdraw_question")
+    assert released_points(omar, mia, quiz) == 50
+    assert omar.run(load_own_review(mia, quiz)).responses[0].points == 0
+    omar.press("monitor.release")
+    confirm(omar, "release")
+    assert released_points(omar, mia, quiz) == 450
+    assert [scored.points for scored in omar.run(load_own_review(mia, quiz)).responses] == [200, 200, 0]
+
+
+def test_staff_choose_between_forked_versions_and_marks_follow(omar: Actor, mia: Session) -> None:
+    quiz = publish(omar, "short_answer", "essay")
+    first, second = (
+        omar.run(start_attempt(mia, quiz.assignment)),
+        omar.run(resume_attempt(mia, quiz.assignment)),
+    )
+    omar.run(answer(first, "Lisbon", "The tilt").save())
+    omar.run(answer(second, "Porto", "The tilt").submit())
+    omar.wait_until(lambda: "Several versions" in mias_row(omar).notes)
+    omar.settle()
+    omar.press("monitor.grade")
+    omar.type("grading.mark.2.points", "1")
+    versions = omar.find("grading.attempt")
+    versions.setCurrentIndex(1)
+    versions.activated.emit(1)
+    omar.wait_for_text("Received:")
+    omar.press("grading.use_version")
+    omar.wait_until(lambda: omar.page.form.points.text() == "3")
+
+
+def test_highest_attempt_gives_the_grade(omar: Actor, mia: Session) -> None:
+    quiz = publish(omar, "short_answer", settings=QuizSettings(attempts=2))
+    for city in ("Lisbon", "Porto"):
+        item = omar.run(answer(omar.run(start_attempt(mia, quiz.assignment)), city).submit())
+        omar.run(mia.wait_for_outcome(item, ""))
+    omar.press("monitor.release")
+    confirm(omar, "release")
+    assert (released_points(omar, mia, quiz), omar.run(load_own_review(mia, quiz)).number) == (200, 1)
+    assert not mias_row(omar).grading.is_outdated
