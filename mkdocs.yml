@@ -18,6 +18,7 @@ nav:
       - guides/instructor.md
       - guides/gradebook.md
       - guides/writing-quizzes.md
+      - guides/running-quizzes.md
       - guides/administrator.md
       - guides/install-debian.md
       - guides/install-windows.md

@@ -62,6 +62,7 @@ from tests.screens.files import file_screens, graded_file_screens
 from tests.screens.grading import grading_screens
 from tests.screens.item_bank import item_bank_screens
 from tests.screens.materials import material_screens
+from tests.screens.quiz_results import quiz_result_screens
 from tests.screens.student import (
     catching_up_screen,
     feedback_file_screens,
@@ -496,6 +497,11 @@ async def capture_all(
                 await capture_assistant(camera, school)
                 await capture_administrator(camera, school, Path(work))
                 await capture_demo_launcher(camera, school)
+                paths += camera.taken
+            for scheme in PALETTES:
+                theme.apply(scheme)
+                camera = Camera(folder / scheme, wanted, size)
+                await quiz_result_screens(camera, school)
                 paths += camera.taken
         finally:
             await asyncio.to_thread(school.close)

@@ -14,7 +14,7 @@ from lms_desktop.client.records import load_record, prepare_save, read_blob, sav
 from lms_desktop.client.session import CommandRef, Session, WriteResult
 from lms_desktop.i18n import _
 from lms_desktop.protocol.local import OutboxItem
-from lms_desktop.school.assignments import Assignment, AssignmentPublish, QuizDefinition
+from lms_desktop.school.assignments import Assignment, AssignmentPublish, GradingType, QuizDefinition
 from lms_desktop.school.quiz_records import ExamKey, QuizAnswerKey
 from lms_desktop.school.quizzes import QuizRow, get_quiz
 from lms_desktop.school.records import RecordAddress, RecordContent
@@ -61,7 +61,12 @@ async def publish_quiz(session: Session, course: int, content: Assignment, key: 
     )
     command = AssignmentPublish(
         course,
-        replace(content, files=None, points=0 if settings.practice else key.points),
+        replace(
+            content,
+            files=None,
+            points=0 if settings.practice else key.points,
+            grading=GradingType.UNGRADED if settings.practice else GradingType.POINTS,
+        ),
         quiz=QuizDefinition(settings, manifest, len(ciphertext), None if settings.exam_mode else content_key),
     )
 

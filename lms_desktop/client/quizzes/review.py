@@ -42,7 +42,7 @@ class ReviewedAttempt:
 
 
 def encode_review(key: QuizKey, attempt: int, number: int, responses: Sequence[ScoredResponse]) -> bytes:
-    """Return the plaintext of a `QuizReview`, padded so that its size does not show which feedback applies."""
+    """Return the plaintext of a `QuizReview`, padded so that its size hides which feedback applies."""
     results, size = [], _SCORE_BYTES
     for scored in responses:
         result, prompt = scored.result, scored.prompt

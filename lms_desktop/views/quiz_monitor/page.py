@@ -85,7 +85,8 @@ class QuizMonitorPage(Page):
         rows, points = results.roster.rows, [total for total in totals.values() if total is not None]
         drafts = sum(row.has_unreleased_changes and totals.get(row.student, 0) is not None for row in rows)
         text = _(
-            "{course_title}  ·  {submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} to release"
+            "{course_title}  ·  {submitted} of {count} submitted  ·  {waiting} to grade  ·  {drafts} "
+            "to release"
         )
         self._title.setText(results.quiz.title)
         self._subtitle.setText(

@@ -123,8 +123,8 @@ class QuestionAnalysis(QWidget):
             gap=12,
         )
         hint = _(
-            "Based on first attempts. A low average means a difficult question. Discrimination, from -1 to 1, shows "
-            "whether stronger students did better on it; it needs at least five students."
+            "Based on first attempts. A low average means a difficult question. Discrimination, from -1 "
+            "to 1, shows whether stronger students did better on it; it needs at least five students."
         )
         self.setLayout(vbox(splitter, label(hint, "small", wrap=True), margins=(0, 12, 0, 0), stretch=0))
 

@@ -188,7 +188,7 @@ class StudentMonitor(QWidget):
         rows = [self._row(row, attempts.get(row.student), names) for row in self._results.roster.rows]
         self.table.set_rows(rows)
         offline = _(
-            "Not enough computers are online. Students who have started can continue; your actions will wait."
+            "Not enough computers are online. Students who have started can continue; your actions wait."
         )
         self._offline.set_message("" if has_quorum else offline, "warning")
         self._update_actions()
@@ -277,7 +277,7 @@ class StudentMonitor(QWidget):
     def _ask_start(self) -> None:
         page, quiz = self._page, self._results.quiz
         text = _(
-            "These students get access to the questions. If anyone is absent, first select those who are here."
+            "These students can open the questions. If anyone is absent, select only those who are here."
         )
         dialog = StudentActionDialog(
             page, "start_exam", _("Start exam"), text, self._targets(self._can_start)
