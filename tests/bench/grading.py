@@ -1,7 +1,7 @@
 """Time from a key press to the next prefetched submission appearing on the grading page.
 
 Uses a real offscreen window, a real node and each file type in turn. A file counts as shown once the viewer's
-pixels stop changing. In builds that support them, every submission has rubric scores and 20 annotations.
+pixels stop changing. Every submission has rubric scores and 20 annotations.
 """
 
 import asyncio
@@ -14,7 +14,6 @@ import tempfile
 import time
 import zipfile
 from collections.abc import Mapping
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -35,6 +34,7 @@ from lms_desktop.views.shell.event_loop import QtEventLoop
 from lms_desktop.views.shell.window import AppWindow
 from lms_desktop.views.widgets.theme import make_application, theme
 from tests.bench.bulk import enrol_students
+from tests.bench.grading_marks import mark_submissions
 from tests.e2e.lab import Classroom, submit_file, temporary_classroom
 from tests.views.barrier import wait_for_render, wait_until_shown
 from tests.views.school import current_page, get_demo_person, open_window
@@ -63,10 +63,7 @@ async def _measure(folder: Path, count: int) -> dict[str, float]:
     async with temporary_classroom(folder, ("A",)) as classroom:
         for number, student in enumerate(await enrol_students(classroom, count)):
             await submit_file(student, classroom.assignment, _sample_file(folder, number))
-        if find_spec("lms_desktop.client.grading.annotation_store"):
-            from tests.bench.grading_marks import mark_submissions
-
-            await mark_submissions(classroom)
+        await mark_submissions(classroom)
         window = open_window(classroom.school, "A", intervals=Intervals())
         try:
             return await _grade(classroom, window, count)

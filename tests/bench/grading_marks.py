@@ -1,4 +1,4 @@
-"""Rubric scores and annotations for the `grading` benchmark. Older builds cannot import this."""
+"""Rubric scores and annotations for the `grading` benchmark."""
 
 from msgspec.structs import replace
 

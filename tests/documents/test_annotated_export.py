@@ -4,6 +4,7 @@ import asyncio
 import io
 import shutil
 import subprocess
+from collections.abc import Callable
 from functools import partial
 
 import pypdfium2
@@ -78,7 +79,9 @@ FILES = {f"{angle}.pdf": partial(cropped_pdf, angle) for angle in (0, 90, 180, 2
 
 @pytest.mark.parametrize("render", [pdfium, pytest.param(poppler, marks=NEEDS_POPPLER)])
 @pytest.mark.parametrize("name", FILES)
-def test_marks_are_displayed_and_printed_in_place(name: str, render) -> None:
+def test_marks_are_displayed_and_printed_in_place(
+    name: str, render: Callable[[bytes], list[Image.Image]]
+) -> None:
     pdf = export(name, FILES[name](), *MARKS)
     for image in render(pdf):
         for position, colour in EXPECTED_PIXELS.items():

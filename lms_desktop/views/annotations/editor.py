@@ -71,7 +71,7 @@ class AnnotationEditor(QWidget):
         self._idle_timer.timeout.connect(self.send)
         self._build_buttons()
         shortcut(self, "Ctrl+Shift+Z", self.redo)
-        shortcut(self, "Shift+N", lambda: view.layer and view.layer.add_comment())
+        shortcut(self, "Shift+N", lambda: view.layer.add_comment() if view.layer else None)
         shortcut(view, "Delete", self._delete, inside=True)
         view.layer_changed.connect(self._update)
         view.created.connect(self._on_created)

@@ -645,7 +645,7 @@ class GradingPage(Page):
             for row in unsent:
                 if row.student != saved:
                     await self.autosaver.save(row, grade_content(row))
-        await self.annotator.store.send()
+        await self.tasks.start(self.annotator.store.send())  # a failure is reported but blocks nothing
         if self.quiz is not None:
             await self.quiz.finish()
         preview = await api.preview_release(self.session, assignment=self._assignment)
