@@ -28,6 +28,7 @@ NAMES = (
     "coldstart",
     "demo",
     "encoder",
+    "exam",
     "failover",
     "flood",
     "frozen",
