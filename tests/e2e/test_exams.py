@@ -28,7 +28,12 @@ from lms_desktop.client.quizzes.collecting import (
     load_attempt_histories,
 )
 from lms_desktop.client.quizzes.publishing import load_staff_paper
-from lms_desktop.client.quizzes.submitting import read_response_file, upload_response_file, uploaded_blobs
+from lms_desktop.client.quizzes.submitting import (
+    list_queued_attempts,
+    read_response_file,
+    upload_response_file,
+    uploaded_blobs,
+)
 from lms_desktop.client.quizzes.timing import set_extra_time
 from lms_desktop.client.session import Session
 from lms_desktop.client.submissions import receipts
@@ -240,9 +245,9 @@ def test_attempt_moves_to_another_computer_and_ends_on_time_without_a_quorum(
         second = await resume_attempt(student, quiz.assignment, clock)
         assert (second.prompts, second.responses) == (first.prompts, first.responses)
         write_essay(second, "axis")
+        await second.close()  # The student has gone to another page.
         clock.skipped_s = 30 * 60
-        await asyncio.wait_for(second.run(), WAIT_S)
-        assert second.state is AttemptState.SUBMITTED
+        assert await eventually(lambda: list_queued_attempts(student)) == {second.row.attempt}
         await asyncio.gather(b.restart(), c.restart())
         await wait_for_submission(student, item=await second.submit(), until=ItemState.ACCEPTED)
         assert texts(await history_of(lab, quiz)) == ["axis"]

@@ -57,6 +57,7 @@ from lms_desktop.views.signin.welcome import RecoveryKitView, WelcomeView
 from lms_desktop.views.submissions.receipt import ReceiptCard
 from lms_desktop.views.widgets.theme import PALETTES, make_application, theme
 from tests.screens.administrator import administrator_screens
+from tests.screens.attempts import capture_attempt
 from tests.screens.course import course_screens, school_announcements
 from tests.screens.files import file_screens, graded_file_screens
 from tests.screens.grading import grading_screens
@@ -497,6 +498,7 @@ async def capture_all(
                 await capture_assistant(camera, school)
                 await capture_administrator(camera, school, Path(work))
                 await capture_demo_launcher(camera, school)
+                await capture_attempt(camera, school)
                 paths += camera.taken
             for scheme in PALETTES:
                 theme.apply(scheme)

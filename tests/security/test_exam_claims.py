@@ -15,8 +15,10 @@ from lms_desktop.client.quizzes.collecting import choose_version, load_attempt_h
 from lms_desktop.client.quizzes.proctoring import load_attempt_access, start_sitting
 from lms_desktop.client.quizzes.publishing import load_staff_paper, load_student_paper
 from lms_desktop.client.quizzes.timing import load_extra_time, set_extra_time
+from lms_desktop.protocol.local import AskTutor
 from lms_desktop.school.quiz_records import ExtraTime
 from lms_desktop.school.records import list_records
+from lms_desktop.trust.tutor_messages import TutorQuestion
 from lms_desktop.trust.wire import encode
 from tests.e2e.lab import ONE_NODE, Classroom, copy_classroom, eventually
 from tests.support.exams import open_exam, write_essay
@@ -128,3 +130,16 @@ def test_autosaves_expire_only_after_their_attempt_is_submitted(room: Classroom)
         await eventually(only_open_attempt_remains)
 
     asyncio.run(run())
+
+
+def test_node_refuses_tutor_questions_during_an_exam(room: Classroom) -> None:
+    student = room.students[0]
+
+    async def start() -> int:
+        await start_attempt(student, (await open_exam(room.instructor, room.course, [student])).assignment)
+        return await student.now_ms()
+
+    now = asyncio.run(start())
+    question = TutorQuestion(student.person.number, room.course, 0, bytes(16), now, "Why are there seasons?")
+    with pytest.raises(NodeRequestError, match="until you submit your exam"):
+        asyncio.run(student.link.call(AskTutor(question.sign(student.cluster_id, student.keys.signing).raw)))

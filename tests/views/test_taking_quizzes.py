@@ -49,7 +49,8 @@ def answer_field(actor: Actor) -> str:
 
 
 def wait_until_saved(actor: Actor) -> None:
-    actor.wait_until(lambda: actor.find("attempt.saved").text() == "Saved")
+    indicator = actor.find("attempt.saved")
+    actor.wait_until(lambda: indicator.text() == "Saved")
 
 
 def submit(actor: Actor) -> None:

@@ -272,7 +272,7 @@ class QuizAttempt:
             self._is_taken_over = self._is_taken_over or error.code == "superseded"
             raise
 
-    async def send_heartbeat(self, *, is_closed: bool = False) -> None:
+    async def send_heartbeat(self) -> None:
         """Report the student's progress to staff. Raises like `save`."""
         now, last = self.clock.now_ms(), self._presence
         self._next_heartbeat = now + HEARTBEAT_INTERVAL_MS
@@ -285,7 +285,6 @@ class QuizAttempt:
             answered=self.answered_count,
             total=len(self.questions),
             lost_ms=last.lost_ms + (max(0, now - last.time) if is_waiting_for_refund else 0),
-            is_closed=is_closed,
         )
         await self._put(await self._heartbeats.sign(self._presence.encrypt(self._key)), ACK_WAIT_S / 4)
 
@@ -316,12 +315,25 @@ class QuizAttempt:
             return self._submission
 
     async def close(self) -> None:
-        """Save, and tell staff that the student has left. The timer keeps running."""
+        """Save, and tell staff that the student has left the page.
+
+        A timed attempt keeps running, in order to submit at the deadline, until it is reopened or the session
+        is locked.
+        """
         if self._submission is None and not self._is_taken_over:
             self.set_away(True)
+            self._presence = replace(self._presence, is_closed=True)
+            if self.remaining_ms and not self._session.locked:
+                task = asyncio.create_task(self.run())
+
+                def stop() -> None:
+                    task.cancel()
+
+                unregister = self._session.on_lock(stop)
+                task.add_done_callback(lambda _task: unregister())
             await self.save(wait_s=0)
             with contextlib.suppress(NodeRequestError):
-                await self.send_heartbeat(is_closed=True)
+                await self.send_heartbeat()
 
 
 def lost_time(presence: AttemptPresence, silent_ms: int) -> int:

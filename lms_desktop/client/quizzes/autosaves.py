@@ -78,7 +78,7 @@ class AttemptPresence(AttemptValue):
         page: The zero-based position of the item on the screen.
         lost_ms: The total length of earlier interruptions.
         is_away: The exam window is not in front.
-        is_closed: The student has submitted, signed out or gone to another page.
+        is_closed: The student has signed out or gone to another page.
     """
 
     TOPIC = "quiz-presence"

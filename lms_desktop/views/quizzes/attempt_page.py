@@ -46,6 +46,7 @@ from lms_desktop.views.widgets.common import (
     wrap_layout,
 )
 from lms_desktop.views.widgets.dialogs import ConfirmPrompt, confirm
+from lms_desktop.views.widgets.focus import tab_order
 from lms_desktop.views.widgets.tasks import TaskScope
 
 DISPLAY_INTERVAL_MS = 250
@@ -221,7 +222,7 @@ class AttemptView(QStackedWidget):
         self._check.setVisible(self.attempt.paper.answer_key is not None and bool(prompt.fields))
         self.update_status()
         if self.isVisible():
-            self.window().focusNextChild()
+            next(iter(tab_order(self._items[position], None)), self._flag).setFocus()
             self._scroll.verticalScrollBar().setValue(0)
             self._announce(self._heading.text())
 
