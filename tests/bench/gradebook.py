@@ -1,7 +1,7 @@
 """CPU time of app and node to open gradebooks of 400 x 20 and 2,000 x 60, each in new processes.
 
 One real student's rows are copied in the tables to make the others. Every copy is decrypted separately.
-The metrics are the `gradebook_first_screen_ms` and `gradebook_complete_ms` of `school_year`.
+The metric is the `gradebook_first_screen_ms` of `school_year`.
 """
 
 import asyncio
@@ -74,6 +74,7 @@ async def _measure(folder: Path, students: int, assignments: int) -> dict[str, f
 
 def _copy_student(path: Path, student: int, copies: int) -> None:
     with closing(sqlite3.connect(path, timeout=30)) as db, db:
+        db.executescript("PRAGMA cache_size = -400000; PRAGMA synchronous = OFF")
         for table, (owner, ids) in COPIED.items():
             changed = {name: f"{name} / 2 + n * 1000000000000037" for name in ids}
             changed |= {owner: "1000 + n", "username": "username || n", "name": "name || n"}

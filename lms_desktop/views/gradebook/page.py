@@ -43,6 +43,7 @@ from lms_desktop.views.widgets.common import (
 from lms_desktop.views.widgets.dialogs import choose_folder, choose_save_path
 from lms_desktop.views.widgets.tables import ROW_HEIGHT
 
+PAINT_DELAY_S = 0.05  # lets Qt paint what is already loaded before background work competes with it
 _LINE_AREAS = Changes.GRADES | Changes.SUBMISSIONS | Changes.PROGRESS
 _EXPORTS = {
     GradebookFormat.XLSX: N_("&Excel workbook ..."),
@@ -203,6 +204,7 @@ class GradebookPage(Page):
         self._line_task = self.tasks.start(self._load_stale_lines(loader), key="lines")
 
     async def _load_stale_lines(self, loader: GradebookLoader) -> None:
+        await asyncio.sleep(PAINT_DELAY_S)
         while batch := self._next_batch(loader.batch_size):
             students = {line.student for line in batch}
             self._stale -= students  # first, so that a change during the load marks them again

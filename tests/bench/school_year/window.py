@@ -50,13 +50,13 @@ class _GuestWindow:
         self._shell.navigate(Route("gradebook", own.course))
         await _until(lambda: any(map(_shows_grades, self._shell.findChildren(QTableView))), poll_s=0.01)
         self.window.repaint()
-        metrics = {"gradebook_first_screen_ms": self._cpu_ms() - started}
-        await self._settle()
-        return metrics | {"gradebook_complete_ms": self._cpu_ms() - started}
+        return {"gradebook_first_screen_ms": self._cpu_ms() - started}
 
     async def measure_lecturer(self) -> dict[str, float]:
         unrelated, *_, own = self._year.courses
-        metrics = await self.measure_gradebook()
+        metrics, started = await self.measure_gradebook(), self._cpu_ms()
+        await self._settle()
+        metrics["gradebook_complete_ms"] = metrics["gradebook_first_screen_ms"] + self._cpu_ms() - started
         with closing(NodeClient(self._folder / "leader" / "machine", UNATTENDED)) as leader:
             leader.start()
             metrics |= await self._receive_submissions("gradebook", own, leader)
