@@ -5,6 +5,7 @@ The metric is the `gradebook_first_screen_ms` of `school_year`.
 """
 
 import asyncio
+import compileall
 import json
 import sqlite3
 import subprocess
@@ -17,6 +18,7 @@ from pathlib import Path
 import msgspec
 
 from lms_desktop.client.grading import grades
+from tests.bench.against import ROOT
 from tests.bench.school_year.school import SchoolYear, YearCourse, prose
 from tests.e2e.lab import new_assignment, submit_file, temporary_classroom
 from tests.support.fast_kdf import derive_quickly, use_kdf
@@ -36,6 +38,7 @@ COPIED = {
 def measure(quick: bool) -> Mapping[str, float]:
     """Return the metrics of each size, or of the smaller one if `quick`."""
     use_kdf(derive_quickly)
+    compileall.compile_dir(ROOT / "lms_desktop", quiet=1)  # or the first size would pay for it
     metrics = {}
     for students, assignments in ((400, 20), (2_000, 60))[: 1 if quick else 2]:
         with tempfile.TemporaryDirectory(prefix="lms-bench-") as folder:

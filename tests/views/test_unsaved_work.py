@@ -42,7 +42,6 @@ WITHOUT_AUTOSAVE = {
     "PlacementDialog": "a question about the files just dropped",
     "DisasterRecoveryDialog": "a confirmation, which must be typed each time",
     "DuplicateFilesDialog": "chooses what to view",
-    "GradeStatisticsDialog": "chooses what to view",
     "InvitationsDialog": "print options",
     "ModelsDialog": "a search field",
     "_EraseDialog": "its subclasses save the reason",
